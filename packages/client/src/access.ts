@@ -5,15 +5,20 @@ import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from 
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
+
 import type { Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
 import {
   type Device,
   type DeviceInput,
   type DeviceSettings,
   type DeviceWithTunnel,
+  type Failover,
+  type FailoverInput,
   issuedFileOf,
   valueOfDefaults,
+  valueOfFailover,
 } from "./schema/device.ts";
+
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
 import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
@@ -176,6 +181,20 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       signed("putDeviceRange", { body: { cidr } }, () =>
         just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),
       ),
+
+    /** The groups of gateways between which devices fail over. Empty if the agent is older than 0.5. */
+    allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
+    /**
+     * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent refuses if
+     * the present devices of a gateway would need new files.
+     */
+    putFailover: (name: string, body: FailoverInput, { force = false }: { readonly force?: boolean } = {}) =>
+      signed("putFailover", { params: { name }, query: { force }, body }, ({ public_key }) =>
+        just(`failover:${nameOf(name)}`, valueOfFailover(OPERATIONS.putFailover.body.parse(body), public_key)),
+      ),
+    /** Returns each gateway to its own key and its own devices. The gateways may have kept the shared key. */
+    deleteFailover: (name: string) =>
+      signed("deleteFailover", { params: { name } }, () => just(`failover:${nameOf(name)}`, undefined)),
 
     listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),
     /** All pages of `listRules`. */

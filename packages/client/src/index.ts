@@ -42,6 +42,8 @@ export {
   type DeviceWithTunnel,
   deviceInputSchema,
   deviceSettingsSchema,
+  type Failover,
+  type FailoverInput,
   type FileFinding,
   type FileStatus,
   inputOfDevice,

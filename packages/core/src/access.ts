@@ -37,6 +37,9 @@ export {
   wireguardPublicKey,
 } from "./access/devices.ts";
 export { type AccessDifference, accessDifference } from "./access/difference.ts";
+export { type Failover, failoverOf } from "./access/failover/failover.ts";
+export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
+export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
 export {
   type Followed,
   followConnection,

@@ -203,8 +203,8 @@ export class Dataplane {
 
   async devices(privateKey: string | undefined): Promise<DeviceReport> {
     const isNew = privateKey !== undefined && (await this.#tunnels.devices.setKey(privateKey));
-    if (isNew && this.#tunnels.devices.error !== undefined) await this.#tick();
-    return this.#tunnels.devices.report();
+    if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
+    return { ...(await this.#tunnels.devices.report()), can_share: true };
   }
 
   agentSeen(): void {

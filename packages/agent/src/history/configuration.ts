@@ -31,6 +31,7 @@ const FIELDS = {
   network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
   device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", ...FILE_SETTINGS],
   defaults: ["name", ...FILE_SETTINGS],
+  failover: ["name", "public_key", "peer_ids"],
   rule: ["name", "from", "to", "ports", "proxy"],
 };
 
@@ -56,6 +57,7 @@ export function configurationOf({
   rules,
   devices = [],
   deviceDefaults = {},
+  failovers = [],
   access,
 }: ClusterView & { readonly deviceDefaults?: Settings | undefined }): Configuration {
   const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
@@ -74,6 +76,7 @@ export function configurationOf({
     ...networks.map((network) => subjectOf("network", network.first_name ?? network.name, network)),
     ...defaultsSubjects(deviceDefaults),
     ...devices.map((device) => subjectOf("device", device.name, device)),
+    ...failovers.map((failover) => subjectOf("failover", failover.name, failover)),
     ...rules.map((rule) => subjectOf("rule", rule.name, rule)),
   ];
   return { subjects, peers };

@@ -30,6 +30,10 @@ export function grantsAccess(type: string, before: Settings | undefined, after: 
       return before === undefined || deviceGrants(before, after);
     case "defaults":
       return false;
+    case "failover":
+      return (
+        before === undefined || before.public_key !== after.public_key || hasNewItem(before.peer_ids, after.peer_ids)
+      );
     case "network":
       return networkGrants(before as Network | undefined, after as unknown as Network, access);
     case "rule":

@@ -25,7 +25,7 @@ export function rollbackPlan(
     const present = presentByKey.get(key);
     if (type === "peer" && present !== undefined && before !== undefined) {
       steps.push({ type, present, wanted: withChangesUndone(present.settings, own) });
-    } else if (["service", "network", "device", "defaults", "rule"].includes(type)) {
+    } else if (["service", "network", "device", "failover", "defaults", "rule"].includes(type)) {
       const wanted = before && withPeersMapped({ ...before, ...(was_unproxied && { proxy: false }) }, successor);
       const isRevoked = own.some(
         ({ revoked, was_blocked }) => was_blocked || (revoked !== undefined && successor(revoked) === revoked),

@@ -23,8 +23,9 @@ export interface Plan {
 
 /** Rules name networks, and a peer that becomes internal takes no further requests. */
 const ORDER = [
-  ...["delete rule", "delete device", "delete network", "delete service"],
-  ...["change network", "create network", "change device", "create device", "change rule", "create rule"],
+  ...["delete rule", "delete device", "delete failover", "delete network", "delete service"],
+  ...["change network", "create network", "change failover", "create failover"],
+  ...["change device", "create device", "change rule", "create rule"],
   ...["delete defaults", "change defaults", "create defaults"],
   ...["change service", "create service", "change peer"],
 ];

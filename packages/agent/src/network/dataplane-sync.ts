@@ -1,5 +1,4 @@
 import type { PeerId } from "@arctic/core";
-import { wireguardPublicKey } from "@arctic/core/access";
 import {
   ControlError,
   type DataplaneClient,
@@ -13,9 +12,9 @@ import {
   type ServiceObservation,
   type UplinkObservation,
 } from "@arctic/dataplane";
+import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
-import type { DeviceService } from "./device-files.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { planForOldDataplane } from "./plan-from-access.ts";
 
@@ -34,9 +33,8 @@ export interface DataplaneSyncOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Called with the data plane's public keys after each connect, and when they change. `isOld`: it is of 0.3. */
-  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean, devices: DeviceService | undefined) => void;
-  /** The private key with which this host serves devices. */
-  readonly deviceKey?: Buffer;
+  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean) => void;
+  readonly devices?: DeviceSync;
   /** Called when the state of services may have changed. */
   readonly onObserved: () => void;
 }
@@ -77,7 +75,6 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
-  #devices: DeviceService | undefined;
   readonly #faults = new LastingFaults();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
@@ -198,12 +195,14 @@ export class DataplaneSync {
     if (link === undefined) return;
     const { clock } = this.#options;
     try {
+      if (await this.#offerDeviceKey(link)) this.#announce();
       const plan = this.#gateway === "unsupported" ? planForOldDataplane(this.#options.plan()) : this.#options.plan();
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();
         return this.#scheduleWithin(this.#pollAtMs - clock.elapsedMs() + DEBOUNCE_MS);
       }
+      await this.#options.devices?.watch(link);
       this.#updateObservation(await this.#applyOrObserve(link, plan, text).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
@@ -225,7 +224,8 @@ export class DataplaneSync {
     const identity = await identityOf(link);
     this.#gateway = undefined;
     await this.#askGateway(link);
-    this.#devices = await this.#offerDeviceKey(link);
+    this.#options.devices?.reset();
+    await this.#offerDeviceKey(link);
     if (this.#isStopped) return link.close();
     this.#link = link;
     this.#failures = 0;
@@ -234,16 +234,17 @@ export class DataplaneSync {
     const { version, tunnel_backend, relay_engine } = identity;
     this.#options.log.info("dataplane.connected", { version, tunnel_backend, relay_engine });
     link.onClose(() => this.#lost("the control socket was closed"));
-    this.#options.onIdentity(identity, this.#gateway === "unsupported", this.#devices);
+    this.#announce();
   }
 
-  /** `undefined` if the data plane cannot serve devices. */
-  async #offerDeviceKey(link: DataplaneLink): Promise<DeviceService | undefined> {
-    const { deviceKey: key } = this.#options;
-    const report = key && (await link.devices({ private_key: key.toString("base64url") }).catch(() => undefined));
-    return key && report && report.missing === undefined
-      ? { public_key: wireguardPublicKey(key), port: report.port }
-      : undefined;
+  /** Returns true if the keys in this peer's record may have changed. */
+  async #offerDeviceKey(link: DataplaneLink): Promise<boolean> {
+    return this.#gateway !== "unsupported" && (await this.#options.devices?.offerKey(link)) === true;
+  }
+
+  #announce(): void {
+    if (this.#status.type === "connected")
+      this.#options.onIdentity(this.#status.identity, this.#gateway === "unsupported");
   }
 
   /** After a failure the last report stands. It must not keep the plan from the data plane. */
@@ -311,7 +312,7 @@ export class DataplaneSync {
     if (this.#link !== link || status.type !== "connected") return;
     if (JSON.stringify(status.identity) === JSON.stringify(identity)) return;
     this.#status = { ...status, identity };
-    this.#options.onIdentity(identity, this.#gateway === "unsupported", this.#devices);
+    this.#announce();
   }
 
   /** The data plane refused the plan. The connection may still be open. */

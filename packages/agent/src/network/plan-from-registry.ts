@@ -12,6 +12,7 @@ import {
 } from "@arctic/core";
 import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type Policy } from "@arctic/core/access";
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
+import { withStandbyDevices } from "../failover/plan-standby.ts";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
 import type { LinkEnd } from "./peer-addresses.ts";
 import { planDevices, planFromAccess } from "./plan-from-access.ts";
@@ -22,7 +23,7 @@ export interface PlanSource {
   /** The live service records, in any order. */
   readonly services: readonly LiveRecord[];
   readonly policy: Pick<Policy, "access" | "approvalOf" | "requiresApproval"> &
-    Partial<Pick<Policy, "devices" | "deviceRange">>;
+    Partial<Pick<Policy, "devices" | "deviceRange" | "failovers">>;
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
   /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
@@ -35,6 +36,8 @@ export interface PlanSource {
   readonly licenseState: LicenseState;
   readonly isMember: boolean;
   readonly agentPort: number;
+  /** Whether the data plane serves devices with the key of a failover. */
+  readonly sharesDeviceKey?: boolean;
 }
 
 /**
@@ -59,15 +62,14 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
   const others = source.members.map(({ peerId }) => peerId);
   const relays = services.length === 0 ? [] : relaysAmong(source, others);
   const named = new Set([...services.map((service) => service.peer_id), ...relays, ...(isRelay ? others : [])]);
+  const devices = mayCarry ? planDevices(source.policy, source.self) : undefined;
+  const own = access && { ...access, ...given("devices", devices) };
   return {
     format: 1,
     peer_id: source.self,
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
-    ...given(
-      "access",
-      access && { ...access, ...given("devices", mayCarry ? planDevices(source.policy, source.self) : undefined) },
-    ),
+    ...given("access", mayCarry && source.sharesDeviceKey ? withStandbyDevices(own, source.policy, source.self) : own),
     cluster_endpoints: clusterEndpoints(source),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),

@@ -1,5 +1,5 @@
 import type { ClusterNode, LiveRecord } from "@arctic/core";
-import { Policy } from "@arctic/core/access";
+import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
 
 interface Cached {
   readonly hash: string;
@@ -10,13 +10,13 @@ interface Cached {
 
 const cachedByNode = new WeakMap<ClusterNode, Cached>();
 
-/** The node's present policy. It is the same object until a decision changes or a device expires, because each plan and many requests need it. */
+/** The node's present policy. It is the same object until a decision changes, or a device expires or changes its gateway, because each plan and many requests need it. */
 export function policyOf(node: ClusterNode, now = 0): Policy {
   const [hash, { clients }] = [node.registry.hashes.others, node.cluster];
   const found = cachedByNode.get(node);
   const cached = found?.clients === clients && now < found.policy.validUntil ? found : undefined;
   if (cached?.hash === hash) return cached.policy;
-  const records = node.registry.live("policy");
+  const records = [...node.registry.live("policy"), ...node.registry.live(SESSION_CLAIMS)];
   const isSame = cached?.records.length === records.length && cached.records.every((one, at) => one === records[at]);
   const policy = isSame ? cached.policy : new Policy(node, now);
   cachedByNode.set(node, { hash, clients, records, policy });

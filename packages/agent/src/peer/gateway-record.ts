@@ -1,6 +1,6 @@
 /** The record in which a host tells all peers what its data plane knows about its site. */
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
-import { hasFeature } from "@arctic/core/access";
+import { hasFeature, SESSION_CLAIMS } from "@arctic/core/access";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
 import type { RecordOwner } from "./own-record.ts";
@@ -16,7 +16,11 @@ export const TICKET_REPORT = "app.tickets";
 /** The later kinds accept every body, as on peers that do not know them. One that is no report counts as none. */
 export const REPORT_KINDS: readonly KindDefinition[] = [
   stateReportKind,
-  ...[GATEWAY_REPORT, TICKET_REPORT].map((name) => ({ ...stateReportKind, name, checkBody: () => undefined })),
+  ...[GATEWAY_REPORT, TICKET_REPORT, SESSION_CLAIMS].map((name) => ({
+    ...stateReportKind,
+    name,
+    checkBody: () => undefined,
+  })),
 ];
 
 /** Reports are no settings: they appear neither in the history nor among the events of records. */

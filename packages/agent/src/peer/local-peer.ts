@@ -22,6 +22,8 @@ import {
 } from "@arctic/core";
 import { isFollower, type Policy } from "@arctic/core/access";
 import { Driver, type StoreError } from "@arctic/core/host";
+import { DeviceSync } from "../failover/device-sync.ts";
+import { GatewayKeys, keySourceOf } from "../failover/gateway-keys.ts";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { type DataplaneLink, DataplaneSync } from "../network/dataplane-sync.ts";
@@ -82,6 +84,7 @@ const CLONE_REPORTED_MS = 3_600_000;
 export class LocalPeer {
   readonly identity: Identity;
   readonly dataplane: DataplaneSync;
+  readonly devices: DeviceSync;
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
   readonly #addresses: PeerAddresses;
@@ -110,15 +113,19 @@ export class LocalPeer {
       createNode: (stored, startedAt) => createNode(options, stored, startedAt),
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
+    const keys = new GatewayKeys(options.identity, deviceKeyOf(options.identity));
+    const devices = new DeviceSync(() => keys.stateFrom(keySourceOf(this)), options.clock);
+    this.devices = devices;
     this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
       plan: () => planFromRegistry(this.planSource()),
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity, isOld, devices) => this.#ownRecord.setDataplane({ ...identity, isOld, devices }),
+      onIdentity: (identity, isOld) =>
+        this.#ownRecord.setDataplane({ ...identity, isOld, devices: devices.service, deviceKeys: devices.announced }),
       twins: () => probesOfTwins(this),
-      deviceKey: deviceKeyOf(options.identity),
+      devices,
     });
     this.#ownRecord = new OwnRecordUpdater(this, options);
   }
@@ -320,6 +327,7 @@ export class LocalPeer {
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
+      sharesDeviceKey: this.devices.isShared,
     };
   }
 

@@ -11,6 +11,7 @@ import {
 import { hasFeature, type Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
+import type { AnnouncedKeys } from "../failover/gateway-keys.ts";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { AGENT_VERSION, FEATURES } from "../host/version.ts";
@@ -141,14 +142,20 @@ export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
   /** Absent while the data plane is not connected. The record then keeps what it says about it. */
-  readonly dataplane:
-    | (DataplaneIdentity & { readonly isOld?: boolean; readonly devices?: DeviceService | undefined })
-    | undefined;
+  readonly dataplane: DataplaneDetails | undefined;
+}
+
+interface DataplaneDetails extends DataplaneIdentity {
+  readonly isOld?: boolean;
+  readonly devices?: DeviceService | undefined;
+  /** `null` removes the field. `undefined` keeps it, because it may hold the last copy of a failover's key. */
+  readonly deviceKeys?: AnnouncedKeys | null | undefined;
 }
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
   const isOld = details.dataplane?.isOld ?? !hasFeature(current, "gateway");
+  const deviceKeys = details.dataplane?.deviceKeys;
   const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
     addresses: [...details.addresses],
@@ -158,6 +165,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     ...(details.dataplane === undefined
       ? {}
       : { ...dataplaneFields(details.dataplane), devices: details.dataplane.devices }),
+    ...(deviceKeys === undefined ? {} : { device_keys: deviceKeys ?? undefined }),
   };
   return isSameBody(current, next) ? undefined : next;
 }

@@ -1,5 +1,15 @@
 /** Finds what is wrong in a cluster. Its input is gossiped, so every peer arrives at the same list. Pure. */
-import type { AccessStatus, Device, Fault, Network, Peer, Report, Rule, Service } from "@arctic/client/schema";
+import type {
+  AccessStatus,
+  Device,
+  Failover,
+  Fault,
+  Network,
+  Peer,
+  Report,
+  Rule,
+  Service,
+} from "@arctic/client/schema";
 import { entryOf, fault, type ProblemKind } from "./catalog.ts";
 import {
   CLUSTER,
@@ -20,6 +30,7 @@ export interface ClusterView {
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
   readonly devices?: readonly Device[] | undefined;
+  readonly failovers?: readonly Failover[] | undefined;
   readonly services: readonly Service[];
   readonly access?: AccessStatus | undefined;
   /** Of the peers that were asked themselves. They are newer than gossip, and have the notes too. */

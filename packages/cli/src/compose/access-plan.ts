@@ -4,6 +4,7 @@ import {
   type Client,
   type Device,
   differencesOf,
+  type Failover,
   type Network,
   type RevokedKey,
   type Rule,
@@ -20,6 +21,7 @@ import type { PeerId } from "@arctic/core";
 import { Access, type AccessDifference, accessDifference, networksOfDevice } from "@arctic/core/access";
 import { putRule } from "../access/changes.ts";
 import { ruleText } from "../access/view.ts";
+import { applyFailoverStep, type FailoverStep, failoverStepText, planFailovers } from "../devices/compose-failovers.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import {
   type ComposeDevice,
@@ -35,6 +37,7 @@ export interface ObservedAccess {
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
   readonly devices?: readonly Device[] | undefined;
+  readonly failovers?: readonly Failover[] | undefined;
   readonly revokedKeys?: readonly RevokedKey[];
   /** Absent unless an operator has set it. */
   readonly deviceRange?: string | undefined;
@@ -51,6 +54,7 @@ interface Put {
 }
 
 export type AccessStep =
+  | FailoverStep
   | (Put & { readonly type: "put_network"; readonly network: ComposeNetwork })
   | (Put & { readonly type: "put_rule"; readonly rule: ComposeRule })
   /** `isKeyMoved`: an earlier step takes the key from another device, which revokes it. This step reinstates it. */
@@ -90,7 +94,8 @@ export async function observeAccess(client: Client): Promise<ObservedAccess | un
     const [networks, rules, status] = await Promise.all([client.allNetworks(), client.allRules(), client.getAccess()]);
     const devices = await observeDevices(client);
     const revokedKeys = await client.allRevokedKeys();
-    return { networks, rules, ...devices, revokedKeys, requiresApproval: status.requires_approval };
+    const failovers = await client.allFailovers();
+    return { networks, rules, ...devices, failovers, revokedKeys, requiresApproval: status.requires_approval };
   } catch (error) {
     if (error instanceof ApiError && ["NOT_FOUND", "FORBIDDEN"].includes(error.code)) return undefined;
     throw error;
@@ -108,12 +113,14 @@ export async function observeDevices(client: Client): Promise<Pick<ObservedAcces
  * alone, and one without `devices` leaves the devices.
  */
 export function planAccess(
-  compose: Pick<Compose, "peers" | "networks" | "access" | "devices" | "device_range">,
-  { networks, rules, devices = [], revokedKeys = [], deviceRange }: ObservedAccess = NOTHING,
+  compose: Pick<Compose, "peers" | "networks" | "access" | "failovers" | "devices" | "device_range">,
+  { networks, rules, failovers = [], devices = [], revokedKeys = [], deviceRange }: ObservedAccess = NOTHING,
   idOf: (peer: string) => string | undefined,
   isPruning: boolean,
 ): AccessPlan {
-  if ((compose.networks ?? compose.access ?? compose.devices ?? compose.device_range) === undefined)
+  if (
+    (compose.networks ?? compose.access ?? compose.failovers ?? compose.devices ?? compose.device_range) === undefined
+  )
     return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
   const { networks: wantedNetworks = [], access: listedRules = [], device_range: range = deviceRange } = compose;
   const otherNetworks = unnamed(networks, wantedNetworks);
@@ -144,6 +151,7 @@ export function planAccess(
   const absent = new Access(networksOfDevices(allowed.absent, idOf), []);
   const narrow = (rule: ComposeRule) => withoutAbsentDevices(rule, after, (selector) => selectsAny(absent, selector));
   const ofRules = planRules(listedRules, unnamed(rules, deleted), narrow, putOf);
+  const ofFailovers = planFailovers(compose, failovers, idOf, isPruning);
   const steps: AccessStep[] = [
     ...deleted.map((rule): AccessStep => {
       const why = otherRules.includes(rule) ? "pruned" : "replaced";
@@ -157,6 +165,7 @@ export function planAccess(
       return isNeeded(put) ? [{ type: "put_network", network, ...put }] : [];
     }),
     ...(range === undefined || range === deviceRange ? [] : [{ type: "put_range" as const, cidr: range }]),
+    ...ofFailovers.steps,
     ...ofDevices.pairs.flatMap(({ current, device, isKeyMoved }): AccessStep[] => {
       const put = putOf("device", current, { ...device, peer_id: idOf(device.peer) ?? device.peer });
       return isNeeded(put) ? [{ type: "put_device", device, isKeyMoved, ...put }] : [];
@@ -171,6 +180,7 @@ export function planAccess(
       ? []
       : [
           ...otherNetworks.map(({ name }) => `network ${name}`),
+          ...ofFailovers.unlisted,
           ...ofDevices.unlisted,
           ...otherRules.map(({ name }) => `rule ${name}`),
         ],
@@ -238,12 +248,13 @@ function planDevices(
 }
 
 export function isAccessStep(step: { readonly type: string }): step is AccessStep {
-  return /^(put|delete)_(network|device|range|rule)$/.test(step.type);
+  return /^(put|delete)_(network|failover|device|range|rule)$/.test(step.type);
 }
 
 /** The network or rule that a step is about. */
 export function subjectOf(step: AccessStep): string {
   if (step.type === "put_network") return `network ${step.network.name}`;
+  if (step.type === "put_failover") return `failover ${step.name}`;
   if (step.type === "put_rule") return `rule ${step.rule.name}`;
   if (step.type === "put_device") return `device ${step.device.name}`;
   return step.type === "put_range" ? "range" : `${step.type.slice("delete_".length)} ${step.name}`;
@@ -266,6 +277,9 @@ export async function applyAccessStep(client: Client, step: AccessStep, idOf: (p
     }
     case "put_range":
       return client.putDeviceRange(step.cidr);
+    case "put_failover":
+    case "delete_failover":
+      return applyFailoverStep(writer, step, idOf);
     case "delete_device":
       return writer.deleteDevice(step.name);
     case "delete_network":
@@ -294,6 +308,9 @@ export function accessStepText(step: AccessStep): string {
       return `${verb} device ${step.device.name} at ${step.device.peer}`;
     case "put_range":
       return `set the range of devices to ${step.cidr}`;
+    case "put_failover":
+    case "delete_failover":
+      return failoverStepText(step);
     case "delete_device":
     case "delete_network":
       return `delete ${subjectOf(step)}: it is not in the file`;

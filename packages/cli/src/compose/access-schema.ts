@@ -49,6 +49,8 @@ export const deviceSchema = deviceInputSchema
   .transform(({ group = [], groups = [], ...device }) => ({ ...device, groups: [...new Set([...group, ...groups])] }));
 export type ComposeDevice = z.infer<typeof deviceSchema>;
 
+export const failoverSchema = z.strictObject({ name, peers: peers.transform((list) => [...new Set(list)]) });
+
 /** The networks of devices. One without an address gets a stand-in from a reserved range (RFC 1112), which no network has. */
 export function networksOfDevices(
   devices: readonly ComposeDevice[],

@@ -275,7 +275,14 @@ class PlanRunner {
       }),
     );
     const left = composePlan(
-      { ...compose, networks: undefined, access: undefined, devices: undefined, device_range: undefined },
+      {
+        ...compose,
+        networks: undefined,
+        access: undefined,
+        failovers: undefined,
+        devices: undefined,
+        device_range: undefined,
+      },
       { peerByName, services },
       { isPruning: this.#options.isPruning },
     ).steps;

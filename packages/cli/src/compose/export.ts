@@ -1,6 +1,7 @@
 import type { Peer, Service } from "@arctic/agent/client";
 import { accessOf, isAgent, wireguardKeyText } from "@arctic/agent/client/portable";
 import { lanNameOf } from "@arctic/core/access";
+import { exportedFailovers } from "../devices/compose-failovers.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import type { ObservedAccess } from "./access-plan.ts";
 import { escapeVariables } from "./variables.ts";
@@ -128,7 +129,12 @@ function accessValue(
       leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
     return isKept ? rule : [];
   });
-  const ofDevices = { device_range: observed?.deviceRange, ...(devices.length > 0 && { devices }) };
+  const failovers = exportedFailovers(observed?.failovers ?? [], names, leaveOut);
+  const ofDevices = {
+    ...(failovers.length > 0 && { failovers }),
+    device_range: observed?.deviceRange,
+    ...(devices.length > 0 && { devices }),
+  };
   return networks.length + devices.length === 0 ? ofDevices : { networks, ...ofDevices, access: rules };
 }
 

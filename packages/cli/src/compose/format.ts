@@ -34,6 +34,7 @@ const FIELD_ORDER = [
   "peers",
   "networks",
   "device_range",
+  "failovers",
   "devices",
   "access",
   "services",

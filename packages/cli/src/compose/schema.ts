@@ -11,7 +11,7 @@ import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers"
 import * as z from "zod";
 import { type Issue, predicateOf } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
-import { accessIssues, deviceSchema, networkSchema, ruleSchema } from "./access-schema.ts";
+import { accessIssues, deviceSchema, failoverSchema, networkSchema, ruleSchema } from "./access-schema.ts";
 
 // Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
 const api = createServiceSchema.shape;
@@ -87,6 +87,7 @@ const fileSchema = z.strictObject({
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
   networks: z.array(networkSchema).optional(),
   device_range: networkInputSchema.shape.cidr.optional(),
+  failovers: z.array(failoverSchema).optional(),
   devices: z.array(deviceSchema).optional(),
   access: z.array(ruleSchema).optional(),
   services: z.array(serviceSchema).default([]),
@@ -147,6 +148,7 @@ function withPeersAsListed(compose: Compose): Compose {
       },
     }),
     ...(compose.networks && { networks: compose.networks.map((one) => ({ ...one, peers: one.peers.map(listed) })) }),
+    ...(compose.failovers && { failovers: compose.failovers.map((one) => ({ ...one, peers: one.peers.map(listed) })) }),
     ...(compose.devices && { devices: compose.devices.map((one) => ({ ...one, peer: listed(one.peer) })) }),
     services: compose.services.map((service) => ({
       ...service,
@@ -170,7 +172,7 @@ function referenceIssues(compose: Compose): Issue[] {
       path: ["peers", index, "address"],
       message: "is used twice",
     })),
-    ...(["networks", "devices", "access", "services"] as const).flatMap((section) =>
+    ...(["networks", "failovers", "devices", "access", "services"] as const).flatMap((section) =>
       repeated(compose[section]?.map(({ name }) => name) ?? []).map((index) => ({
         path: [section, index, "name"],
         message: "is used twice",
@@ -178,6 +180,13 @@ function referenceIssues(compose: Compose): Issue[] {
     ),
     ...(compose.networks ?? []).flatMap(({ peers }, index) =>
       peers.flatMap((peer) => unknown(["networks", index, "peer"], peer)),
+    ),
+    ...(compose.failovers ?? []).flatMap(({ peers }, index, all) =>
+      peers.flatMap((peer) => {
+        const path = ["failovers", index, "peers"];
+        const other = all.slice(0, index).find((one) => one.peers.includes(peer));
+        return other ? [{ path, message: `has ${peer}, which is in the failover ${other.name}` }] : unknown(path, peer);
+      }),
     ),
     ...(compose.devices ?? []).flatMap(({ peer }, index) => unknown(["devices", index, "peer"], peer)),
     ...unknown(["server", "peer"], server?.peer),

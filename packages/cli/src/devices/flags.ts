@@ -4,11 +4,16 @@ import { readTime } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { networkFieldsFrom } from "../access/flags.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
-import { pickPeer } from "../session/pick.ts";
+import { pickGateways } from "./failover.ts";
 
 /** `--peer` replaces the global flag. */
 export const deviceFlags = (required: boolean) => ({
-  peer: Flags.string({ required, helpValue: "PEER", summary: "Name or id of the gateway that it connects to." }),
+  peer: Flags.string({
+    required,
+    helpValue: "PEER",
+    summary:
+      "Name or id of the gateway that it connects to. Several, such as hq,spare, share a key as in arctic devices failover.",
+  }),
   group: Flags.string({
     multiple: true,
     multipleNonGreedy: true,
@@ -42,7 +47,7 @@ export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Pa
   };
   return {
     ...networkFieldsFrom({ group: flags.group }, []),
-    ...field("peer_id", "peer", (text) => pickPeer(peers, text).id),
+    ...field("peer_id", "peer", (text) => pickGateways(peers, text)[0]),
     ...field("network", "network"),
     ...field("dns", "dns", (text) => text.split(/[,\s]+/)),
     ...field("expires_at", "expires", futureTime),

@@ -10,7 +10,7 @@ export async function withStatus(
   devices: readonly Device[],
   peers: readonly Peer[],
 ): Promise<Device[]> {
-  const gateways = peers.filter(({ id, is_local }) => !is_local && devices.some(({ peer_id }) => peer_id === id));
+  const gateways = peers.filter(({ id, is_local }) => !is_local && devices.some((device) => gatewayOf(device) === id));
   const up = gateways.filter(({ is_down }) => is_down !== true);
   const answers = await askMembers(client, up, (gateway) => gateway.allDevices());
   const seen = answers.flatMap((answer) =>
@@ -20,7 +20,9 @@ export async function withStatus(
     ...device,
     status: device.status ?? seen.find(({ name }) => name === device.name)?.status,
   }));
-  const silent = peers.filter(({ id }) => all.some(({ peer_id, status }) => peer_id === id && status === undefined));
+  const silent = peers.filter(({ id }) =>
+    all.some((device) => gatewayOf(device) === id && device.status === undefined),
+  );
   if (silent.length > 0)
     say(
       oneLine(
@@ -28,6 +30,16 @@ export async function withStatus(
       ),
     );
   return all;
+}
+
+/** The gateway that has the device's session. */
+function gatewayOf({ peer_id, session_peer_id }: Device): Peer["id"] {
+  return session_peer_id ?? peer_id;
+}
+
+function gatewayText({ peer_id, session_peer_id }: Device, peers: readonly Peer[]): string {
+  const nameOf = (wanted: string) => peers.find(({ id }) => id === wanted)?.name || wanted;
+  return session_peer_id === undefined ? nameOf(peer_id) : `${nameOf(session_peer_id)} (for ${nameOf(peer_id)})`;
 }
 
 export function devicesTable(devices: readonly Device[], peers: readonly Peer[], now: number): string {
@@ -41,7 +53,7 @@ export function devicesTable(devices: readonly Device[], peers: readonly Peer[],
       { head: "name", cell: ({ name }) => name },
       { head: "address", cell: ({ address }) => address },
       { head: "network", cell: ({ network = "" }) => network },
-      { head: "gateway", cell: ({ peer_id }) => peers.find(({ id }) => id === peer_id)?.name || peer_id },
+      { head: "gateway", cell: (device) => gatewayText(device, peers) },
       { head: "groups", cell: ({ groups }) => groups.join(",") },
       {
         head: "handshake",

@@ -18,15 +18,16 @@ export async function readCluster(client: Client): Promise<ClusterView & { reado
       if (error.code === "FORBIDDEN") missing.push(what);
       return [];
     });
-  const [peers, services, networks, rules, devices, access] = await Promise.all([
+  const [peers, services, networks, rules, devices, failovers, access] = await Promise.all([
     client.allPeers(),
     list("services", client.allServices()),
     list("networks", client.allNetworks()),
     list("rules", client.allRules()),
     list("devices", client.allDevices()),
+    unlessUnavailable(client.allFailovers()),
     unlessUnavailable(client.getAccess()),
   ]);
-  return { peers, services, networks, rules, devices, access, missing: missing.sort() };
+  return { peers, services, networks, rules, devices, failovers, access, missing: missing.sort() };
 }
 
 /** As {@link readCluster}, for a command whose result would be wrong without some of it. */

@@ -65,6 +65,10 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
   ];
   const leadsNowhere = ({ type, wanted = {} }: Step) =>
     type === "service" && (wanted.source_peer_id === wanted.target_peer_id || isGone(wanted.target_peer_id));
+  // The other gateways of a failover pass its key to the new host, so the devices' files stay valid.
+  const inheritsKey = wantedSteps.some(
+    ({ type, wanted = {} }) => type === "failover" && peersIn(wanted).some((id) => id !== newId && !isGone(id)),
+  );
   return {
     steps: inOrder(wantedSteps.filter((step) => !leadsNowhere(step))),
     notes: [
@@ -72,11 +76,12 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
         .filter(leadsNowhere)
         .map(({ wanted }) => `the service ${wanted?.name} is not moved: its other end is gone, or is the new host`),
       ...wantedSteps
-        .filter(({ type }) => type === "device")
+        .filter(({ type }) => type === "device" && !inheritsKey)
         .map(
           ({ wanted }) =>
             `the device ${wanted?.name} needs a new file: arctic devices update ${wanted?.name} --new-key`,
         ),
+      ...(inheritsKey ? ["the new host gets the private key for devices from the other gateways of its failover"] : []),
       ...blocked.map(({ settings }) => `the service ${settings.name} is not moved: no operator has approved it`),
     ],
   };

@@ -2,18 +2,29 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startCluster } from "../../../agent/test/helpers/cluster.ts";
-import { reportWith, startScriptedDataplane } from "../../../agent/test/helpers/doubles/scripted-dataplane.ts";
+import {
+  reportWith,
+  type ScriptedDataplane,
+  startScriptedDataplane,
+} from "../../../agent/test/helpers/doubles/scripted-dataplane.ts";
 import { withCluster } from "../../src/config/config.ts";
 import { readConfig, writeConfig } from "../../src/config/config-file.ts";
 import { clusterFrom } from "../../src/session/bootstrap.ts";
 import { personWith } from "./arctic.ts";
 
-/** Agents in this process, and people who type command lines. `peer-0` serves devices, and is the gateway of the network `hq`. */
-export async function startOffice(size: number) {
+/**
+ * Agents in this process, and people who type command lines. `peer-0` is the gateway of the network `hq`.
+ * @param gateways this many peers have a data plane that serves devices
+ */
+export async function startOffice(size: number, gateways = 1) {
   const home = mkdtempSync(join(tmpdir(), "arctic-office-"));
   const at = (name: string) => join(home, name);
-  const dataplane = startScriptedDataplane(at("0.sock"), reportWith(["10.1.0.1/24"]));
-  dataplane.devicePort = 51_830;
+  const dataplanes = Array.from({ length: gateways }, (_, index) => {
+    const dataplane = startScriptedDataplane(at(`${index}.sock`), reportWith([`10.1.0.${index + 1}/24`]));
+    dataplane.devicePort = 51_830;
+    dataplane.deviceReport = { can_share: true };
+    return dataplane;
+  });
   const cluster = await startCluster(size, undefined, (index) => ({ dataplaneSocket: at(`${index}.sock`) }));
   const { agent, made, client } = cluster.at(0);
   const known = clusterFrom(made, "peer-0", agent.address());
@@ -36,10 +47,20 @@ export async function startOffice(size: number) {
   };
   const remove = async () => {
     await cluster.remove();
-    dataplane.close();
+    for (const dataplane of dataplanes) dataplane.close();
     rmSync(home, { recursive: true, force: true });
   };
-  return { cluster, agent, client, dataplane, founder, colleague, at, remove };
+  return {
+    cluster,
+    agent,
+    client,
+    dataplane: dataplanes[0] as ScriptedDataplane,
+    dataplanes,
+    founder,
+    colleague,
+    at,
+    remove,
+  };
 }
 
 export type Office = Awaited<ReturnType<typeof startOffice>>;

@@ -164,7 +164,9 @@ const deviceSchema = z.object({
   /** The clients that added the device, and that gave it its present key. Absent before 0.5. */
   added_by: clientId.optional(),
   key_set_by: clientId.optional(),
-  /** Only in the list of its own gateway, since the start of that data plane. `bytes_in` came from the device. */
+  /** Present while another gateway of its failover has its session. */
+  session_peer_id: peerId.optional(),
+  /** Only in the list of the gateway that has its session, since the start of that data plane. `bytes_in` came from the device. */
   status: z
     .object({
       handshake_at: instant.optional(),
@@ -270,5 +272,64 @@ export const deviceOperations = {
     path: "/v1/access/device-range",
     summary: "Sets the range that new devices get their addresses from",
     body: z.strictObject({ cidr: ipv4Network }),
+  },
+} as const satisfies Record<string, Operation>;
+
+/** Gateways that serve each other's devices with one key. */
+const failoverInputSchema = z.strictObject({
+  /** Each of these gateways gets the private key, and keeps knowing it. */
+  peer_ids: z.array(peerId).min(1).max(MOST.gateways),
+  /** base64url. Default: the key that the failover has, or else the first gateway's own key. */
+  public_key: z
+    .string()
+    .regex(/^[\w-]{42}[AEIMQUYcgkosw048]$/, "is not a public key in base64url")
+    .optional(),
+});
+export type FailoverInput = z.infer<typeof failoverInputSchema>;
+
+/** What an operator signs for a failover. */
+export function valueOfFailover({ peer_ids, public_key }: FailoverInput, defaultKey: string | undefined) {
+  return { public_key: public_key ?? defaultKey ?? "", peer_ids: [...new Set(peer_ids)] };
+}
+
+const failoverSchema = z.object({
+  name: z.string(),
+  public_key: z.string(),
+  peer_ids: z.array(peerId),
+  /** The listed gateway whose own key this is. Absent if that gateway was removed or replaced. */
+  key_owner_id: peerId.optional(),
+  /** The listed gateways that do not serve devices with the key, and why. */
+  without_key: z.array(z.object({ peer_id: peerId, reason: z.string() })),
+  changed_at: changed.changed_at,
+  changed_by: changed.changed_by,
+  etag: changed.etag,
+});
+export type Failover = z.infer<typeof failoverSchema>;
+
+const failoverWrite = { ...write, ...named, path: "/v1/failovers/{name}" } as const;
+
+export const failoverOperations = {
+  listFailovers: {
+    ...read,
+    path: "/v1/failovers",
+    license: "exempt",
+    summary: "The groups of gateways between which devices fail over",
+    reply: z.object({ failovers: z.array(failoverSchema) }),
+  },
+  putFailover: {
+    ...failoverWrite,
+    method: "PUT",
+    summary: "Lets gateways serve each other's devices, and gives them all the same private key",
+    /** Whether to accept that a gateway's present devices need new files. Default: false. */
+    query: z.strictObject({ force: z.enum(["true", "false"]).optional() }),
+    body: failoverInputSchema,
+    reply: failoverSchema,
+  },
+  deleteFailover: {
+    ...failoverWrite,
+    method: "DELETE",
+    license: "exempt",
+    summary: "Returns each gateway of a failover to its own key and its own devices",
+    ...withoutReply,
   },
 } as const satisfies Record<string, Operation>;

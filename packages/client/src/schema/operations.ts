@@ -3,6 +3,7 @@ import { accessOperations } from "./access.ts";
 import { clusterOperations } from "./cluster.ts";
 import type { Operation } from "./common/operation.ts";
 import { credentialOperations } from "./credential.ts";
+import { failoverOperations } from "./device.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
 import { peerOperations } from "./peer.ts";
@@ -17,6 +18,7 @@ export const OPERATIONS = {
   ...peerOperations,
   ...serviceOperations,
   ...accessOperations,
+  ...failoverOperations,
   ...revocationOperations,
   ...credentialOperations,
   ...reportOperations,

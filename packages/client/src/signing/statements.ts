@@ -69,6 +69,8 @@ export const signingFactsSchema = z.object({
   /** Of a device: its address unless the request names one, and whether it had a LAN behind it. */
   address: z.ipv4().optional(),
   had_network: z.boolean().optional(),
+  /** Of a failover: its key unless the request names one. */
+  public_key: z.string().optional(),
   knowledge: knowledgeSchema.optional(),
 });
 export type SigningFacts = z.infer<typeof signingFactsSchema>;

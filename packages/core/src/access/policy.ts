@@ -10,6 +10,7 @@ import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versio
 import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
+
 import {
   type Device,
   type DeviceSettings,
@@ -21,15 +22,27 @@ import {
   issuedFileShape,
   networksOfDevice,
 } from "./devices.ts";
+import { type Failover, withoutOverlaps } from "./failover/failover.ts";
+import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
+
 import { namesShape, presentNames, withNames } from "./names.ts";
-import { type Approval, approvalShape, isName, type Network, networkShape, type Rule, ruleShape } from "./values.ts";
+import {
+  type Approval,
+  approvalShape,
+  failoverShape,
+  isName,
+  type Network,
+  networkShape,
+  type Rule,
+  ruleShape,
+} from "./values.ts";
 import { type Basis, basisOf, type Edit, isDeletion } from "./versions/basis.ts";
 import type { RemovalSubject } from "./versions/removals.ts";
 import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions } from "./versions/versions.ts";
 
 /** What a policy record is about. An approval is named by its service's id. */
 export type Subject =
-  | `${"network" | "name" | "device" | "issued" | "rule" | "proxy" | "approval"}:${string}`
+  | `${"network" | "name" | "device" | "issued" | "failover" | "rule" | "proxy" | "approval"}:${string}`
   | RemovalSubject
   | typeof DEVICE_RANGE
   | typeof DEVICE_DEFAULTS
@@ -66,6 +79,10 @@ export class Policy {
   readonly deviceRange: string | undefined;
   /** Empty if no operator has set any. */
   readonly deviceDefaults: DeviceSettings;
+  /** The oldest first. No gateway is in two of them. */
+  readonly failovers: readonly (Failover & Authored)[];
+  /** In `access`, a device's gateway is the one that has its session. */
+  readonly sessions: SessionClaims;
   /** When the next device expires. This object is outdated from then on. */
   readonly validUntil: Millis;
   /** By name. */
@@ -109,6 +126,8 @@ export class Policy {
       ...device,
     }));
     this.deviceDefaults = deviceSettingsFrom(this.#versions.inForce(DEVICE_DEFAULTS)?.record.body.value);
+    this.failovers = withoutOverlaps(this.#valuesOf("failover:", failoverShape));
+    this.sessions = new SessionClaims(this.failovers, this.failovers.length > 0 ? registry.live(SESSION_CLAIMS) : []);
     this.validUntil = Math.min(...this.devices.map(endOfDevice).filter((end) => end > now));
     const range: unknown = this.#versions.inForce(DEVICE_RANGE)?.record.body.value;
     this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
@@ -121,7 +140,9 @@ export class Policy {
     this.#access ??= accessFrom(
       this.networks,
       this.rules,
-      this.devices.filter((one) => endOfDevice(one) > this.#now),
+      this.devices
+        .filter((one) => endOfDevice(one) > this.#now)
+        .map((one) => ({ ...one, peer_id: this.sessions.gatewayOf(one) })),
     );
     return this.#access;
   }

@@ -11,7 +11,7 @@ import {
   type Shape,
   type Shaped,
 } from "../encoding/shape.ts";
-import { idOf } from "../identity/fields.ts";
+import { idOf, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { cidr, interfaceAddress } from "../kinds/fields.ts";
 import { parsePorts } from "./match.ts";
@@ -87,6 +87,8 @@ export const networkShape = and(
   (network) => network.as === undefined || isMappable(network.cidr, network.as),
   "as needs the family and the prefix length of cidr",
 );
+
+export const failoverShape = exactly({ public_key: key32, peer_ids: listOf(idOf("peer"), MOST.gateways, 1) });
 
 export const ruleShape = exactly({ from: selectors, to: selectors, ports: optional(listOf(ports, MOST.ports, 1)) });
 

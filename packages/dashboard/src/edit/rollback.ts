@@ -1,4 +1,4 @@
-import type { AccessStatus, History, Peer, RevokedKey } from "@arctic/agent/client";
+import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/agent/client";
 import {
   changesSince,
   configurationOf,
@@ -20,16 +20,18 @@ const PATHS: Readonly<Record<Step["type"], string>> = {
   service: "/v1/services",
   network: "/v1/networks",
   device: "/v1/devices",
+  failover: "/v1/failovers",
   rule: "/v1/access/rules",
 };
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
 export async function rollbackTo(entry: HistoryEntry, history: History, state: State): Promise<Question> {
   // The page's own list lacks the revoked peers, whose services must stay ended.
-  const [{ peers }, access, revokedKeys] = await Promise.all([
+  const [{ peers }, access, revokedKeys, { failovers }] = await Promise.all([
     request<{ peers: Peer[] }>("GET", "/v1/peers"),
     request<AccessStatus>("GET", "/v1/access"),
     allRevokedKeys(),
+    request<{ failovers: Failover[] }>("GET", "/v1/failovers"),
   ]);
   const changes = changesSince(history.changes, entry);
   const gap = await findGap(history, changes.at(-1) ?? entry, changes, peers, historyOf);
@@ -37,7 +39,7 @@ export async function rollbackTo(entry: HistoryEntry, history: History, state: S
     const lines = [`A rollback could restore the wrong settings: ${gap.reason}.`, gap.remedy];
     return { title: "This peer's history has a gap", lines, act: undefined };
   }
-  const present = configurationOf({ ...state, peers, access });
+  const present = configurationOf({ ...state, peers, access, failovers });
   const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");

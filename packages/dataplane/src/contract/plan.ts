@@ -86,6 +86,8 @@ const planDevices = z.strictObject({
   masqueraded: z.array(cidr),
   /** Whether this host is a gateway of the internet. */
   has_internet: z.boolean(),
+  /** Present if other gateways have the same key. A device without `cidrs` has its session at one of them, and may move here. */
+  is_shared: z.literal(true).optional(),
 });
 export type PlanDevices = z.infer<typeof planDevices>;
 
@@ -192,6 +194,8 @@ export const deviceReportSchema = z.object({
       bytes_out: count,
     }),
   ),
+  /** Whether the plan's devices may have `is_shared`. Absent before 0.5. */
+  can_share: z.boolean().optional(),
   /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),
 });

@@ -83,7 +83,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
   const hasExits = shared.returnPath !== undefined;
-  const hasDevices = routes.devices.length > 0 && config.hasInnerNamespace;
+  const hasDevices = plan.access?.devices !== undefined && config.hasInnerNamespace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
     hostRouting({ captures, interfaces, openedLinks, hasExits, hasDevices, hostInfo, config, families }),

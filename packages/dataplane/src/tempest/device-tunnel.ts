@@ -27,8 +27,8 @@ export interface DeviceTunnelOptions {
 }
 
 /**
- * The WireGuard interface that devices join. It exists only while the plan has devices. Its key comes from the agent and never
- * changes, because it stands in every device's file. Call one method at a time.
+ * The WireGuard interface that devices join. It exists only while the plan has devices. Its key comes from the agent and does not
+ * rotate, because it stands in every device's file. Call one method at a time.
  */
 export class DeviceTunnel {
   readonly #options: DeviceTunnelOptions;
@@ -76,7 +76,11 @@ export class DeviceTunnel {
       const isNew = status.size === 0;
       this.#handshakes.record(status);
       if (isNew && this.#hasPeers) this.#handshakes.markGap();
-      const last = isNew ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema)) : undefined;
+      // A device that is called from this host's own address would stop dialling the address that the gateways share.
+      const mayCall = isNew && devices.is_shared !== true;
+      const last = mayCall
+        ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema))
+        : undefined;
       const peers = live.map(
         ({ public_key: publicKey, cidrs }) =>
           ({ type: "roaming", publicKey, allowedIps: cidrs, lastEndpoint: last?.[publicKey] }) as const,

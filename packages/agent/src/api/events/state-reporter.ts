@@ -1,4 +1,5 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
+import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
@@ -41,6 +42,11 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     if (gateway === undefined) return held;
     // A deleted record could never be written again, so an empty one stands for none.
     return gateway === "unsupported" ? held && {} : fittedReport(gateway);
+  });
+  keepRecord(peer, clock, SESSION_CLAIMS, (held) => {
+    const { identity, policy, devices } = peer;
+    if (held === undefined && !devices.isShared) return undefined;
+    return policy.sessions.nextBody(identity.peerId, policy.devices, ({ public_key }) => devices.isHeard(public_key));
   });
 }
 

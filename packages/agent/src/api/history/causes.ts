@@ -25,7 +25,8 @@ export function causeOf(difference: Difference, peer: LocalPeer, arrived: readon
   const record = recordBehind(difference, peer, arrived);
   if (record !== undefined) return { record, revoked: record.kind === "revocation" ? subjectOf(record.id) : undefined };
   // Apart from a revocation, only a license can void what an operator has signed.
-  const isVoided = arrived !== undefined && ["network", "device", "defaults", "rule"].includes(difference.type);
+  const isVoided =
+    arrived !== undefined && ["network", "device", "failover", "defaults", "rule"].includes(difference.type);
   return { record, revoked: isVoided ? "license" : undefined };
 }
 
@@ -45,7 +46,7 @@ function recordBehind(
   const rename = statements.findLast((one) => policySubjectOf(one.id).startsWith("name:"));
   if (type === "rule") return newlyInForce(`rule:${id}`, `proxy:${id}`) ?? rename ?? indirect(`rule:${id}`);
   if (type === "network") return newlyInForce(`network:${id}`, `name:${id}`) ?? indirect(`network:${id}`);
-  if (type === "device") return newlyInForce(`device:${id}`) ?? indirect(`device:${id}`);
+  if (type === "device" || type === "failover") return newlyInForce(`${type}:${id}`) ?? indirect(`${type}:${id}`);
   if (["setting", "range", "defaults"].includes(type)) return newlyInForce(`setting:${id}`) ?? revocation;
   if (type === "peer" && action === "created") return decision("admission", id) ?? record;
   if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");

@@ -28,6 +28,7 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   setting: "services.read",
   network: "access.read",
   device: "access.read",
+  failover: "access.read",
   range: "access.read",
   defaults: "access.read",
   rule: "access.read",
@@ -92,6 +93,7 @@ function policySubjects(policy: Policy): Subject[] {
       settings: JSON.stringify(settings),
       record: undefined,
     })),
+    ...policy.failovers.map((failover) => subjectOf("failover", failover)),
     ...policy.rules.map((rule) => subjectOf("rule", rule)),
     ...(policy.changedAt(APPROVALS_REQUIRED) > 0
       ? [{ type: "setting", id: "approvals", settings: "{}", record: undefined }]

@@ -15,6 +15,7 @@ import { conflictHandlers } from "../policy/conflicts.ts";
 import { deviceDefaultsHandlers } from "../policy/device-files.ts";
 import { deviceStateHandlers } from "../policy/device-states.ts";
 import { deviceHandlers } from "../policy/devices.ts";
+import { failoverHandlers } from "../policy/failovers.ts";
 import { networkHandlers } from "../policy/networks.ts";
 import { traceHandlers } from "../policy/trace.ts";
 import { atPrimary } from "../relaying/primary.ts";
@@ -60,6 +61,7 @@ const HANDLERS: Handlers = {
   ...deviceHandlers,
   ...deviceDefaultsHandlers,
   ...deviceStateHandlers,
+  ...failoverHandlers,
   ...conflictHandlers,
   ...approvalHandlers,
   ...checkHandlers,

@@ -123,10 +123,12 @@ export function deviceFrom(peer: LocalPeer, device: DeviceValue & Authored, now:
     ...(gateway === undefined ? [] : [fault("device_without_gateway", { detail: gateway })]),
   ];
   const problem = faults[0]?.facts.detail;
+  const sessionPeer = peer.policy.sessions.gatewayOf(device);
   return {
     ...(device as unknown as Device),
     ...peer.policy.originOfDevice(device.name),
     is_expired,
+    session_peer_id: sessionPeer === device.peer_id ? undefined : sessionPeer,
     etag: etagFor(peer, device),
     faults,
     problem,
@@ -168,7 +170,7 @@ function fitting(devices: readonly Device[]): Device[] {
 
 /** Only its gateway knows a device's handshakes and traffic. */
 async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue[]) {
-  const isOwn = ({ peer_id }: DeviceValue) => peer_id === call.peer().identity.peerId;
+  const isOwn = (device: DeviceValue) => call.peer().policy.sessions.gatewayOf(device) === call.peer().identity.peerId;
   const ask = () => askDataplane(call, (dataplane) => dataplane.devices({})).catch(() => undefined);
   const report: DeviceReport | undefined = devices.some(isOwn) ? await ask() : undefined;
   const byKey = new Map(report?.peers.map(({ public_key, ...status }) => [public_key, status]));
@@ -180,7 +182,10 @@ async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue
 const ANNOUNCEMENT = { limitMs: 5_000, pollMs: 100 } as const;
 
 /** Waits while a member has said nothing of its data plane. */
-async function announcementOf({ peer, context: { clock } }: Call<"putDevice">, id: PeerId): Promise<void> {
+export async function announcementOf(
+  { peer, context: { clock } }: Pick<Call<"putDevice">, "peer" | "context">,
+  id: PeerId,
+): Promise<void> {
   const endsAt = clock.elapsedMs() + ANNOUNCEMENT.limitMs;
   const isAwaited = (body = peer().bodyOf(id)) => body !== undefined && body.pegasus === undefined;
   while (isAwaited() && clock.elapsedMs() < endsAt)

@@ -14,6 +14,7 @@ export interface ScriptedDataplane {
   /** Its answer to every trace. */
   trace?: Trace | undefined;
   /** The last ones that the agent sent. */
+  deviceKey?: string;
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
   /** Ends the agent's connection, and has this report from then on. */
@@ -41,11 +42,15 @@ const OBSERVATION = { observed_at: "2026-01-01T00:00:00Z", flows_at_most: 1_000,
 
 export function startScriptedDataplane(path: string, report: GatewayReport | undefined): ScriptedDataplane {
   const sockets = new Set<Socket>();
-  const answer = (method: string, params: Pick<ScriptedDataplane, "plan" | "twins">): object | undefined => {
+  const answer = (
+    method: string,
+    params: Pick<ScriptedDataplane, "plan" | "twins"> & { private_key?: string },
+  ): object | undefined => {
     if (method === "identity") return IDENTITY;
     if (method === "apply") dataplane.plan = params.plan;
     if (method === "apply" || method === "observe") return OBSERVATION;
     if (method === "repairs") return dataplane.report && dataplane.repairs;
+    if (params?.private_key !== undefined) dataplane.deviceKey = params.private_key;
     if (method === "devices" && dataplane.devicePort !== undefined)
       return { port: dataplane.devicePort, peers: [], ...dataplane.deviceReport };
     if (method === "trace") return dataplane.trace;

@@ -2,6 +2,7 @@ import type { DeviceInput } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { readName } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
+import { shareKeyIfSeveral } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { warnIfReinstated } from "../../devices/warnings.ts";
@@ -35,6 +36,7 @@ export default class DevicesAdd extends ClusterCommand {
       });
     const keys = flags["public-key"] === undefined ? createDeviceKeys() : undefined;
     const input = { public_key: keys?.public_key, ...deviceFieldsFrom(given, peers) } as DeviceInput;
+    await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
       name,
       privateKey: keys?.privateKey,

@@ -2,6 +2,7 @@ import { createDeviceKeys } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
+import { shareKeyIfSeveral } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { gatewayWarnings, warn, warnIfReinstated } from "../../devices/warnings.ts";
@@ -41,6 +42,7 @@ export default class DevicesUpdate extends ClusterCommand {
     if (Object.keys(fields).length === 0)
       throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
     const kept = { peer_id, public_key, address, network, groups, dns, endpoint, expires_at };
+    await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
       name,
       privateKey: keys?.privateKey,

@@ -1,5 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { oldPeersDeleteFlags } from "../../flags/deprecated.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
@@ -43,6 +44,7 @@ export default class PeersDelete extends ClusterCommand {
     for (const network of (await unlessUnavailable(client.allNetworks())) ?? [])
       if (network.peer_ids.includes(peer.id))
         say(`Warning: the network ${network.name} loses ${network.peer_ids.length > 1 ? "a" : "its only"} gateway.`);
+    await warnIfKeyIsShared(client, peer.id, peer.name);
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     const revoked = await session.client.deletePeer(peer.id, flags.reason);
     savePeers(session, await session.client.allPeers());

@@ -3,6 +3,7 @@ import { type Client, ConnectionError, type Peer } from "@arctic/agent/client";
 import { type Configuration, reasonForReplacing } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { readConfiguration, readHistory } from "../../history/configuration.ts";
 import { type Legacy, legaciesIn, legacyOfMember, replacementPlan } from "../../history/replacement-plan.ts";
 import { carryOut } from "../../history/steps.ts";
@@ -44,6 +45,7 @@ export default class PeersReplace extends ClusterCommand {
     const name = String(legacy.settings.name);
     const heir = given === undefined ? "a new host" : `${given.name} (${given.id})`;
     const revocation = isMember ? " This revokes it permanently." : "";
+    await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
     await confirm(oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`), flags);
     if (isMember) {
       await client.deletePeer(legacy.id as Peer["id"], reasonForReplacing(name));

@@ -57,6 +57,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
   if (hasDevices) parts.push(deviceParts(table, site, exitPolicy));
+  if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(config));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   return staged(parts, bystanderExemptions(links));
 }
@@ -77,6 +78,14 @@ export function keptTable({ legs }: RouteTable): TableParts | undefined {
 
 /** Keeps the open connections of former workers that run in the host's namespace. */
 const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };
+
+/**
+ * Lets WireGuard answer a device only from the address that the device has dialled. When a shared address leaves this host,
+ * WireGuard sends from the host's own address. The device would roam to that address, and never fail over again.
+ */
+function sharedAddressParts({ devicePort = 0 }: HostConfig): TableParts {
+  return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };
+}
 
 function staged(parts: readonly TableParts[], exemptions?: Exemptions): TableParts {
   const { sets, chains } = joinedParts(parts);

@@ -97,7 +97,7 @@ export const STAGES = [
     hook: "output",
     type: "route",
     priority: LAST,
-    steps: [BYSTANDERS, "own_outside", "own_sent", "veth_own_return", "own_untracked_return"],
+    steps: [BYSTANDERS, "device_shared_address", "own_outside", "own_sent", "veth_own_return", "own_untracked_return"],
   },
   {
     name: "postrouting_first",

@@ -1,0 +1,63 @@
+import { wireguardPublicKey } from "@arctic/core/access";
+import type { DataplaneClient } from "@arctic/dataplane";
+import type { Clock } from "../host/clock.ts";
+import type { AnnouncedKeys, GatewayKeyState } from "./gateway-keys.ts";
+import { HeardDevices } from "./heard-devices.ts";
+
+type Link = Pick<DataplaneClient, "devices">;
+
+/** Keeps the data plane's key for devices up to date. Within a failover, it also watches which devices send to this gateway. */
+export class DeviceSync {
+  /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
+  service: { readonly public_key: string; readonly port: number } | undefined;
+  readonly #keys: () => GatewayKeyState;
+  readonly #clock: Pick<Clock, "now">;
+  readonly #heard = new HeardDevices();
+  /** The keys as of the data plane's last answer. */
+  #offered: GatewayKeyState | undefined;
+  /** False if the data plane is too old for a failover. */
+  #canShare = false;
+
+  constructor(keys: () => GatewayKeyState, clock: Pick<Clock, "now">) {
+    this.#keys = keys;
+    this.#clock = clock;
+  }
+
+  /** Whether the data plane serves devices with the key of a failover. */
+  get isShared(): boolean {
+    return this.#offered?.isShared === true && this.#canShare && this.service !== undefined;
+  }
+
+  /** The field `device_keys` of this peer's record. `undefined` until the data plane has answered; `null` if it cannot share a key. */
+  get announced(): AnnouncedKeys | null | undefined {
+    return this.#offered && (this.#canShare ? this.#offered.announced : null);
+  }
+
+  isHeard(publicKey: string): boolean {
+    return this.isShared && this.#heard.has(publicKey, this.#clock.now());
+  }
+
+  /** Call this after each connect: the data plane may be another one. */
+  reset(): void {
+    this.#offered = undefined;
+    this.service = undefined;
+  }
+
+  /** Sends the key if the keys have changed, and then returns true. After a failure, the next call tries again. */
+  async offerKey(link: Link): Promise<boolean> {
+    const keys = this.#keys();
+    if (keys === this.#offered) return false;
+    const report = await link.devices({ private_key: keys.privateKey.toString("base64url") }).catch(() => undefined);
+    if (report === undefined) return false;
+    this.#offered = keys;
+    this.#canShare = report.can_share === true;
+    this.service =
+      report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;
+    return true;
+  }
+
+  async watch(link: Link): Promise<void> {
+    const report = this.isShared ? await link.devices({}).catch(() => undefined) : undefined;
+    if (report !== undefined) this.#heard.note(report, this.#clock.now());
+  }
+}

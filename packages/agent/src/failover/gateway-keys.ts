@@ -1,0 +1,120 @@
+/**
+ * Chooses the key with which this gateway serves devices, and passes it on within a failover. The sealed keys travel in peer
+ * records. A gateway also seals the key for itself, so it keeps the key through restarts, restores and the sender's revocation.
+ */
+import { createHash } from "node:crypto";
+import type { ClusterNode, Identity, PeerBody, PeerId } from "@arctic/core";
+import {
+  type Failover,
+  failoverOf,
+  openDeviceKey,
+  type Policy,
+  sealDeviceKey,
+  wireguardPublicKey,
+} from "@arctic/core/access";
+import * as z from "zod";
+
+const key = z.string().regex(/^[\w-]{43}$/);
+
+const announcedKeysSchema = z.object({
+  /** The public key with which the peer serves devices outside a failover. */
+  own_key: key,
+  /** Other gateways encrypt to this key. Its private half never leaves the peer. */
+  transfer_key: key,
+  /** The private key of the peer's failover, by recipient. */
+  sealed: z.record(z.string(), z.string()),
+});
+
+/** The field `device_keys` of a peer's record. It is absent if the peer's agent or data plane cannot share a key. */
+export type AnnouncedKeys = z.infer<typeof announcedKeysSchema>;
+
+export function announcedKeysOf(body: PeerBody | undefined): AnnouncedKeys | undefined {
+  return announcedKeysSchema.safeParse((body as { readonly device_keys?: unknown } | undefined)?.device_keys).data;
+}
+
+/** The records that a gateway's keys follow from. */
+export interface KeySource {
+  /** The failover that lists this gateway. */
+  readonly failover: Failover | undefined;
+  /** Returns `undefined` for a peer that is not a member. */
+  readonly bodyOfMember: (peer: PeerId) => PeerBody | undefined;
+}
+
+/** The part of `LocalPeer` that has those records. */
+interface RecordReader {
+  readonly identity: Identity;
+  readonly node: ClusterNode;
+  readonly policy: Policy;
+  bodyOf(peer: PeerId): PeerBody | undefined;
+}
+
+export function keySourceOf(reader: RecordReader): KeySource {
+  const self = reader.identity.peerId;
+  return {
+    failover: failoverOf(reader.policy.failovers, self),
+    bodyOfMember: (peer) => (peer === self || reader.node.peers.isMember(peer) ? reader.bodyOf(peer) : undefined),
+  };
+}
+
+export interface GatewayKeyState {
+  /** Secret. Only the data plane gets it. */
+  readonly privateKey: Buffer;
+  /** Whether `privateKey` is the key of a failover. */
+  readonly isShared: boolean;
+  readonly announced: AnnouncedKeys;
+}
+
+/** Pure, apart from a cache: the agent asks every second, and X25519 takes milliseconds. */
+export class GatewayKeys {
+  readonly #self: PeerId;
+  readonly #ownKey: Buffer;
+  readonly #transferSecret: Buffer;
+  #last: { readonly input: string; readonly state: GatewayKeyState } | undefined;
+
+  /** @param ownKey the private key with which this gateway serves devices outside a failover */
+  constructor(identity: Identity, ownKey: Buffer) {
+    this.#self = identity.peerId;
+    this.#ownKey = ownKey;
+    // This is a second key, because the gateways of an earlier failover may know the first.
+    this.#transferSecret = createHash("sha256").update("arctic/transfer-key/v1\0").update(identity.secretKey).digest();
+  }
+
+  stateFrom({ failover, bodyOfMember }: KeySource): GatewayKeyState {
+    const gateways = (failover?.peer_ids ?? []).flatMap((peer): Gateway[] => {
+      const keys = announcedKeysOf(bodyOfMember(peer));
+      return keys === undefined ? [] : [{ peer, keys }];
+    });
+    const input = JSON.stringify([failover?.public_key, gateways]);
+    if (this.#last?.input !== input) this.#last = { input, state: this.#derive(failover?.public_key, gateways) };
+    return this.#last.state;
+  }
+
+  #derive(publicKey: string | undefined, gateways: readonly Gateway[]): GatewayKeyState {
+    const own = { own_key: wireguardPublicKey(this.#ownKey), transfer_key: wireguardPublicKey(this.#transferSecret) };
+    const shared = publicKey === own.own_key ? this.#ownKey : this.#received(publicKey, gateways);
+    if (publicKey === undefined || shared === undefined)
+      return { privateKey: this.#ownKey, isShared: false, announced: { ...own, sealed: {} } };
+    const sealed = gateways.flatMap(({ peer: recipient, keys }) => {
+      const ends = { sender: this.#self, recipient, ownSecret: this.#transferSecret, otherKey: keys.transfer_key };
+      const text = sealDeviceKey({ ...ends, publicKey }, shared);
+      return text === undefined ? [] : [[recipient, text]];
+    });
+    return { privateKey: shared, isShared: true, announced: { ...own, sealed: Object.fromEntries(sealed) } };
+  }
+
+  #received(publicKey: string | undefined, gateways: readonly Gateway[]): Buffer | undefined {
+    if (publicKey === undefined) return undefined;
+    for (const { peer: sender, keys } of gateways) {
+      const sealed = keys.sealed[this.#self];
+      const ends = { sender, recipient: this.#self, ownSecret: this.#transferSecret, otherKey: keys.transfer_key };
+      const opened = sealed === undefined ? undefined : openDeviceKey({ ...ends, publicKey }, sealed);
+      if (opened !== undefined) return Buffer.from(opened);
+    }
+    return undefined;
+  }
+}
+
+interface Gateway {
+  readonly peer: PeerId;
+  readonly keys: AnnouncedKeys;
+}

@@ -1,0 +1,82 @@
+/** The steps that make a cluster's failovers match the section `failovers` of a compose file. */
+import { type Client, differencesOf, type Failover } from "@arctic/agent/client";
+import type { PeerId } from "@arctic/core";
+
+/** The file has no key: a new failover takes its first gateway's, and an existing one keeps its own. */
+export interface ComposeFailover {
+  readonly name: string;
+  readonly peers: readonly string[];
+}
+
+export type FailoverStep =
+  | {
+      readonly type: "put_failover";
+      readonly name: string;
+      readonly peers: readonly string[];
+      readonly etag: string | undefined;
+      readonly differs: readonly string[];
+      /** True if a gateway gets the key. */
+      readonly isGranting: boolean;
+    }
+  | { readonly type: "delete_failover"; readonly name: string; readonly etag: string };
+
+/** A file without the section leaves the failovers alone. `unlisted` names those that are not in the section and stay. */
+export function planFailovers(
+  {
+    failovers: wanted,
+    peers,
+  }: {
+    readonly failovers?: readonly ComposeFailover[] | undefined;
+    readonly peers: readonly { readonly name: string }[];
+  },
+  present: readonly Failover[],
+  idOf: (peer: string) => string | undefined,
+  isPruning: boolean,
+): { readonly steps: FailoverStep[]; readonly unlisted: string[] } {
+  if (wanted === undefined) return { steps: [], unlisted: [] };
+  const nameOf = (id: string) => peers.find(({ name }) => idOf(name) === id)?.name ?? id;
+  const puts = wanted.flatMap(({ name, peers: gateways }): FailoverStep[] => {
+    const current = present.find((one) => one.name === name);
+    const before: readonly string[] = current?.peer_ids ?? [];
+    const after = gateways.map((peer) => idOf(peer) ?? peer);
+    const differs = current === undefined ? [] : differencesOf({ peer_ids: before }, { peer_ids: after }, nameOf);
+    if (current !== undefined && differs.length === 0) return [];
+    const isGranting = after.some((id) => !before.includes(id));
+    return [{ type: "put_failover", name, peers: gateways, etag: current?.etag, differs, isGranting }];
+  });
+  const others = present.filter(({ name }) => !wanted.some((one) => one.name === name));
+  if (!isPruning) return { steps: puts, unlisted: others.map(({ name }) => `failover ${name}`) };
+  const deletions = others.map(({ name, etag }): FailoverStep => ({ type: "delete_failover", name, etag }));
+  return { steps: [...deletions, ...puts], unlisted: [] };
+}
+
+/** @param writer has the step's condition */
+export async function applyFailoverStep(
+  writer: Client,
+  step: FailoverStep,
+  idOf: (peer: string) => PeerId,
+): Promise<void> {
+  if (step.type === "delete_failover") await writer.deleteFailover(step.name);
+  else await writer.putFailover(step.name, { peer_ids: step.peers.map(idOf) });
+}
+
+export function failoverStepText(step: FailoverStep): string {
+  if (step.type === "delete_failover")
+    return `delete failover ${step.name}: it is not in the file. Its gateways may still know its private key`;
+  const verb = step.etag === undefined ? "create" : "update";
+  return `${verb} failover ${step.name}: ${step.peers.join(",")} share the private key for devices`;
+}
+
+/** The section for an exported file, without the gateways that are not members. */
+export function exportedFailovers(
+  failovers: readonly Failover[],
+  nameById: ReadonlyMap<string, string>,
+  leaveOut: (what: string) => void,
+): ComposeFailover[] {
+  return failovers.flatMap(({ name, peer_ids }) => {
+    for (const id of peer_ids.filter((one) => !nameById.has(one)))
+      leaveOut(`the gateway ${id} of the failover ${name}, because it is no member`);
+    const peers = peer_ids.flatMap((id) => nameById.get(id) ?? []);
+    return peers.length === 0 ? [] : [{ name, peers }];
+  });
+}

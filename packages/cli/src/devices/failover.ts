@@ -1,0 +1,117 @@
+/** Decides and explains which gateways share a key for devices. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, type Client, type Failover, type Peer } from "@arctic/agent/client";
+import { failoverOf, readName } from "@arctic/core/access";
+import { EXIT, Failure } from "../host/failure.ts";
+import { pickPeer } from "../session/pick.ts";
+import { say } from "../view/output.ts";
+import { oneLine, table } from "../view/table.ts";
+
+type PeerId = Peer["id"];
+type NamedPeers = readonly Pick<Peer, "id" | "name">[];
+
+/** The key usually arrives within a second. */
+const KEY_WAIT = { limitMs: 10_000, pollMs: 200 } as const;
+
+/** The gateways in a list of names or ids with commas between them. A peer's name may contain a comma itself. */
+export function pickGateways(peers: readonly Peer[], text: string): PeerId[] {
+  const parts = peers.some(({ name }) => name === text.trim()) ? [text] : text.split(",");
+  return [...new Set(parts.map((part) => pickPeer(peers, part.trim()).id))];
+}
+
+/** Signs that these gateways share a key, unless they do already. They join the failover that lists one of them. */
+export async function shareKey(
+  client: Client,
+  peers: NamedPeers,
+  gateways: readonly PeerId[],
+  force = false,
+): Promise<Failover> {
+  const all = await client.allFailovers();
+  const [before] = gateways.flatMap((id) => failoverOf(all, id) ?? []);
+  const added = gateways.filter((id) => before?.peer_ids.includes(id) !== true);
+  if (before !== undefined && added.length === 0) return before;
+  const name = before?.name ?? freeName(namesOf(gateways.slice(0, 1), peers).toLowerCase(), all);
+  const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
+  const peer_ids = [...(before?.peer_ids ?? []), ...added];
+  const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainOldAgent);
+  const failover = await withKeyDelivered(client, signed);
+  const recipients = added.filter((id) => id !== failover.key_owner_id);
+  const lines = [
+    `${namesOf(peer_ids, peers)} serve each other's devices. For that, the private key for devices goes to ${namesOf(recipients, peers)}, encrypted.`,
+    "A device fails over only if its endpoint is an address that moves between these gateways.",
+    ...failover.without_key.map(({ reason }) => `Warning: ${reason}.`),
+  ];
+  for (const line of lines) say(oneLine(line));
+  return failover;
+}
+
+/** For `--peer` of a device: naming several gateways is the decision that they share a key. */
+export async function shareKeyIfSeveral(
+  client: Client,
+  peers: readonly Peer[],
+  text: string | undefined,
+): Promise<void> {
+  const gateways = text === undefined ? [] : pickGateways(peers, text);
+  if (gateways.length > 1) await shareKey(client, peers, gateways);
+}
+
+/** Takes a gateway out of its failover. Deletes the failover if no gateway needs it any longer. */
+export async function removeGateway(client: Client, failover: Failover, gateway: PeerId): Promise<void> {
+  const peer_ids = failover.peer_ids.filter((id) => id !== gateway);
+  const writer = client.ifMatch(failover.etag);
+  if (peer_ids.every((id) => id === failover.key_owner_id)) await writer.deleteFailover(failover.name);
+  else await writer.putFailover(failover.name, { peer_ids });
+}
+
+/** The warning for a gateway that leaves a failover, in whatever way. */
+export function keptKeyWarning(gateway: string): string {
+  return `${gateway} may still know the private key for devices, and can pose as their gateway. If you do not trust it, change the key: see "Two gateways" in docs/devices.md.`;
+}
+
+/** Prints {@link keptKeyWarning} if the peer is in a failover. A failed read does not throw. */
+export async function warnIfKeyIsShared(client: Client, id: string, name: string): Promise<void> {
+  const failovers = await client.allFailovers().catch(() => []);
+  if (failoverOf(failovers, id as PeerId) !== undefined) say(oneLine(`Warning: ${keptKeyWarning(name)}`));
+}
+
+export function failoversTable(failovers: readonly Failover[], peers: NamedPeers): string {
+  if (failovers.length === 0) return "No devices fail over. To change that: arctic devices failover GATEWAY,GATEWAY";
+  return table<Failover>(
+    [
+      { head: "name", cell: ({ name }) => name },
+      { head: "gateways", cell: ({ peer_ids }) => namesOf(peer_ids, peers) },
+      { head: "problem", cell: ({ without_key }) => without_key.map(({ reason }) => reason).join("; ") },
+    ],
+    failovers,
+  );
+}
+
+export function namesOf(ids: readonly PeerId[], peers: NamedPeers): string {
+  return ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(", ");
+}
+
+/** A new failover is named after its first gateway, if possible. */
+function freeName(gateway: string, taken: readonly Failover[]): string {
+  const stem = readName(gateway).ok && readName(`${gateway}-100`).ok ? gateway : "gateways";
+  for (let count = 1; ; count += 1) {
+    const name = count === 1 ? stem : `${stem}-${count}`;
+    if (!taken.some((one) => one.name === name)) return name;
+  }
+}
+
+async function withKeyDelivered(client: Client, signed: Failover): Promise<Failover> {
+  const endsAt = Date.now() + KEY_WAIT.limitMs;
+  let failover = signed;
+  while (failover.without_key.length > 0 && Date.now() < endsAt) {
+    await sleep(KEY_WAIT.pollMs);
+    failover = (await client.allFailovers()).find(({ name }) => name === signed.name) ?? failover;
+  }
+  return failover;
+}
+
+function explainOldAgent(error: unknown): never {
+  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
+  throw new Failure(EXIT.general, "NOT_FOUND", "the answering peer is older than 0.5, and knows no failover.", {
+    next: "Upgrade it and the gateways first.",
+  });
+}
