@@ -306,7 +306,7 @@ describe("a splice", () => {
     const descriptor = readlinkSync(`/proc/self/fd/${fd}`);
     const flow = { attach: () => {}, end: () => {}, reset: () => {}, consume: () => {} } as unknown as Flow;
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
-    const { handler } = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(), watcher });
+    const handler = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(), watcher });
     const end = endOf(client);
     handler.ended(false);
     handler.reset("cancelled");

@@ -100,7 +100,7 @@ export class Entry {
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
-      splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow).handler),
+      splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow)),
       looped: (service, { destination }) => metrics.reportLoop(service, formatEndpoint(destination)),
       connected: (service, { destination }, mark) => this.#evidence.connectedFirst(service, destination, mark),
       failed: (service, request, code, afterMs) => {
@@ -270,7 +270,14 @@ export class Entry {
       endpoint: { watch: this.#options.endpoints, host: request.source.address.value },
       watcher: this.#options.flowLog?.watched(request, watcher) ?? watcher,
     });
-    const flow: EntryFlow = { service, request, client, open, isConnected: false, reset: (code) => splice.reset(code) };
+    const flow: EntryFlow = {
+      service,
+      request,
+      client,
+      open,
+      isConnected: false,
+      reset: (code) => splice.resetBoth(code),
+    };
     this.#flows.add(flow);
     return splice;
   }

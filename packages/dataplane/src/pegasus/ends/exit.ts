@@ -13,9 +13,10 @@ import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { HalfOpenResets } from "../liveness/half-open-resets.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { FairShares } from "../shares/fair-shares.ts";
+import type { DialSource } from "../splice/dial.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import { type DialSource, Splice, type SpliceEnd } from "../splice/splice.ts";
+import { Splice, type SpliceEnd } from "../splice/splice.ts";
 import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import { FTP_PORT, mappingFtp } from "./ftp.ts";
 import type { HostAddresses } from "./host-addresses.ts";
@@ -60,7 +61,7 @@ export class Exit {
   apply(plan: PegasusPlan): void {
     this.#filter = createFlowFilter(plan, this.#options.host);
     for (const flow of [...this.#flows]) {
-      if (this.#filter(flow.request, flow.linkFingerprint).type !== "carried") flow.splice.reset("not_admitted");
+      if (this.#filter(flow.request, flow.linkFingerprint).type !== "carried") flow.splice.resetBoth("not_admitted");
     }
   }
 
@@ -69,7 +70,7 @@ export class Exit {
   }
 
   resetAll(): void {
-    for (const flow of [...this.#flows]) flow.splice.reset("stopping");
+    for (const flow of [...this.#flows]) flow.splice.resetBoth("stopping");
   }
 
   /**

@@ -15,7 +15,7 @@ export class FlowLog {
     const startedAt = performance.now();
     const bytes = { in: 0, out: 0 };
     return {
-      connected: watcher.connected,
+      connected: () => watcher.connected(),
       fromSocket: (more) => {
         bytes.in += more;
         watcher.fromSocket(more);

@@ -6,6 +6,8 @@ import type { LastError, ServiceCounts } from "./worker-counts.ts";
 
 /** Counts the flows of one worker by service, since the worker started. Only `flowsOpen` can decrease. */
 
+type FlowEvents = Pick<SpliceWatcher, "connected" | "finished">;
+
 export class FlowMetrics {
   readonly #countsByKey = new Map<string, ServiceCounts>();
   #unmatchedFlows = 0;
@@ -23,39 +25,12 @@ export class FlowMetrics {
 
   /** Counts the final outcome of a connection attempt. */
   countConnect(service: ServiceEnd, outcome: ConnectOutcome): void {
-    const { connects } = this.#countsOf(service);
-    connects[outcome] = (connects[outcome] ?? 0) + 1;
+    addOutcome(this.#countsOf(service), outcome);
   }
 
   /** Counts a new flow. The returned watcher counts its bytes and its outcome, and passes the events on to `next`. */
-  countFlow(service: ServiceEnd, next: Pick<SpliceWatcher, "connected" | "finished">): SpliceWatcher {
-    const counts = this.#countsOf(service);
-    counts.flowsOpen += 1;
-    counts.flowsTotal += 1;
-    let isCounted = false;
-    const count = (outcome: ConnectOutcome): void => {
-      if (!isCounted) this.countConnect(service, outcome);
-      isCounted = true;
-    };
-    const fromClient = (bytes: number): void => {
-      counts.bytesIn += bytes;
-    };
-    const fromServer = (bytes: number): void => {
-      counts.bytesOut += bytes;
-    };
-    return {
-      connected: () => {
-        count("connected");
-        next.connected();
-      },
-      fromSocket: service.role === "entry" ? fromClient : fromServer,
-      toSocket: service.role === "entry" ? fromServer : fromClient,
-      finished: (reason) => {
-        counts.flowsOpen -= 1;
-        count(outcomeOf(reason));
-        next.finished(reason);
-      },
-    };
+  countFlow(service: ServiceEnd, next: FlowEvents): SpliceWatcher {
+    return new CountedFlow(this.#countsOf(service), next);
   }
 
   /** Counts a connection or flow that could not be assigned to a service. */
@@ -85,6 +60,49 @@ export class FlowMetrics {
   #errorNow(text: string): LastError {
     return { at: Date.now(), text: text.slice(0, 1000) };
   }
+}
+
+class CountedFlow implements SpliceWatcher {
+  readonly #counts: ServiceCounts;
+  readonly #next: FlowEvents;
+  #hasOutcome = false;
+
+  constructor(counts: ServiceCounts, next: FlowEvents) {
+    this.#counts = counts;
+    this.#next = next;
+    counts.flowsOpen += 1;
+    counts.flowsTotal += 1;
+  }
+
+  connected(): void {
+    this.#countOutcome("connected");
+    this.#next.connected();
+  }
+
+  fromSocket(bytes: number): void {
+    if (this.#counts.role === "entry") this.#counts.bytesIn += bytes;
+    else this.#counts.bytesOut += bytes;
+  }
+
+  toSocket(bytes: number): void {
+    if (this.#counts.role === "entry") this.#counts.bytesOut += bytes;
+    else this.#counts.bytesIn += bytes;
+  }
+
+  finished(reason: ResetCode | undefined): void {
+    this.#counts.flowsOpen -= 1;
+    this.#countOutcome(outcomeOf(reason));
+    this.#next.finished(reason);
+  }
+
+  #countOutcome(outcome: ConnectOutcome): void {
+    if (!this.#hasOutcome) addOutcome(this.#counts, outcome);
+    this.#hasOutcome = true;
+  }
+}
+
+function addOutcome({ connects }: ServiceCounts, outcome: ConnectOutcome): void {
+  connects[outcome] = (connects[outcome] ?? 0) + 1;
 }
 
 export function zeroCounts({ serviceId, role }: ServiceEnd): Omit<ServiceCounts, "lastRefusal" | "lastLoop"> {

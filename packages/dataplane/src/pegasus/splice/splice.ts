@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
-import { libc, type SocketError } from "../../linux/libc.ts";
 import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
-import { adoptAccepted, fdOf, type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import { adoptAccepted, fdOf, type OnRead } from "../link/node-internals.ts";
 import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { WatchedConnection } from "../liveness/watched-connection.ts";
+import { type DialTarget, ServerDial } from "./dial.ts";
 import { closeWith, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
@@ -28,20 +28,7 @@ export interface SpliceJob {
 
 export type SpliceEnd =
   /** An accepted, paused socket that nothing has read from. Its TCP options come from its listener. */
-  | { readonly type: "accepted"; readonly socket: Socket }
-  | {
-      readonly type: "dial";
-      readonly host: string;
-      readonly port: number;
-      readonly timeoutMs: number;
-      /** If a source is taken, the splice tries the next one. Absent: the kernel chooses the source. */
-      readonly sources?: readonly DialSource[];
-      /** Sets the options of a source's socket before it connects. */
-      readonly prepare?: (fd: number) => void;
-    };
-
-/** Creates a socket and passes on its descriptor. */
-export type DialSource = (take: (socket: number | SocketError) => void) => void;
+  { readonly type: "accepted"; readonly socket: Socket } | ({ readonly type: "dial" } & DialTarget);
 
 export interface SpliceWatcher {
   /** The connection to the destination is established. */
@@ -62,18 +49,17 @@ const READ_BYTES = 4 * SENT_DATA_BYTES;
 /** The most bytes to collect for a socket before they are written. */
 const GATHER_BYTES = 256 * 1024;
 
-type DialEnd = Extract<SpliceEnd, { type: "dial" }>;
-
-/** Errors of a source port that another connection to the same destination still uses, or that is privileged. */
-const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
-
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-export class Splice {
-  /** Handles the events of the flow. */
-  readonly handler: FlowHandler;
-  readonly #job: SpliceJob;
-  /** The constructor sets it. */
+/** A worker holds many idle splices, so a splice needs few closures, and keeps nothing of its dial. */
+export class Splice implements FlowHandler {
+  readonly #flow: Flow;
+  readonly #watcher: SpliceWatcher;
+  readonly #limit: Limiter;
+  readonly #endpoint: SpliceJob["endpoint"];
+  /** Present while the splice connects. */
+  #dial: ServerDial | undefined;
+  /** Set when the state becomes `splicing`. */
   #socket!: Socket;
   readonly #fromSocket: Pacer;
   #gathered: PooledBuffer[] = [];
@@ -91,84 +77,85 @@ export class Splice {
   #nextReadBytes = READ_BYTES;
   #state: "connecting" | "splicing" | "finished";
 
-  constructor(job: SpliceJob) {
-    this.#job = job;
-    const { flow, limit } = job;
+  constructor({ end, flow, watcher, limit, endpoint }: SpliceJob) {
+    this.#flow = flow;
+    this.#watcher = watcher;
+    this.#limit = limit;
+    this.#endpoint = endpoint;
     this.#fromSocket = new Pacer(
       limit,
       (piece) => this.#passToFlow(piece),
       () => this.#passEnd(),
     );
-    this.#state = job.end.type === "dial" ? "connecting" : "splicing";
-    if (job.end.type === "dial") this.#dial(job.end, 0);
-    else {
-      this.#socket = this.#watch(adoptAccepted(job.end.socket, this.#onRead()));
-      this.#startReading();
-    }
-    this.handler = this.#flowHandler();
-    flow.attach(this.handler);
+    this.#state = "connecting";
+    if (end.type === "dial") this.#dial = new ServerDial(end, this.#onRead(), (result) => this.#afterDial(result));
+    else this.#start(adoptAccepted(end.socket, this.#onRead()));
+    flow.attach(this);
   }
 
   /** Resets both the TCP connection and the flow. */
-  reset(code: ResetCode): void {
+  resetBoth(code: ResetCode): void {
     if (this.#state === "finished") return;
-    this.#job.flow.reset(code);
+    this.#flow.reset(code);
     this.#finish(code);
   }
 
-  /** Connects from source number `at`, or from the next one if that is taken. */
-  #dial(end: DialEnd, at: number): void {
-    const dialNext = ({ code = "" }: { readonly code?: string | undefined }): boolean => {
-      const isDue = SOURCE_TAKEN.has(code) && at + 1 < (end.sources?.length ?? 0) && this.#state === "connecting";
-      if (isDue) this.#dial(end, at + 1);
-      return isDue;
-    };
-    const connect = (unwatched: Socket): void => {
-      const socket = this.#watch(unwatched, dialNext);
-      this.#socket = socket;
-      socket.setTimeout(end.timeoutMs, () => this.reset("connect_timeout"));
-      socket.once("connect", () => this.#connected(socket));
-      socket.connect({ host: end.host, port: end.port });
-    };
-    const source = end.sources?.[at];
-    if (source === undefined) connect(plainSocket(this.#onRead()));
-    source?.((socket) => {
-      if (typeof socket !== "number") {
-        // Report it like a failed connect, after the caller has received the splice.
-        if (!dialNext(socket)) setImmediate(() => this.reset("connect_failed"));
-      } else if (this.#state === "connecting") {
-        end.prepare?.(socket);
-        connect(socketFromFd(socket, this.#onRead()));
-      } else libc().close(socket);
-    });
-    // It stands in until the source has a socket.
-    this.#socket ??= plainSocket(this.#onRead());
+  accepted(): void {
+    this.#watcher.connected();
   }
 
-  #connected(socket: Socket): void {
-    if (this.#state !== "connecting") return;
-    socket.setTimeout(0);
-    this.#state = "splicing";
-    this.#job.flow.accept();
-    this.#job.watcher.connected();
-    prepareLanSocket(fdOf(socket) ?? -1);
-    this.#startReading();
+  data(bytes: Buffer, giveBack = keep): void {
+    this.#gather({ bytes, giveBack });
+  }
+
+  ended(isBroken: boolean): void {
+    if (isBroken) this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
+    else this.#endSocket();
+  }
+
+  reset(code: ResetCode): void {
+    this.#finish(code);
+  }
+
+  reported(): void {
+    this.#watched?.afterReport();
+  }
+
+  writable(): void {
+    this.#isFlowFull = false;
+    this.#resumeIfClear();
+  }
+
+  #afterDial(result: Socket | ResetCode): void {
+    if (typeof result === "string") {
+      this.resetBoth(result);
+      return;
+    }
+    this.#dial = undefined;
+    prepareLanSocket(fdOf(result) ?? -1);
+    this.#start(result);
+    this.#flow.accept();
+    this.#watcher.connected();
     this.#writeGathered();
-    if (this.#hasFlowEnded) socket.end();
+    if (this.#hasFlowEnded) result.end();
   }
 
-  #startReading(): void {
-    const { endpoint, flow } = this.#job;
-    this.#watched = endpoint?.watch.add(this.#socket, flow, endpoint.host);
-    this.#receiveBuffer = new ReceiveBuffer(this.#socket, this.#job.limit.bitsPerSecond);
-    this.#socket.resume();
+  #start(socket: Socket): void {
+    this.#socket = socket;
+    this.#state = "splicing";
+    socket.on("error", () => this.#break());
+    socket.on("end", () => this.#socketEnded());
+    socket.on("close", () => this.#socketClosed());
+    this.#watched = this.#endpoint?.watch.add(socket, this.#flow, this.#endpoint.host);
+    this.#receiveBuffer = new ReceiveBuffer(socket, this.#limit.bitsPerSecond);
+    socket.resume();
   }
 
   #onRead(): OnRead {
     return {
       buffer: readBuffer,
       nextBytes: () => {
-        this.#nextReadBytes = this.#job.flow.readBytes ?? READ_BYTES;
+        this.#nextReadBytes = this.#flow.readBytes ?? READ_BYTES;
         return this.#nextReadBytes;
       },
       callback: (length, buffer) => this.#read(length, buffer),
@@ -176,30 +163,13 @@ export class Splice {
     };
   }
 
-  /**
-   * Watches a socket for errors and its end. If `recover` returns true, it has replaced the socket, whose close is then
-   * ignored.
-   */
-  #watch(socket: Socket, recover?: (error: NodeJS.ErrnoException) => boolean): Socket {
-    let isOurs = true;
-    socket.on("error", (error: NodeJS.ErrnoException) => {
-      isOurs = recover?.(error) !== true;
-      if (!isOurs) return;
-      if (this.#state === "connecting") this.reset(connectCodeOf(error));
-      else this.#break();
-    });
-    socket.on("end", () => {
-      if (wasReset(socket)) {
-        socket.destroy(new Error("the other side reset the connection"));
-        return;
-      }
-      this.#watched?.afterEnd();
-      this.#fromSocket.end();
-    });
-    socket.on("close", () => {
-      if (isOurs) this.#socketClosed();
-    });
-    return socket;
+  #socketEnded(): void {
+    if (wasReset(this.#socket)) {
+      this.#socket.destroy(new Error("the other side reset the connection"));
+      return;
+    }
+    this.#watched?.afterEnd();
+    this.#fromSocket.end();
   }
 
   /** Passes on what was read. Returns false to pause the socket. The next read overwrites the buffer. */
@@ -207,8 +177,8 @@ export class Splice {
     if (this.#state === "finished") return false;
     this.#watched?.afterRead();
     const piece = buffers.copy(buffer.subarray(0, length));
-    this.#job.watcher.fromSocket(length);
-    this.#receiveBuffer?.afterRead(length, this.#job.limit.bitsPerSecond);
+    this.#watcher.fromSocket(length);
+    this.#receiveBuffer?.afterRead(length, this.#limit.bitsPerSecond);
     // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
     this.#fromSocket.push(piece);
     this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;
@@ -216,7 +186,7 @@ export class Splice {
   }
 
   #passToFlow({ bytes, giveBack }: PooledBuffer): void {
-    this.#isFlowFull = !this.#job.flow.write(bytes, giveBack);
+    this.#isFlowFull = !this.#flow.write(bytes, giveBack);
     if (!this.#isFlowFull) this.#resumeIfClear();
   }
 
@@ -233,11 +203,11 @@ export class Splice {
   #break(): void {
     this.#isBroken = true;
     this.#stopWatching();
-    for (const { bytes } of this.#gathered) this.#job.flow.consume(bytes.length);
+    for (const { bytes } of this.#gathered) this.#flow.consume(bytes.length);
     this.#gathered = [];
     this.#gatheredBytes = 0;
     // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
-    if (this.#fromSocket.hasEnded) setTimeout(() => this.reset("cancelled"), TIMERS.lastBytesMs).unref();
+    if (this.#fromSocket.hasEnded) setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesMs).unref();
     this.#fromSocket.end();
     this.#finishIfBroken();
   }
@@ -248,7 +218,7 @@ export class Splice {
   }
 
   #passEnd(): void {
-    this.#job.flow.end(this.#isBroken);
+    this.#flow.end(this.#isBroken);
     this.#finishIfBroken();
   }
 
@@ -256,36 +226,18 @@ export class Splice {
     if (this.#state === "finished" || this.#isBroken) return;
     // Both directions ended and the kernel has accepted all data. Otherwise, the socket was closed early.
     if (this.#hasFlowEnded && this.#socket.readableEnded) this.#finish(undefined);
-    else this.reset("cancelled");
-  }
-
-  #flowHandler(): FlowHandler {
-    return {
-      accepted: () => this.#job.watcher.connected(),
-      data: (bytes, giveBack = keep) => this.#gather({ bytes, giveBack }),
-      ended: (isBroken) => {
-        if (isBroken) this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
-        else this.#endSocket();
-      },
-      reset: (code) => this.#finish(code),
-      reported: () => this.#watched?.afterReport(),
-      writable: () => {
-        this.#isFlowFull = false;
-        this.#resumeIfClear();
-      },
-    };
+    else this.resetBoth("cancelled");
   }
 
   /** Collects the data of one turn of the event loop into one write. */
   #gather(piece: PooledBuffer): void {
     if (this.#state === "finished") return;
     if (this.#isBroken) {
-      this.#job.flow.consume(piece.bytes.length);
+      this.#flow.consume(piece.bytes.length);
       return;
     }
     this.#gathered.push(piece);
     this.#gatheredBytes += piece.bytes.length;
-    // Keep all data until a socket is connected: the next source address needs another socket.
     if (this.#state === "connecting") return;
     if (this.#gatheredBytes >= GATHER_BYTES) this.#writeGathered();
     else if (!this.#isWriteDue) {
@@ -305,8 +257,8 @@ export class Splice {
     this.#gatheredBytes = 0;
     const written = (error?: Error | null) => {
       for (const { giveBack } of pieces) giveBack();
-      this.#job.flow.consume(bytes);
-      if (!error && this.#state !== "finished") this.#job.watcher.toSocket(bytes);
+      this.#flow.consume(bytes);
+      if (!error && this.#state !== "finished") this.#watcher.toSocket(bytes);
     };
     this.#watched?.beforeWrite();
     this.#socket.cork();
@@ -325,8 +277,9 @@ export class Splice {
         : this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
     if (isWaiting && performance.now() < untilMs)
       setTimeout(() => this.#resetWhenRead(untilMs), TIMERS.lastBytesPollMs);
-    else if (this.#socket.bytesWritten > 0) setTimeout(() => this.reset("cancelled"), TIMERS.lastBytesReadMs);
-    else this.reset("cancelled");
+    else if (this.#state === "splicing" && this.#socket.bytesWritten > 0)
+      setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesReadMs);
+    else this.resetBoth("cancelled");
   }
 
   #endSocket(): void {
@@ -340,37 +293,21 @@ export class Splice {
   }
 
   #stopWatching(): void {
-    if (this.#watched !== undefined) this.#job.endpoint?.watch.remove(this.#watched);
+    if (this.#watched !== undefined) this.#endpoint?.watch.remove(this.#watched);
     this.#watched = undefined;
   }
 
   #finish(reason: ResetCode | undefined): void {
     if (this.#state === "finished") return;
-    const wasConnecting = this.#state === "connecting";
     this.#state = "finished";
     this.#stopWatching();
     this.#gathered = [];
     this.#fromSocket.cancel();
-    if (wasConnecting) this.#socket.destroy();
+    if (this.#dial !== undefined) this.#dial.cancel();
     // An error has already destroyed the socket. Resetting it would emit another error.
     else if (reason !== undefined && !this.#socket.destroyed) resetSocket(this.#socket);
-    this.#job.watcher.finished(reason);
+    this.#watcher.finished(reason);
   }
 }
 
 const closeCleanly = (fd: number): void => closeWith(fd, "end_of_stream");
-
-function connectCodeOf(error: NodeJS.ErrnoException): ResetCode {
-  switch (error.code) {
-    case "ECONNREFUSED":
-      return "connect_refused";
-    case "ETIMEDOUT":
-      return "connect_timeout";
-    case "ENETUNREACH":
-    case "EHOSTUNREACH":
-    // A router of IPv6 has answered "administratively prohibited".
-    case "EACCES":
-      return "connect_unreachable";
-  }
-  return "connect_failed";
-}
