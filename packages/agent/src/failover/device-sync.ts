@@ -10,6 +10,8 @@ type Link = Pick<DataplaneClient, "devices">;
 export class DeviceSync {
   /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
   service: { readonly public_key: string; readonly port: number } | undefined;
+  /** Whether the data plane takes a plan with the fields that `planWithoutDevicePath` removes. */
+  hasDevicePath = false;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
   readonly #heard = new HeardDevices();
@@ -41,6 +43,7 @@ export class DeviceSync {
   reset(): void {
     this.#offered = undefined;
     this.service = undefined;
+    this.hasDevicePath = false;
   }
 
   /** Sends the key if the keys have changed, and then returns true. After a failure, the next call tries again. */
@@ -51,6 +54,7 @@ export class DeviceSync {
     if (report === undefined) return false;
     this.#offered = keys;
     this.#canShare = report.can_share === true;
+    this.hasDevicePath = report.has_device_path === true;
     this.service =
       report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;
     return true;

@@ -16,7 +16,7 @@ import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
-import { planForOldDataplane } from "./plan-from-access.ts";
+import { planForOldDataplane, planWithoutDevicePath } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -196,7 +196,8 @@ export class DataplaneSync {
     const { clock } = this.#options;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const plan = this.#gateway === "unsupported" ? planForOldDataplane(this.#options.plan()) : this.#options.plan();
+      const known = this.#options.devices?.hasDevicePath ? this.#options.plan() : planWithoutDevicePath(this.#options.plan());
+      const plan = this.#gateway === "unsupported" ? planForOldDataplane(known) : known;
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();

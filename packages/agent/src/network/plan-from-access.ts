@@ -61,6 +61,13 @@ export function planForOldDataplane({ access, ...plan }: NetworkPlan): NetworkPl
   return { ...plan, access: { address_sets, matches, captured, networks } };
 }
 
+/** The plan without the fields that a data plane refuses unless it reports `has_device_path`. */
+export function planWithoutDevicePath({ device_endpoints: _, ...plan }: NetworkPlan): NetworkPlan {
+  if (plan.access?.devices === undefined) return plan;
+  const peers = plan.access.devices.peers.map(({ sees_mapped: _, ...peer }) => peer);
+  return { ...plan, access: { ...plan.access, devices: { ...plan.access.devices, peers } } };
+}
+
 /** The plan's part for the devices of this host. `undefined` if it has none. */
 export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
   const { access, devices = [], deviceRange } = policy;

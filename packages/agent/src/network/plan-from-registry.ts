@@ -14,6 +14,8 @@ import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type 
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
 import { withStandbyDevices } from "../failover/plan-standby.ts";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
+import { deviceEndpoints } from "./device-endpoints.ts";
+import { deviceServiceOf } from "./device-files.ts";
 import type { LinkEnd } from "./peer-addresses.ts";
 import { planDevices, planFromAccess } from "./plan-from-access.ts";
 
@@ -71,6 +73,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     services,
     ...given("access", mayCarry && source.sharesDeviceKey ? withStandbyDevices(own, source.policy, source.self) : own),
     cluster_endpoints: clusterEndpoints(source),
+    ...given("device_endpoints", deviceEndpointsIn(source)),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),
   };
@@ -248,8 +251,8 @@ function addressesOf(source: PlanSource, peer: PeerId, body: PeerBody): string[]
 }
 
 /** Connections to these addresses are not captured. So they must be proven by a handshake, not merely announced by a peer. */
-function clusterEndpoints(source: PlanSource): NetworkPlan["cluster_endpoints"] {
-  const endpoints = source.members.flatMap(({ peerId, provenAddresses }) => [
+function clusterEndpoints(source: PlanSource, members = source.members): NetworkPlan["cluster_endpoints"] {
+  const endpoints = members.flatMap(({ peerId, provenAddresses }) => [
     ...provenAddresses.flatMap((text) => parseHostPort(text) ?? []),
     ...dialledEnd(source.linkEndOf(peerId)),
   ]);
@@ -257,6 +260,22 @@ function clusterEndpoints(source: PlanSource): NetworkPlan["cluster_endpoints"] 
     endpoints.filter(({ host }) => isIP(host) !== 0).map((endpoint) => [hostPortText(endpoint), endpoint]),
   );
   return [...byText].sort(([a], [b]) => compareText(a, b)).map(([, { host, port }]) => ({ address: host, port }));
+}
+
+/** `undefined` if there are none. */
+function deviceEndpointsIn(source: PlanSource): NetworkPlan["device_endpoints"] {
+  const { access, devices = [] } = source.policy;
+  const endpoints = deviceEndpoints({
+    access,
+    devices,
+    portOf: (peer) => deviceServiceOf(peerBody(source, peer))?.port,
+    provenAddressesOf: (peer) => {
+      const members = source.members.filter(({ peerId }) => peerId === peer);
+      return clusterEndpoints(source, members).map(({ address }) => address);
+    },
+    resolved: source.resolved,
+  });
+  return endpoints.length === 0 ? undefined : endpoints;
 }
 
 /** A proven host name does not say which address it had then. The link does. */

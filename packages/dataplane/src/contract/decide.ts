@@ -11,6 +11,7 @@ import {
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
 import type { HostFacts } from "./gateway-report.ts";
 import type { Leg } from "./legs.ts";
+import { policyWithinSite } from "./mapped-addresses.ts";
 import type { RouteMatch } from "./match.ts";
 import type { PlanRoute } from "./plan.ts";
 import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
@@ -62,12 +63,15 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const seen = { ...flow, source: atOtherSites(table, source) };
   const rules = table.rulesFor(seen);
   // As in a routing table, a connected network wins unless the route is more specific.
-  const own = host.connected.longestAround(single(destination));
+  const own =
+    host.connected.longestAround(single(destination)) ?? table.devices.find((one) => isInCidr(one, destination));
   // A device's traffic within this site fits a route to the internet, too.
   const mayLeave = rules.length > 0 && !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
+  const mayUseService = !isMappedForDevice(table, flow);
   const [first, ...others] = table.matcher("entry")(
     flow,
-    ({ byRules, destinationLength = 0 }) => (!byRules || mayLeave) && (own?.prefix ?? -1) < destinationLength,
+    ({ byRules, destinationLength = 0 }) =>
+      (byRules ? mayLeave : mayUseService) && (own?.prefix ?? -1) < destinationLength,
   );
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
@@ -86,12 +90,14 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
   const isHere = isOwn(table, real.destination) || host.isHostAddress(destination);
   if (!isHere && isCaptured(table, flow)) return undefined;
   if (!isOwn(table, source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
-  const { sources } = host.policy;
+  const policy = policyWithinSite(table, host.policy);
+  const { sources } = policy;
   const hasInternet = table.access?.devices?.has_internet === true;
   const reason =
     (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)) ? notAmongSources(source) : undefined) ??
-    checkDestination(table, real, real, hasInternet && !isOwn(table, real.destination), host) ??
+    checkDestination(table, real, real, hasInternet && !isOwn(table, real.destination), { ...host, policy }) ??
     checkNetwork(table, real.destination, host) ??
+    faultAt(source, host) ??
     (isHere || hasInternet ? undefined : `this host is no gateway for ${text(destination)}`);
   return reason === undefined
     ? { type: "ignored", reason: "a rule allows it within this site", isAllowed: true }
@@ -100,6 +106,10 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
 
 export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
   devices.some((one) => isInCidr(one, address));
+
+/** Whether a device dials a mapped address of its own site. The inner namespace then translates the flow. */
+export const isMappedForDevice = (table: RouteTable, { source, destination }: Traffic): boolean =>
+  table.mappedForDevices.some(({ seen }) => isInCidr(seen, destination)) && isDevice(table, source);
 
 const hasDevice = (table: RouteTable, { source, destination }: Flow): boolean =>
   isDevice(table, source) || isDevice(table, destination);

@@ -11,14 +11,31 @@ export function withMapped({ mapped }: RouteTable, networks: readonly Cidr[]): C
   return [...networks, ...parts];
 }
 
+/** The networks in both their real and their mapped form. */
+function eitherForm(table: RouteTable, texts: readonly string[]): Cidr[] {
+  const given = texts.flatMap((text) => parseCidr(text) ?? []);
+  const reals = table.mapped.flatMap(({ real, seen }) => partsIn(seen, given).map((part) => moved(part, seen, real)));
+  return [...withMapped(table, given), ...reals];
+}
+
 /** The settings with each entry of exit_allow_host in its real and its mapped form: the operator may give either. */
 export function inBothForms(table: RouteTable, policy: ExitPolicy): ExitPolicy {
-  const allowHost = policy.allowHost.flatMap((one) => {
-    const given = [parseCidr(one.cidr) ?? []].flat();
-    const reals = table.mapped.flatMap(({ real, seen }) => partsIn(seen, given).map((part) => moved(part, seen, real)));
-    return [...withMapped(table, given), ...reals].map((network) => ({ ...one, cidr: formatCidr(network) }));
-  });
+  const allowHost = policy.allowHost.flatMap((one) =>
+    eitherForm(table, [one.cidr]).map((network) => ({ ...one, cidr: formatCidr(network) })),
+  );
   return { ...policy, allowHost };
+}
+
+/**
+ * The settings for traffic between a device and its own site. That traffic may have either form of an address, so exit_allow and
+ * exit_sources take either form, too.
+ */
+export function policyWithinSite(table: RouteTable, policy: ExitPolicy): ExitPolicy {
+  return {
+    ...inBothForms(table, policy),
+    allow: outermost(eitherForm(table, policy.allow)).map(formatCidr),
+    sources: outermost(eitherForm(table, policy.sources)).map(formatCidr),
+  };
 }
 
 /** The rules for packets that have this site's real addresses. The table's own list if nothing is mapped. */
@@ -47,5 +64,6 @@ export function realRules({ mapped, networks, rules }: RouteTable): readonly Rul
   });
 }
 
-const partsIn = (whole: Cidr, networks: readonly Cidr[]): Cidr[] =>
+/** The parts of the networks that lie in `whole`. */
+export const partsIn = (whole: Cidr, networks: readonly Cidr[]): Cidr[] =>
   networks.filter((one) => overlaps(whole, one)).map((one) => (contains(one, whole) ? whole : one));

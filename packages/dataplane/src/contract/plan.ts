@@ -78,7 +78,13 @@ const index = z.int().min(0);
 /** The devices that join this host with stock WireGuard. Their addresses are among the host's networks. */
 const planDevices = z.strictObject({
   peers: z.array(
-    z.strictObject({ public_key: tunnelKey, cidrs: z.array(z.cidrv4()), expires_at: z.iso.datetime().optional() }),
+    z.strictObject({
+      public_key: tunnelKey,
+      cidrs: z.array(z.cidrv4()),
+      expires_at: z.iso.datetime().optional(),
+      /** Present if its file routes the mapped addresses of this host's networks. It then sees their clients under those. */
+      sees_mapped: z.literal(true).optional(),
+    }),
   ),
   /** The range contains most of the devices' addresses, and overlaps no network. */
   range: z.cidrv4().optional(),
@@ -131,6 +137,8 @@ export const networkPlanSchema = z.strictObject({
   access: planAccess.optional(),
   /** Addresses and ports of the cluster that a handshake has proven. Traffic to them is never captured. */
   cluster_endpoints: z.array(endpoint),
+  /** The UDP endpoints at which devices dial their gateways. Traffic to them is never captured. */
+  device_endpoints: z.array(endpoint).optional(),
   /** Ports of the agent that an exit never connects to, in addition to the data plane's own. */
   agent_ports: z.array(port),
   /** Whether this host relays for the peers in the plan. */
@@ -185,6 +193,8 @@ export const deviceReportSchema = z.object({
   port,
   /** Present if this host cannot serve devices. It tells a person the remedy. */
   missing: z.string().optional(),
+  /** Whether a plan may have `device_endpoints` and `sees_mapped`. A 0.4 data plane refuses them. */
+  has_device_path: z.boolean().optional(),
   peers: z.array(
     z.object({
       public_key: tunnelKey,

@@ -3,7 +3,7 @@ import { type Cidr, formatCidr, type IpAddress, isInCidr, moved, Prefixes, parse
 import type { ExitReports } from "./exit-report.ts";
 import { type Leg, legsOf, rulesOf } from "./legs.ts";
 import { type Matcher, matcherOf, type RankedRoute, rankRoutes } from "./match.ts";
-import type { NetworkPlan, PlanAccess, PlanRoute } from "./plan.ts";
+import type { NetworkPlan, PlanAccess, PlanDevices, PlanRoute } from "./plan.ts";
 
 /**
  * The ordered routes of one host, from services and rules alike. A route has a match and a leg, and the leg has the exit, the
@@ -43,6 +43,13 @@ export class RouteTable {
   readonly mapped: readonly OwnNetwork[];
   /** The addresses of this host's devices, and of the LANs behind them. */
   readonly devices: readonly Cidr[];
+  /**
+   * The networks that devices reach at their mapped addresses, through the inner namespace. Empty without devices. Mapped addresses
+   * that are also real ones of this site are left out, because the host routes them.
+   */
+  readonly mappedForDevices: readonly OwnNetwork[];
+  /** The devices that see this site's clients under their mapped addresses. The files of the others route only the real ones. */
+  readonly devicesSeeingMapped: readonly Cidr[];
   readonly rules: readonly Rule[];
   /** The routes of entries name the clients' real addresses. */
   readonly legs: readonly Leg[];
@@ -60,8 +67,15 @@ export class RouteTable {
       const real = parseCidr(cidr);
       return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };
     });
-    this.devices = access?.devices?.peers.flatMap(({ cidrs }) => cidrs.flatMap((text) => parseCidr(text) ?? [])) ?? [];
     this.mapped = this.networks.filter(({ real, seen }) => real !== seen);
+    const peers = access?.devices?.peers ?? [];
+    this.devices = addressesOf(peers);
+    this.devicesSeeingMapped = addressesOf(peers.filter((peer) => peer.sees_mapped));
+    const isCaptured = ({ seen }: OwnNetwork) => !this.networks.some(({ real }) => overlaps(real, seen));
+    this.mappedForDevices =
+      this.devices.length === 0 || cannotMap
+        ? []
+        : this.mapped.filter((one) => one.seen.family === 4 && isCaptured(one));
     this.legs = this.mapped.length === 0 ? services : services.map((leg) => this.#withMapping(leg, cannotMap));
   }
 
@@ -120,6 +134,9 @@ export class RouteTable {
     return destination !== undefined && destination.prefix > 0 && named.some((one) => overlaps(one, destination));
   }
 }
+
+const addressesOf = (devices: PlanDevices["peers"]): Cidr[] =>
+  devices.flatMap(({ cidrs }) => cidrs.flatMap((text) => parseCidr(text) ?? []));
 
 /** The address that a machine of this site has here. */
 export const atThisSite = ({ mapped }: Pick<RouteTable, "mapped">, address: IpAddress): IpAddress =>

@@ -19,7 +19,7 @@ import { capturesFrom } from "./routing/captures.ts";
 import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
 import { forwardingFrom } from "./routing/forwarding.ts";
 import { hostRouting } from "./routing/host-routing.ts";
-import { hostTable, keptTable, relayTable } from "./ruleset/host-table.ts";
+import { hostTable, keptTable, needsReturnPath, relayTable } from "./ruleset/host-table.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner one. */
@@ -27,7 +27,7 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly host: DesiredNamespace;
   /** Undefined if the inner part runs in the host's namespace. `host` then contains it. */
   readonly inner: DesiredNamespace | undefined;
-  /** Present if open connections depend on the host's NAT and on the return path into the veth. */
+  /** The table that outlasts a flush. Present if open connections depend on the return path into the veth, or if there are devices. */
   readonly returnPath: TableParts | undefined;
   /** To remember for the next time. */
   readonly exitNetworks: readonly string[];
@@ -82,12 +82,12 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     : kernel.links.filter(({ kind }) => kind === "vxlan").map(({ name }) => name);
   const serviceLinks = interfaces.map(({ link }) => link);
   const { sysctls, openedLinks } = forwardingFrom([VETH.host.name, ...serviceLinks, ...tunnels], families, hostInfo);
-  const hasExits = shared.returnPath !== undefined;
+  const hasExits = config.hasInnerNamespace && needsReturnPath(routes);
   const hasDevices = plan.access?.devices !== undefined && config.hasInnerNamespace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
     hostRouting({ captures, interfaces, openedLinks, hasExits, hasDevices, hostInfo, config, families }),
-    hasDevices ? deviceObjects(routes) : {},
+    hasDevices ? deviceObjects(routes, hostInfo) : {},
     uplinks,
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },

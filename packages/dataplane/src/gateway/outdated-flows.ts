@@ -1,11 +1,11 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
-import { decide, isDevice, isMasqueradedForDevices } from "../contract/decide.ts";
+import { decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { TrackedFlow, Tuple } from "../linux/netlink/conntrack.ts";
-import { ENTRY_ROLE, EXIT_ROLE, LABEL, VETH_ZONE } from "../planning/mark.ts";
+import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../planning/mark.ts";
 import { type Captures, captureTest } from "./routing/captures.ts";
 
 /**
@@ -34,6 +34,7 @@ export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "
   return {
     host,
     inner: (entry) => {
+      if (entry.mark === MAPPED_DEVICE_MARK) return !isCurrentForDevice(entry, context);
       const leg = legByMark.get(entry.mark);
       return leg === undefined ? (entry.mark & (ENTRY_ROLE | EXIT_ROLE)) !== 0 : !isCurrent(entry, leg, context, true);
     },
@@ -44,6 +45,20 @@ export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "
       return isOlder || !isCurrent(entry, leg, context, false);
     },
   };
+}
+
+/** Whether the inner namespace would lead a device's request into a mapped network. */
+function isLedIntoMapped(request: Tuple, { table, host }: FlowContext): boolean {
+  if (!isMappedForDevice(table, request)) return false;
+  const verdict = decide(table, request, host);
+  return verdict.type === "ignored" && verdict.isAllowed === true;
+}
+
+/** The rules see each packet of such a flow, so only its translation can be outdated. A server may have begun it. */
+function isCurrentForDevice({ original, reply }: TrackedFlow, { table }: FlowContext): boolean {
+  const translates = (sent: Tuple, answered: Tuple): boolean =>
+    isMappedForDevice(table, sent) && isSame(atThisSite(table, sent.destination), answered.source);
+  return translates(original, reply) || translates(reply, original);
 }
 
 /** A server may have begun the entry, with an answer from another port. So either direction may be the client's. */
@@ -68,13 +83,19 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
   return carries(original, reply) || carries(reply, original);
 }
 
-function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraffic, hasGuard }: FlowContext): FlowTest {
+/** How the host treats the source of a connection that comes out of the veth. */
+type Treatment = Pick<Leg, "fullyTransparent">;
+
+function outdatedOnHost(context: FlowContext): FlowTest {
+  const { table, host, captures, localNetworks, capturesOwnTraffic, hasGuard } = context;
   const local = new Prefixes(localNetworks.flatMap((text) => parseCidr(text) ?? []));
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
   const foreign = new Prefixes(captures.foreign);
-  const legsFor = (request: Tuple): readonly Leg[] =>
-    [atOtherSites(table, request.destination), request.destination].flatMap((destination) => {
+  const legsFor = (request: Tuple): readonly Treatment[] =>
+    [atOtherSites(table, request.destination), request.destination].flatMap((destination): readonly Treatment[] => {
+      if (isLedIntoMapped({ ...request, destination }, context))
+        return [{ fullyTransparent: !isMasqueradedForDevices(table, request.destination) }];
       const verdict = decide(table, { ...request, destination, from: {} }, host);
       return verdict.type === "carried" ? verdict.legs : [];
     });
@@ -95,6 +116,8 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
     const wasCaptured = entry.hasLabel(LABEL.captured);
     if (wasCaptured !== isCaptured(routed)) return true;
     if (entry.hasLabel(LABEL.fromVeth)) {
+      // A server has answered a device from another port.
+      if (isLedIntoMapped(reply, context)) return false;
       // Version 0.3 mapped addresses on the host.
       if (!isSame(atThisSite(table, original.destination), original.destination)) return true;
       const legs = legsFor(original);
@@ -103,7 +126,11 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
       if (request?.type === "carried" && !request.legs[0].byRules) return false;
       return isTreatedOtherwise(legs, entry.hasLabel(LABEL.masqueraded));
     }
-    if (wasCaptured) return decide(table, { ...routed, source: reply.destination }, host).type !== "carried";
+    if (wasCaptured) {
+      const request = { ...routed, source: reply.destination };
+      return decide(table, request, host).type !== "carried" && !isLedIntoMapped(request, context);
+    }
+    if (isDevice(table, reply.source) && !isSourceCurrent(table, original.source, reply)) return true;
     if (isDevice(table, original.source) && !isLocal(reply.source))
       return entry.hasLabel(LABEL.masqueraded) !== isMasqueradedForDevices(table, reply.source);
     const isBetweenSites =
@@ -114,7 +141,16 @@ function outdatedOnHost({ table, host, captures, localNetworks, capturesOwnTraff
   };
 }
 
-const isTreatedOtherwise = (legs: readonly Leg[], wasMasqueraded: boolean): boolean =>
+/** Whether a device sees a client of this site under the form of its address that a new flow would get. */
+function isSourceCurrent(table: RouteTable, client: IpAddress, { source: device, destination: shown }: Tuple): boolean {
+  if (!table.networks.some(({ real }) => isInCidr(real, client))) return true;
+  const seesMapped = table.devicesSeeingMapped.some((one) => isInCidr(one, device));
+  const networks = seesMapped ? table.mappedForDevices : [];
+  // The host's own programs may have got another of its addresses.
+  return table.networks.some((one) => isInCidr(networks.includes(one) ? one.seen : one.real, shown));
+}
+
+const isTreatedOtherwise = (legs: readonly Treatment[], wasMasqueraded: boolean): boolean =>
   legs.every(({ fullyTransparent }) => fullyTransparent === wasMasqueraded);
 
 const isSame = (one: IpAddress, other: IpAddress): boolean => one.value === other.value;

@@ -37,15 +37,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     .filter(({ byRules }) => byRules)
     .map((map) => `${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`);
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
-    networks.length === 0
-      ? []
-      : FAMILIES.map((family) => {
-          const own = networks.filter((network) => familyOf(network) === family);
-          const { ip, nf } = FAMILY[family];
-          return own.length === 0
-            ? `meta nfproto ${nf} goto exit_denied`
-            : `${ip} ${direction} != { ${own.join(", ")} } goto exit_denied`;
-        });
+    outsideOf(direction, networks).map((match) => `${match} goto exit_denied`);
   return [
     ...refusalChains(ruleset),
     ...answerChains(ruleset),
@@ -118,6 +110,16 @@ export function exitChains(ruleset: Ruleset): Chain[] {
       ],
     },
   ];
+}
+
+/** Matches the packets that a list of the exit's settings excludes. An empty list excludes none. */
+export function outsideOf(direction: "saddr" | "daddr", networks: readonly string[]): string[] {
+  if (networks.length === 0) return [];
+  return FAMILIES.map((family) => {
+    const own = networks.filter((network) => familyOf(network) === family);
+    const { ip, nf } = FAMILY[family];
+    return own.length === 0 ? `meta nfproto ${nf}` : `${ip} ${direction} != { ${own.join(", ")} }`;
+  });
 }
 
 /** Accepts a server's answer from another port. If a rule allows it anyway, it is masqueraded like any flow of that rule. */

@@ -1,35 +1,50 @@
 import { type Cidr, formatAddress, formatCidr } from "../addresses/cidr.ts";
+import type { OwnNetwork } from "../contract/route-table.ts";
+import { MAPPED_DEVICE_MARK, markText } from "../planning/mark.ts";
 import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { type Chain, FAMILY, PRIORITY } from "./nft-objects.ts";
 
 /**
- * Maps the addresses of this site's networks one to one, where packets enter and leave the tunnels. Pegasus does the same for
- * TCP. So the host never translates them: firewalld would accept whatever the host has translated.
+ * Maps the addresses of this site's networks one to one, where packets enter and leave the tunnels, and for this host's devices.
+ * Pegasus does the same for TCP. So the host never translates a destination: firewalld would accept every such packet.
  */
-export function mappingChains({ mapped, countedMarks }: Ruleset): Chain[] {
-  const rules = (link: string, side: "saddr" | "daddr", from: "real" | "seen", to: "real" | "seen"): string[] =>
-    mapped.map((network) => {
-      const { ip } = FAMILY[network.real.family];
-      const nat = `${side === "saddr" ? "snat" : "dnat"} ${ip} to ${withHostBits(side, network[to])}`;
-      return `${link} "${VXLAN_PREFIX}*" ${ip} ${side} ${formatCidr(network[from])} ${nat}`;
-    });
+export function mappingChains({ mapped, countedMarks, deviceMapping }: Ruleset): Chain[] {
+  const rules = (side: Side, inTunnel: string): string[] => [
+    ...mappingRules(side, mapped).map((rule) => `${inTunnel} "${VXLAN_PREFIX}*" ${rule}`),
+    ...mappingRules(side, deviceMapping?.networks ?? []).map(
+      (rule) => `ct mark ${markText(MAPPED_DEVICE_MARK)} ${rule}`,
+    ),
+  ];
   // With a chain of this type, the kernel also changes a client's port if a client of another site has the same address and port.
   const leaving: Chain = {
     name: "map_source",
     hook: { hook: "postrouting", type: "nat", priority: PRIORITY.srcnat },
-    rules: rules("ct mark @mapping oifname", "saddr", "real", "seen"),
+    rules: rules("saddr", "ct mark @mapping oifname"),
   };
   const arriving: Chain = {
     name: "map_destination",
     hook: { hook: "prerouting", type: "nat", priority: PRIORITY.dstnat },
-    rules: rules("iifname", "daddr", "seen", "real"),
+    rules: rules("daddr", "iifname"),
   };
-  return countedMarks.length === 0 ? [] : mapped.length === 0 ? [leaving] : [leaving, arriving];
+  if (countedMarks.length === 0 && deviceMapping === undefined) return [];
+  return mapped.length === 0 ? [leaving] : [leaving, arriving];
+}
+
+type Side = "saddr" | "daddr";
+
+/** The rules that give a client of this site its mapped address (`saddr`), or a server its real one (`daddr`). */
+export function mappingRules(side: Side, networks: readonly OwnNetwork[]): string[] {
+  return networks.map(({ real, seen }) => {
+    const { ip } = FAMILY[real.family];
+    return side === "saddr"
+      ? `${ip} saddr ${formatCidr(real)} snat ${ip} to ${withHostBits(side, seen)}`
+      : `${ip} daddr ${formatCidr(seen)} dnat ${ip} to ${withHostBits(side, real)}`;
+  });
 }
 
 /** The expression for the address that has the packet's host bits in this network. */
-function withHostBits(side: "saddr" | "daddr", { family, network, prefix }: Cidr): string {
+function withHostBits(side: Side, { family, network, prefix }: Cidr): string {
   const { ip, bits } = FAMILY[family];
   const [hostBits, base] = [(1n << BigInt(bits - prefix)) - 1n, network].map((value) =>
     formatAddress({ family, value }),

@@ -5,6 +5,7 @@ import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts"
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { denyRest } from "./access-chains.ts";
+import { deviceMappingChains, deviceMappingRules } from "./device-mapping-chains.ts";
 import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
@@ -50,6 +51,7 @@ export function chains(ruleset: Ruleset): Chain[] {
       rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset),
     })),
     ...exitChains(ruleset),
+    ...deviceMappingChains(ruleset),
     ...prerouting(ruleset),
     ...afterRouting(ruleset),
     ...(ruleset.hidesHop ? hiddenHopChains() : []),
@@ -102,6 +104,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
       rules: [
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
         `iifname "${ruleset.tunnelInterface}" notrack accept`,
+        ...deviceMappingRules(ruleset).tracked,
         `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
         // Networks do not overlap, so a flow keeps its entry when it moves to another gateway.
         ...fromNetworks(ruleset).map((match) => `${match} accept`),
@@ -139,6 +142,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
           (family) => `meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport @cluster${family} return`,
         ),
         "fib daddr type { local, broadcast, anycast, multicast } return",
+        ...deviceMappingRules(ruleset).captured,
         ...ruleset.entryMaps.map(
           (map) => `${entryLookup(ruleset, map)} ${map.byRules ? "jump rule_entry" : "goto captured"}`,
         ),
@@ -218,6 +222,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         // Packets of a tunnel never leave by another link.
         `meta mark & ${markText(ENTRY_ROLE)} != 0 meta mark & ${markText(PEER_MASK)} != 0 drop`,
         `ct direction reply ct mark & ${markText(EXIT_ROLE)} != 0 drop`,
+        ...deviceMappingRules(ruleset).forwarded,
         // No service takes it.
         `oifname ${TO_HOST} goto refused`,
       ],

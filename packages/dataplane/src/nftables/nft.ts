@@ -2,6 +2,7 @@ import { markText } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { accessParts } from "./access-chains.ts";
+import { deviceMappingSets } from "./device-mapping-chains.ts";
 import { ENDPOINT_SETS } from "./endpoint-chains.ts";
 import { EXCESS_SETS } from "./excess-chains.ts";
 import { chains } from "./nft-chains.ts";
@@ -81,7 +82,10 @@ export function joinedParts(parts: readonly TableParts[]): TableParts {
 /** The counters start with `counts`, or at zero. */
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
   const access = accessParts(ruleset);
-  return { sets: [...sets(ruleset, counts), ...access.sets], chains: [...access.chains, ...chains(ruleset)] };
+  return {
+    sets: [...sets(ruleset, counts), ...deviceMappingSets(ruleset), ...access.sets],
+    chains: [...access.chains, ...chains(ruleset)],
+  };
 }
 
 /** The table as text. */

@@ -3,7 +3,7 @@ import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addre
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { hostFactsOf } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
-import { inBothForms, realRules, withMapped } from "../contract/mapped-addresses.ts";
+import { inBothForms, policyWithinSite, realRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { atOtherSites, type RouteTable, routeTableOf } from "../contract/route-table.ts";
 import type { Allocations } from "./allocation.ts";
@@ -24,7 +24,7 @@ import { interfacesFrom, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type LegMarks, matchMaps } from "./matching.ts";
 import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable, vxlanName } from "./names.ts";
-import type { AccessRuleset, Ruleset } from "./ruleset.ts";
+import type { AccessRuleset, DeviceMapping, Ruleset } from "./ruleset.ts";
 import { siteOf } from "./site.ts";
 import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
@@ -194,6 +194,7 @@ function rulesetFrom(
     ruleMarks: marksWhere(({ byRules }) => byRules),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
+    deviceMapping: deviceMappingOf(table, config),
     denialLogGroup: config.denialLogGroup,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
@@ -217,6 +218,13 @@ function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKern
     closed: [...twins, ...(isToInternet ? parsed(lans).flatMap((lan) => without(lan, named)) : [])],
     portForwards: isToInternet ? addressesIn(port_forwards).map(single) : [],
   };
+}
+
+function deviceMappingOf(table: RouteTable, { exitPolicy }: HostConfig): DeviceMapping | undefined {
+  const { devices, mappedForDevices: networks } = table;
+  if (networks.length === 0) return undefined;
+  const masqueraded = withMapped(table, parsed(table.access?.devices?.masqueraded ?? []));
+  return { devices, networks, masqueraded, exitPolicy: policyWithinSite(table, exitPolicy) };
 }
 
 const parsed = (texts: readonly string[]): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);

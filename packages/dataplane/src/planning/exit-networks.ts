@@ -9,7 +9,7 @@ import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 import { unroutedNetworks } from "./site.ts";
 
 /**
- * The host's own networks that its exits lead into. If the route to one disappears, the exit's traffic would take the default
+ * The host's own networks that its exits and its devices lead into. If the route to one disappears, the exit's traffic would take the default
  * route, unencrypted. So the data plane remembers these networks as long as a leg leads there.
  */
 
@@ -27,15 +27,23 @@ export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetwork
   const others = [...usable.map(({ network }) => formatCidr(network)), ...exitNetworks];
   const all = [...present, ...others.flatMap((text) => (inner.has(text) ? [] : (parseCidr(text) ?? [])))];
   const known = distinct(all.filter(({ prefix }) => prefix > 0));
-  const destinations = table
+  const ofExits = table
     .legsBy("exit")
     .flatMap((leg) => [...realDestinations(leg, table), ...(leg.interface ? [everything(4), everything(6)] : [])]);
+  const destinations = [...ofExits, ...lansOfDevices(table)];
   const [served, own] = [new Prefixes(destinations), new Prefixes(known)];
   const around = new Set(destinations.flatMap((one) => own.longestAround(one) ?? []).map(formatCidr));
   return known
     .filter((network) => served.longestAround(network) !== undefined || around.has(formatCidr(network)))
     .slice(0, MAX_REMEMBERED)
     .sort((a, b) => a.family - b.family || Number(a.network - b.network) || a.prefix - b.prefix);
+}
+
+/** The host's own networks, if its devices may send to them. */
+function lansOfDevices({ networks, devices }: RouteTable): Cidr[] {
+  if (devices.length === 0) return [];
+  const ofDevices = new Set(devices.map(formatCidr));
+  return networks.map(({ real }) => real).filter((real) => real.family === 4 && !ofDevices.has(formatCidr(real)));
 }
 
 export interface Losses {

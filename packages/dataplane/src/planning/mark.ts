@@ -27,6 +27,9 @@ export const serviceMark = (serviceIndex: number, peerIndex: number, role: numbe
 /** Pegasus sends the first packet of a connection again with this mark to have the kernel refuse it. */
 export const REFUSED_MARK = serviceMark(MAX_SERVICE_INDEX, 0, TPROXY_MARK);
 
+/** The connection mark of a flow between a device and a mapped address of its own site. It has no role, and names no peer. */
+export const MAPPED_DEVICE_MARK = serviceMark(MAX_SERVICE_INDEX, 0, 0);
+
 /** Stands for several services until the client's address has decided between them. It names no peer. */
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 

@@ -41,6 +41,8 @@ export interface Ruleset {
   readonly mapped: readonly OwnNetwork[];
   /** The marks of the legs that map this site's addresses. */
   readonly mappingMarks: readonly number[];
+  /** Undefined unless the host has both devices and mapped networks. */
+  readonly deviceMapping?: DeviceMapping | undefined;
   /** The group that gets denied packets. */
   readonly denialLogGroup: number | undefined;
   readonly capturePort: number;
@@ -49,6 +51,16 @@ export interface Ruleset {
   readonly tunnelInterface: string;
   /** Whether the inner namespace leaves a low hop limit unchanged, so that traceroute does not show it. */
   readonly hidesHop: boolean;
+}
+
+/** What the inner namespace needs to lead this host's devices into its own mapped networks. */
+export interface DeviceMapping {
+  readonly devices: readonly Cidr[];
+  readonly networks: readonly OwnNetwork[];
+  /** The mapped addresses of the servers that see the host's address instead of a device's. */
+  readonly masqueraded: readonly Cidr[];
+  /** exit_allow and exit_sources, with both forms of each address. */
+  readonly exitPolicy: ExitPolicy;
 }
 
 export interface AccessRuleset {

@@ -1,3 +1,4 @@
+import { deviceIpv6Address } from "@arctic/core/access";
 import * as z from "zod";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
@@ -83,7 +84,7 @@ export class DeviceTunnel {
         : undefined;
       const peers = live.map(
         ({ public_key: publicKey, cidrs }) =>
-          ({ type: "roaming", publicKey, allowedIps: cidrs, lastEndpoint: last?.[publicKey] }) as const,
+          ({ type: "roaming", publicKey, allowedIps: withIpv6(cidrs), lastEndpoint: last?.[publicKey] }) as const,
       );
       await wireguard.configure({ privateKey: Buffer.from(this.#key, "base64url"), listenPort: port, peers });
       this.#state = "up";
@@ -103,7 +104,7 @@ export class DeviceTunnel {
       ...{ public_key, endpoint, bytes_in: bytesIn, bytes_out: bytesOut },
       handshake_at: handshakeAt === undefined ? undefined : new Date(handshakeAt).toISOString(),
     }));
-    return { port, missing, peers, history: await this.#handshakes.history() };
+    return { port, missing, has_device_path: true, peers, history: await this.#handshakes.history() };
   }
 
   /** Removes the interface, because only a running data plane can lock a device out. */
@@ -131,4 +132,10 @@ export class DeviceTunnel {
     if (this.#state !== "down") await this.#options.wireguard?.down();
     this.#state = "down";
   }
+}
+
+/** WireGuard must admit a device's IPv6 packets, so that the host can refuse them. */
+function withIpv6(cidrs: readonly string[]): string[] {
+  const addresses = cidrs.flatMap((cidr) => (cidr.endsWith("/32") ? cidr.slice(0, -"/32".length) : []));
+  return [...cidrs, ...addresses.map((address) => `${deviceIpv6Address(address)}/128`)];
 }

@@ -57,6 +57,8 @@ export interface ExemptEndpoint {
   readonly family: 4 | 6;
   readonly address: string;
   readonly port: number;
+  /** Set for a gateway's port for devices. The other endpoints are exempt in both TCP and UDP. */
+  readonly protocol?: "udp";
   /** Whether only the host's own packets are exempt, because no handshake has proven the endpoint. */
   readonly isOwnOnly: boolean;
 }
@@ -80,7 +82,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
   const routes = [...new Map(all.map((route) => [routeKey(route), route])).values()];
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   const connected = new Set(connectedNetworksOf(hostInfo.links).map(({ network }) => formatCidr(network)));
-  const devicePorts = table.devices.length > 0 && config.devicePort ? [config.devicePort] : [];
+  const devicePorts = table.access?.devices !== undefined && config.devicePort ? [config.devicePort] : [];
   return {
     routes,
     foreign,
@@ -152,7 +154,10 @@ export function captureTest(
     const isOwnPort = (one: OwnPort): boolean => one.port === sourcePort && PROTOCOLS[one.protocol] === protocol;
     if (isOwn && (length === 0 || !capturesOwnTraffic || ownPorts.some(isOwnPort))) return false;
     const address = formatAddress(destination);
-    return !exempt.some((one) => one.address === address && one.port === port && (isOwn || !one.isOwnOnly));
+    const hasProtocol = (one: ExemptEndpoint) => one.protocol === undefined || PROTOCOLS[one.protocol] === protocol;
+    return !exempt.some(
+      (one) => one.address === address && one.port === port && hasProtocol(one) && (isOwn || !one.isOwnOnly),
+    );
   };
 }
 
@@ -166,13 +171,18 @@ function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes): ExemptEndpo
     return addresses.flatMap((address) => ports.map((port) => ({ address, port, isOwnOnly: true })));
   });
   const proven = plan.cluster_endpoints.map((endpoint) => ({ ...endpoint, isOwnOnly: false }));
-  const captured = [...announced, ...proven].flatMap(({ address: text, port, isOwnOnly }): ExemptEndpoint[] => {
-    const address = parseAddress(text);
+  const ofDevices = (plan.device_endpoints ?? []).map((one) => ({
+    ...one,
+    protocol: "udp" as const,
+    isOwnOnly: false,
+  }));
+  const captured = [...announced, ...proven, ...ofDevices].flatMap((endpoint): ExemptEndpoint[] => {
+    const address = parseAddress(endpoint.address);
     if (address === undefined) return [];
     const around = destinations.longestAround(single(address));
     // The host's own packets never take a route to all addresses.
-    if (around === undefined || (isOwnOnly && around.prefix === 0)) return [];
-    return [{ family: address.family, address: formatAddress(address), port, isOwnOnly }];
+    if (around === undefined || (endpoint.isOwnOnly && around.prefix === 0)) return [];
+    return [{ ...endpoint, family: address.family, address: formatAddress(address) }];
   });
-  return [...new Map(captured.map((one) => [`${one.address} ${one.port}`, one])).values()];
+  return [...new Map(captured.map((one) => [`${one.address} ${one.port} ${one.protocol}`, one])).values()];
 }

@@ -1,15 +1,18 @@
+import { DEVICE_IPV6_PREFIX } from "@arctic/core/access";
 import { formatCidr, outermost, parseCidr } from "../../addresses/cidr.ts";
 import type { NetworkPlan } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
-import type { DesiredObjects, DesiredRoute } from "../../planning/desired.ts";
-import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
+import { type DesiredObjects, type DesiredRoute, merged } from "../../planning/desired.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../../planning/host-info.ts";
 import { ALIAS_PREFIX, DEVICE_LINK, DEVICE_TABLES } from "../../planning/names.ts";
 
 /** The host's interface for devices, and the routes to them. It is one more LAN, so their traffic with other sites takes the veth. */
 
-/** WireGuard's usual MTU, which the devices choose by themselves. */
+/** WireGuard's usual MTU. A device may choose a smaller one. */
 const MTU = 1420;
 const owner = "devices";
+/** The source of the ICMPv6 errors to devices, if the host has no other IPv6 address. */
+const LINK_LOCAL_CIDR = "fe80::d/64";
 
 /** The host's state with the devices as a LAN that it routes to. Without a namespace, the host has no devices. */
 export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
@@ -19,13 +22,33 @@ export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
 ): T {
   if (access?.devices === undefined || !hasInnerNamespace) return host;
   const { range, peers } = access.devices;
-  const texts = [range ?? [], ...peers.map(({ cidrs }) => cidrs)].flat();
+  const texts = [DEVICE_IPV6_PREFIX, range ?? [], ...peers.map(({ cidrs }) => cidrs)].flat();
   const networks = outermost(texts.flatMap((text) => parseCidr(text) ?? []));
   return { ...host, routes: [...host.routes, ...networks.map((network) => ({ network, links: [DEVICE_LINK] }))] };
 }
 
 /** The link and its routes. `hostRouting` has the rules that lead to them. */
-export function deviceObjects({ devices }: RouteTable): Partial<DesiredObjects> {
+export function deviceObjects(table: RouteTable, hostInfo: HostInfo): Partial<DesiredObjects> {
+  return merged(ipv4Objects(table), familiesOf(hostInfo).includes(6) ? IPV6_OBJECTS : {});
+}
+
+/** The host needs a route to a device's IPv6 address to refuse its packets. */
+const IPV6_OBJECTS: Partial<DesiredObjects> = {
+  sysctls: [{ path: disableIpv6Path(DEVICE_LINK), value: "0", isForeign: false, owner }],
+  addresses: [{ link: DEVICE_LINK, cidr: LINK_LOCAL_CIDR, owner }],
+  routes: [
+    {
+      family: 6,
+      table: DEVICE_TABLES.open,
+      type: "unicast",
+      destination: DEVICE_IPV6_PREFIX,
+      link: DEVICE_LINK,
+      owner,
+    },
+  ],
+};
+
+function ipv4Objects({ devices }: RouteTable): Partial<DesiredObjects> {
   const setting = (name: string) => ({
     path: `net/ipv4/conf/${DEVICE_LINK}/${name}`,
     value: "1",

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { DEVICE_IPV6_PREFIX } from "@arctic/core/access";
 import { type Cidr, formatCidr, Prefixes, parseCidr } from "../../addresses/cidr.ts";
 import type {
   DesiredNeighbour,
@@ -10,7 +11,14 @@ import type {
 import { familiesOf, type HostConfig, type HostInfo } from "../../planning/host-info.ts";
 import { vrfsOf } from "../../planning/host-links.ts";
 import { HOST_MARK, HOST_MARK_MASK } from "../../planning/mark.ts";
-import { DEVICE_TABLES, LAST_RESORT_METRIC, nextHopTable, serviceTable, VETH_TABLE } from "../../planning/names.ts";
+import {
+  DEVICE_LINK,
+  DEVICE_TABLES,
+  LAST_RESORT_METRIC,
+  nextHopTable,
+  serviceTable,
+  VETH_TABLE,
+} from "../../planning/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../../planning/veth.ts";
 import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
@@ -58,14 +66,21 @@ const owner = "host";
 
 /** Pure. */
 export function hostRouting(input: RoutingInput): Pick<DesiredObjects, "routes" | "rules" | "neighbours"> {
-  const parts = input.families.flatMap((family) => {
+  const parts = familiesOf(input.hostInfo).flatMap((family): Parts[] => {
     const first = firstPriority(family, input.hostInfo);
     const priority = (step: Step): number => first + STEPS.indexOf(step);
     const rule: MakeRule = (step, match, action) => ({
       ...{ family, priority: priority(step), owner, ...match },
       action: typeof action === "number" ? `lookup ${action}` : isStep(action) ? `goto ${priority(action)}` : action,
     });
-    return [fixedParts(family, rule, input), networkParts(family, rule, input), interfaceParts(family, rule, input)];
+    const ofDevices = input.hasDevices && family === 6 ? [deviceIpv6Parts(rule)] : [];
+    if (!input.families.includes(family)) return ofDevices;
+    return [
+      fixedParts(family, rule, input),
+      networkParts(family, rule, input),
+      interfaceParts(family, rule, input),
+      ...ofDevices,
+    ];
   });
   return {
     routes: parts.flatMap(({ routes }) => routes),
@@ -99,7 +114,12 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
   const own = { inLink: "lo" };
   const exempt = captures.exempt
     .filter((endpoint) => endpoint.family === family)
-    .map(({ address, port, isOwnOnly }) => ({ ...(isOwnOnly ? own : {}), destination: address, dport: port }));
+    .map(({ address, port, protocol, isOwnOnly }) => ({
+      ...(isOwnOnly ? own : {}),
+      ...(protocol && { protocol }),
+      destination: address,
+      dport: port,
+    }));
   const ownPorts = captures.ownPorts.map(({ protocol, port }) => ({ ...own, protocol, sport: port }));
   const ownExempt = config.capturesOwnTraffic ? ownPorts : [own];
   const inner = innerCidr(family);
@@ -136,6 +156,15 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       ...(hasExits ? [{ ...rule("end", { ...own, protocol: "icmp" }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
     ],
   };
+}
+
+/** The host's refusals find a device. The device's own IPv6 is not forwarded, even without the nftables table. */
+function deviceIpv6Parts(rule: MakeRule): Parts {
+  const rules = [
+    rule("hairpin", { inLink: DEVICE_LINK }, "blackhole"),
+    rule("hairpin", { inLink: "lo", destination: DEVICE_IPV6_PREFIX }, DEVICE_TABLES.open),
+  ];
+  return { routes: [], rules };
 }
 
 /** ifupdown2 moves the rule `lookup local` behind ours. Of two rules with one priority, the newer one comes second. */

@@ -1,84 +1,95 @@
 import { overlaps } from "@arctic/core/match";
-import { type Cidr, formatCidr, outermost, parseCidr } from "../../addresses/cidr.ts";
+import { type Cidr, type IpAddress, outermost, parseCidr, single } from "../../addresses/cidr.ts";
+import { FORBIDDEN_NETWORKS } from "../../addresses/forbidden-addresses.ts";
 import type { Site } from "../../contract/gateway-report.ts";
-import { realRules } from "../../contract/mapped-addresses.ts";
+import { partsIn, policyWithinSite, realRules } from "../../contract/mapped-addresses.ts";
 import type { ExitPolicy } from "../../contract/plan.ts";
-import type { RouteTable } from "../../contract/route-table.ts";
-import { AddressSets, AS_ANSWERED, AS_BEGUN, TO_CLIENT, TO_SERVER } from "../../nftables/access-chains.ts";
-import { allowedHostMatches } from "../../nftables/exit-chains.ts";
+import { atOtherSites, type RouteTable, type Rule } from "../../contract/route-table.ts";
+import {
+  AddressSets,
+  AS_ANSWERED,
+  AS_BEGUN,
+  DENIAL_SET,
+  denialRules,
+  TO_CLIENT,
+  TO_SERVER,
+} from "../../nftables/access-chains.ts";
+import { allowedHostMatches, outsideOf } from "../../nftables/exit-chains.ts";
+import { mappingRules } from "../../nftables/mapping-chains.ts";
 import type { TableParts } from "../../nftables/nft.ts";
-import { addressIn, IS_FIRST, intervalSet } from "../../nftables/nft-objects.ts";
+import { addressIn, type Chain, IS_FIRST, intervalSet } from "../../nftables/nft-objects.ts";
+import type { HostConfig } from "../../planning/host-info.ts";
+import type { HostLink } from "../../planning/host-links.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, markText } from "../../planning/mark.ts";
 import { DEVICE_NAME, keepSource, linkSet, setMark, VETH_NAME } from "./expressions.ts";
+import { ownAddresses, ownSourceRules } from "./own-networks.ts";
 import { step } from "./stages.ts";
 
 /**
- * Traffic between a device and its own site never takes the veth, so these chains apply the rules to it. Only a packet that this
- * table has marked finds a route to a device, or passes the interface's reverse path filter. So that traffic stops while another
- * program has flushed the table.
+ * The host's chains for devices. Traffic between a device and the real addresses of its own site never takes the veth, so these
+ * chains apply the rules to it. Only a packet that this table has marked finds a route to a device, or passes the interface's
+ * reverse path filter. So that traffic stops while another program has flushed the table.
  */
 
-const cidrsOf = (texts: readonly string[] = []): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);
+export interface DeviceInput {
+  readonly table: RouteTable;
+  readonly site: Site;
+  readonly links: readonly HostLink[];
+  readonly config: HostConfig;
+}
+
+const REFUSE = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
+
+/** Arctic carries no IPv6 for devices. A refusal makes their programs try IPv4 at once. */
+export const DEVICE_IPV6: TableParts = {
+  sets: [],
+  chains: [step("device_ipv6", [`iifname != ${DEVICE_NAME} return`, "meta nfproto ipv4 return", ...REFUSE])],
+};
+
+const ROUTING_STEPS: readonly Chain[] = [
+  step("device_marks", [
+    `iifname ${VETH_NAME} return`,
+    `meta mark & ${markText(HOST_MARK_MASK)} == ${markText(HOST_MARK.veth)} return`,
+    `iifname ${DEVICE_NAME} ${setMark(HOST_MARK.device)}`,
+    `ip daddr @devices4 ${setMark(HOST_MARK.device)}`,
+  ]),
+  // The second safeguard beside the routes to devices. The label lets `outdated_flows` stop a flow once its device is deleted.
+  step("device_routed", [
+    `iifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
+    `oifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
+    `oifname != { ${DEVICE_NAME}, ${VETH_NAME}, "lo" } ip daddr @devices4 drop`,
+  ]),
+];
+
+/** Pure. */
+export function deviceParts(input: DeviceInput): TableParts {
+  const sets = new AddressSets();
+  const chains = [...DEVICE_IPV6.chains, ...ROUTING_STEPS, ...verdictChains(input, sets), ...sourceChains(input, sets)];
+  const { table } = input;
+  const addressSets = [
+    intervalSet("devices", 4, table.devices),
+    ...(table.mappedForDevices.length === 0 ? [] : [intervalSet("seeing_mapped", 4, table.devicesSeeingMapped)]),
+  ];
+  return { sets: [...addressSets, ...sets.all, DENIAL_SET], chains };
+}
 
 /** The kernel's counterpart of `decide` for traffic between a device and its own site. */
-export function deviceParts(
-  table: RouteTable,
-  site: Pick<Site, "links" | "lans" | "port_forwards">,
-  exitPolicy: ExitPolicy,
-): TableParts {
-  const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
-  const own = outermost(table.networks.map(({ real }) => real));
-  const isHere = (side: readonly Cidr[]) => side.some((one) => own.some((network) => overlaps(network, one)));
-  const rules = realRules(table).filter(
-    ({ sources, destinations }) => isHere(sources) && (has_internet || isHere(destinations)),
-  );
-  const sets = new AddressSets();
-  const ipv4 = (side: "saddr" | "daddr", texts: readonly string[]) =>
-    addressIn(
-      side,
-      cidrsOf(texts).filter(({ family }) => family === 4),
-    );
-  const onlyIn = (side: "saddr" | "daddr", texts: readonly string[]): string[] => {
-    if (texts.length === 0) return [];
-    const allowed = outermost(cidrsOf(texts).filter(({ family }) => family === 4)).map(formatCidr);
-    return [allowed.length === 0 ? "return" : `ip ${side} != { ${allowed.join(", ")} } return`];
-  };
-  const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => name);
-  const masquerade = `ct label set ${LABEL.masqueraded}`;
-  const refuse = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
-  const ownAddresses = site.port_forwards.map((address) => `${address}/32`);
-  const forwarded = ipv4("daddr", ownAddresses).map(
+function verdictChains({ table, site, links, config }: DeviceInput, sets: AddressSets): Chain[] {
+  const hasInternet = table.access?.devices?.has_internet === true;
+  const policy = policyWithinSite(table, config.exitPolicy);
+  const rules = rulesWithinSite(table, hasInternet);
+  const portForwards = ipv4In("daddr", cidrsOf(site.port_forwards.map((address) => `${address}/32`))).map(
     (match) => `ct status dnat ct original ip saddr @devices4 ct original ${match}`,
   );
-  const chains = [
-    step("device_marks", [
-      `iifname ${VETH_NAME} return`,
-      `meta mark & ${markText(HOST_MARK_MASK)} == ${markText(HOST_MARK.veth)} return`,
-      `iifname ${DEVICE_NAME} ${setMark(HOST_MARK.device)}`,
-      `ip daddr @devices4 ${setMark(HOST_MARK.device)}`,
-    ]),
-    {
-      name: "device_request",
-      rules: [
-        "ip saddr != @own4 return",
-        ...(uplinks.length === 0 ? [] : [`iifname ${linkSet(uplinks)} return`]),
-        ...onlyIn("saddr", exitPolicy.sources),
-        ...onlyIn("daddr", exitPolicy.allow),
-        "fib daddr type local accept",
-        ...ipv4("daddr", masqueraded).map((match) => `${IS_FIRST} iifname ${DEVICE_NAME} ${match} ${masquerade}`),
-        "ip daddr @own4 accept",
-        ...forwarded.map((match) => `${match} accept`),
-        ...ipv4("daddr", site.lans).map((match) => `${match} return`),
-        // NAT skips a packet without a conntrack entry, so it would leave with the device's private address.
-        ...(has_internet ? ["ct state invalid,untracked return", `${IS_FIRST} ${masquerade}`, "accept"] : []),
-      ],
-    },
+  const ownMapped = ownAddresses(table, links, 4).map((address) => single(mappedFormOf(table, address)));
+  return [
+    { name: "device_request", rules: requestRules(table, site, policy, portForwards) },
     {
       // This chain sees every packet, so deleting a rule ends its open flows. The chain returns if no rule allows the packet.
       name: "device_rules",
       rules: [
         "ct state related accept",
-        ...forwarded.map((match) => `${match} goto device_port_forward`),
+        ...portForwards.map((match) => `${match} goto device_port_forward`),
         ...sets.conditionsOf(rules, TO_CLIENT).map((condition) => `ct direction reply ${condition} accept`),
         ...sets.conditionsOf(rules, TO_SERVER).map((condition) => `${condition} goto device_request`),
       ],
@@ -87,44 +98,127 @@ export function deviceParts(
       // The internet contains the uplink's port forwards, so the rules apply to the address that the device has dialled.
       name: "device_port_forward",
       rules: sets
-        .conditionsOf(has_internet && forwarded.length > 0 ? rules : [], AS_BEGUN)
+        .conditionsOf(hasInternet && portForwards.length > 0 ? rules : [], AS_BEGUN)
         .flatMap((condition) => [`ct direction reply ${condition} accept`, `${condition} goto device_request`]),
     },
+    { name: "device_denied", rules: [...denialRules(config.hostDenialLogGroup), ...REFUSE] },
     step("device_forward", [
+      // The inner namespace knows a device by its address alone.
+      ...toMapped(table).map((match) => `iifname != ${DEVICE_NAME} ip saddr @devices4 ${match} drop`),
       `iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} return`,
       `iifname ${VETH_NAME} return`,
       `oifname ${VETH_NAME} return`,
       "jump device_rules",
-      ...refuse,
+      "goto device_denied",
     ]),
     step("device_input", [
       `iifname != ${DEVICE_NAME} return`,
       "ct direction reply ct state related accept",
       // The gateway's own programs get their address from `own_source`.
       ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
-      ...allowedHostMatches(exitPolicy).map((match) => `${match} jump device_rules`),
-      ...refuse,
+      ...allowedHostMatches(policy).map((match) => `${match} jump device_rules`),
+      "goto device_denied",
     ]),
-    step("device_own_source", [
-      `oifname != ${DEVICE_NAME} return`,
-      "fib saddr type local jump own_source",
-      // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
-      `iifname ${VETH_NAME} ${keepSource(4)}`,
-      `ip saddr @own4 ${keepSource(4)}`,
-    ]),
-    // The second safeguard beside the routes to devices. The label lets `outdated_flows` stop a flow once its device is deleted.
-    step("device_routed", [
-      `iifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
-      `oifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
-      `oifname != { ${DEVICE_NAME}, ${VETH_NAME}, "lo" } ip daddr @devices4 drop`,
-    ]),
+    { name: "device_own_rules", rules: ["jump device_rules", "drop"] },
     step("device_own", [
       `oifname != ${DEVICE_NAME} return`,
       "iif != 0 return",
-      "fib saddr type != local return",
-      "jump device_rules",
-      "drop",
+      // These are the refusals of `device_ipv6`.
+      "meta nfproto ipv6 ct direction reply return",
+      // This step follows source NAT.
+      ...ipv4In("saddr", table.mappedForDevices.length === 0 ? [] : ownMapped).map(
+        (match) => `${match} goto device_own_rules`,
+      ),
+      "fib saddr type local goto device_own_rules",
     ]),
   ];
-  return { sets: [intervalSet("devices", 4, table.devices), ...sets.all], chains };
 }
+
+/** The rules with a source at this site. The host's own packets to devices may also have mapped sources. */
+function rulesWithinSite(table: RouteTable, hasInternet: boolean): Rule[] {
+  const own = outermost(table.networks.map(({ real }) => real));
+  const isHere = (side: readonly Cidr[]) => side.some((one) => own.some((network) => overlaps(network, one)));
+  const real = realRules(table).filter(
+    ({ sources, destinations }) => isHere(sources) && (hasInternet || isHere(destinations)),
+  );
+  const fromMapped = table.rules
+    .map((rule) => ({ ...rule, sources: table.mappedForDevices.flatMap(({ seen }) => partsIn(seen, rule.sources)) }))
+    .filter(({ sources, destinations }) => sources.length > 0 && isHere(destinations));
+  return [...real, ...fromMapped];
+}
+
+/** The checks of a request that a rule allows. The chain returns to refuse the packet. */
+function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portForwards: readonly string[]): string[] {
+  const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
+  const masquerade = `ct label set ${LABEL.masqueraded}`;
+  const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => name);
+  const unrouted = cidrsOf(site.faults.filter(({ code }) => code === "no_route").map(({ cidr }) => cidr));
+  // A cloud's network may lie behind the default route. A packet from an uplink with any other source of this site is forged.
+  const forged = ["ip saddr @devices4", ...ipv4In("saddr", cidrsOf(site.lans))];
+  const refused = [
+    "iif != 0 ip saddr != @own4",
+    ...(uplinks.length === 0 ? [] : forged.map((match) => `iifname ${linkSet(uplinks)} ${match}`)),
+    ...ipv4In("saddr", unrouted),
+    ...ipv4In("daddr", [...FORBIDDEN_NETWORKS, ...unrouted]),
+    ...outsideOf("saddr", policy.sources),
+  ];
+  return [
+    ...refused.map((match) => `${match} return`),
+    "fib daddr type local accept",
+    ...outsideOf("daddr", policy.allow).map((match) => `${match} return`),
+    ...ipv4In("daddr", cidrsOf(masqueraded)).map(
+      (match) => `${IS_FIRST} iifname ${DEVICE_NAME} ${match} ${masquerade}`,
+    ),
+    "ip daddr @own4 accept",
+    ...portForwards.map((match) => `${match} accept`),
+    ...ipv4In("daddr", cidrsOf(site.lans)).map((match) => `${match} return`),
+    // NAT skips a packet without a conntrack entry, so it would leave with the device's private address.
+    ...(has_internet ? ["ct state invalid,untracked return", `${IS_FIRST} ${masquerade}`, "accept"] : []),
+  ];
+}
+
+/** Source NAT for the packets to devices, and for those of devices that the inner namespace translates. */
+function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[] {
+  const { mappedForDevices } = table;
+  const hasMapped = mappedForDevices.length > 0;
+  const mappedChains = (): Chain[] => [
+    {
+      name: "own_mapped_source",
+      rules: ownSourceRules(table, ownAddresses(table, links, 4), sets, (address) => mappedFormOf(table, address)),
+    },
+    {
+      name: "device_mapped_source",
+      rules: ["fib saddr type local jump own_mapped_source", ...mappingRules("saddr", mappedForDevices)],
+    },
+  ];
+  return [
+    ...(hasMapped ? mappedChains() : []),
+    step("device_own_source", [
+      ...toMapped(table).map((match) => `iifname ${DEVICE_NAME} ${match} ${keepSource(4)}`),
+      `oifname != ${DEVICE_NAME} return`,
+      "meta nfproto ipv6 return",
+      // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
+      `iifname ${VETH_NAME} ${keepSource(4)}`,
+      ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
+      "fib saddr type local jump own_source",
+      `ip saddr @own4 ${keepSource(4)}`,
+    ]),
+  ];
+}
+
+/** Matches the packets that the inner namespace translates for devices. */
+function toMapped({ mappedForDevices }: RouteTable): string[] {
+  const networks = mappedForDevices.map(({ seen }) => seen);
+  return ipv4In("daddr", networks).map((match) => `oifname ${VETH_NAME} ${match}`);
+}
+
+const mappedFormOf = ({ mappedForDevices }: RouteTable, address: IpAddress): IpAddress =>
+  atOtherSites({ mapped: mappedForDevices }, address);
+
+const cidrsOf = (texts: readonly string[]): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);
+
+const ipv4In = (side: "saddr" | "daddr", networks: readonly Cidr[]): string[] =>
+  addressIn(
+    side,
+    networks.filter(({ family }) => family === 4),
+  );

@@ -22,6 +22,7 @@ export interface ForwardChecks {
   readonly routes: readonly HostRoute[];
   /** The networks of the interfaces without a peer on them. */
   readonly lans: readonly Cidr[];
+  readonly hasDevices: boolean;
 }
 
 /** The set of the destinations whose packets have lately been in a routing loop. */
@@ -33,6 +34,7 @@ export function forwardCheckParts({
   exitNetworks,
   routes,
   lans,
+  hasDevices,
 }: ForwardChecks): TableParts {
   const remembered = new Prefixes(exitNetworks);
   const inside = routes.filter(
@@ -48,6 +50,7 @@ export function forwardCheckParts({
     const links = isAll ? `!= ${OUR_LINKS}` : linkSet(openedLinks[family]);
     return isAll || openedLinks[family].length > 0 ? [`meta nfproto ${FAMILY[family].nf} iifname ${links} drop`] : [];
   });
+  const senders = hasDevices ? [OUR_LINKS, DEVICE_NAME] : [OUR_LINKS];
   const chains = [
     {
       name: "routing_loop",
@@ -63,7 +66,10 @@ export function forwardCheckParts({
       rules: addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
     },
     // An error to a server in that network would follow the default route, too, and quotes the packet.
-    { name: "lost_network", rules: [`iifname ${OUR_LINKS} reject with icmpx type host-unreachable`, "drop"] },
+    {
+      name: "lost_network",
+      rules: [...senders.map((link) => `iifname ${link} reject with icmpx type host-unreachable`), "drop"],
+    },
     {
       name: "to_exit_networks",
       rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
@@ -72,6 +78,7 @@ export function forwardCheckParts({
       `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto loop_check`,
       `oifname ${OUR_LINKS} return`,
       `iifname ${OUR_LINKS} goto to_exit_networks`,
+      ...(hasDevices ? [`iifname ${DEVICE_NAME} jump to_exit_networks`] : []),
       ...(serviceLinks.length === 0 ? [] : [`iifname ${linkSet(serviceLinks)} drop`]),
       // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
       ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),

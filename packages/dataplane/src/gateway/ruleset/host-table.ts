@@ -7,9 +7,9 @@ import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
 import { bystanderExemptions } from "./bystanders.ts";
-import { deviceParts } from "./devices.ts";
+import { DEVICE_IPV6, deviceParts } from "./devices.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
-import { leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
+import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RETURN_PATH } from "./return-path.ts";
@@ -32,7 +32,6 @@ export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
   readonly inner: Ruleset;
   readonly captures: Captures;
   readonly hasExits: boolean;
-  readonly hasDevices: boolean;
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
 }
@@ -43,20 +42,22 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const { links, routes } = hostInfo;
   const { exitPolicy } = inner;
   const lookups = lookupsFrom(captures.routes);
+  const portForwards = inner.access?.portForwards ?? [];
+  const devicePort = hasDevices ? (config.devicePort ?? 0) : undefined;
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
-    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table.legs, routes)] },
+    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table.legs, routes), ...deviceTunnelSteps(captures)] },
     RETURN_PATH,
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
     { sets: [], chains: stunSteps(config) },
-    ownNetworkParts({ table, captures, links, portForwards: inner.access?.portForwards ?? [], exitPolicy }),
+    ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
   ];
   if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.legs, routes, captures));
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
-  if (hasDevices) parts.push(deviceParts(table, site, exitPolicy));
+  if (hasDevices) parts.push(deviceParts({ table, site, links, config }));
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(config));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   return staged(parts, bystanderExemptions(links));
@@ -66,15 +67,22 @@ export function hostTable(ruleset: HostRuleset): TableParts {
 export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }]);
 
 /**
- * The table that an exit keeps across a firewall's reload. Undefined if the host is no exit. Only services get the answer guard,
- * which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the clients of
- * rules anyway.
+ * The table that the host keeps across a firewall's reload. Undefined if it has neither exits nor devices. Only services get the
+ * answer guard, which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the
+ * clients of rules anyway. No routing rule can keep a device's IPv6 from the host's own programs, so its refusal is kept, too.
  */
-export function keptTable({ legs }: RouteTable): TableParts | undefined {
-  const exits = legs.filter(({ role }) => role === "exit");
-  if (exits.length === 0) return undefined;
-  return staged(exits.every(({ byRules }) => byRules) ? [RETURN_PATH] : [RETURN_PATH, ANSWER_GUARD]);
+export function keptTable(table: RouteTable): TableParts | undefined {
+  const parts = [
+    ...(needsReturnPath(table) ? [RETURN_PATH] : []),
+    ...(table.legsBy("exit").some(({ byRules }) => !byRules) ? [ANSWER_GUARD] : []),
+    ...(table.access?.devices === undefined ? [] : [DEVICE_IPV6]),
+  ];
+  return parts.length === 0 ? undefined : staged(parts);
 }
+
+/** Whether requests come out of the veth: those of exits, or those of devices to mapped addresses. */
+export const needsReturnPath = (table: RouteTable): boolean =>
+  table.legsBy("exit").length > 0 || table.mappedForDevices.length > 0;
 
 /** Keeps the open connections of former workers that run in the host's namespace. */
 const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };

@@ -1,7 +1,7 @@
 import { type Chain, FAMILIES, FAMILY } from "../../nftables/nft-objects.ts";
 import type { HostConfig } from "../../planning/host-info.ts";
 import { HOST_MARK, LABEL } from "../../planning/mark.ts";
-import type { Captures } from "../routing/captures.ts";
+import type { Captures, ExemptEndpoint } from "../routing/captures.ts";
 import { betweenSites, DEVICE_NAME, OUR_LINKS, setMark } from "./expressions.ts";
 import { type Lookup, longestFirst, returnBy } from "./route-lookups.ts";
 import { step } from "./stages.ts";
@@ -89,11 +89,29 @@ export function clusterTraffic(captures: Captures, sender: "own" | "forwarded"):
 }
 
 function toEndpoints({ exempt }: Captures, isOwn: boolean): string[] {
+  return endpointMatches(exempt.filter((one) => isOwn || !one.isOwnOnly)).map((match) => `${match} return`);
+}
+
+/**
+ * A visiting device's tunnel is exempt from capture, so it takes the site's own uplink. A site whose internet goes through another
+ * site may have no NAT for that.
+ */
+export function deviceTunnelSteps({ exempt }: Captures): Chain[] {
+  const matches = endpointMatches(exempt.filter(({ protocol }) => protocol === "udp"));
+  const rules = [
+    `oifname ${OUR_LINKS} return`,
+    "fib saddr type local return",
+    ...matches.map((match) => `${match} masquerade`),
+  ];
+  return matches.length === 0 ? [] : [step("device_tunnels", rules)];
+}
+
+function endpointMatches(endpoints: readonly ExemptEndpoint[]): string[] {
   return FAMILIES.flatMap((family) => {
-    const endpoints = exempt.filter((one) => one.family === family && (isOwn || !one.isOwnOnly));
-    const elements = endpoints.map(({ address, port }) => `${address} . ${port}`).join(", ");
-    return elements === ""
-      ? []
-      : [`meta l4proto { tcp, udp } ${FAMILY[family].ip} daddr . th dport { ${elements} } return`];
+    const own = endpoints.filter((one) => one.family === family);
+    return [...Map.groupBy(own, ({ protocol }) => protocol ?? "{ tcp, udp }")].map(([protocols, alike]) => {
+      const elements = alike.map(({ address, port }) => `${address} . ${port}`).join(", ");
+      return `meta l4proto ${protocols} ${FAMILY[family].ip} daddr . th dport { ${elements} }`;
+    });
   });
 }

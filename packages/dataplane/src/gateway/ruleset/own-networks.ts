@@ -22,15 +22,17 @@ interface OwnNetworksInput {
   readonly links: readonly HostLink[];
   readonly portForwards: readonly Cidr[];
   readonly exitPolicy: ExitPolicy;
+  /** Undefined if the host has no devices. */
+  readonly devicePort: number | undefined;
 }
 
 /** Pure. */
-export function ownNetworkParts({ table, captures, links, portForwards, exitPolicy }: OwnNetworksInput): TableParts {
+export function ownNetworkParts(input: OwnNetworksInput): TableParts {
+  const { table, captures, links, portForwards, exitPolicy, devicePort } = input;
   const own = table.networks.map(({ real }) => real);
   const addressSets = new AddressSets();
-  const addresses = own.flatMap((real) => links.flatMap(addressesOn).filter((address) => isInCidr(real, address)));
   const ownSources = FAMILIES.flatMap((family) =>
-    ownSourceRules(table, addresses.filter((one) => one.family === family).slice(0, MAX_OWN_SOURCES), addressSets),
+    ownSourceRules(table, ownAddresses(table, links, family), addressSets),
   );
   const sets = FAMILIES.flatMap((family) => [
     intervalSet("own", family, own),
@@ -55,11 +57,12 @@ export function ownNetworkParts({ table, captures, links, portForwards, exitPoli
       name: "not_forwarded",
       rules: [
         ...allowedHostMatches(exitPolicy).map((match) => `${match} return`),
+        ...(devicePort === undefined ? [] : [`udp dport ${devicePort} return`]),
         "meta l4proto tcp reject with tcp reset",
         "reject with icmpx type admin-prohibited",
       ],
     },
-    // Clients of the internet reach the uplink's port forwards, but not the host's own programs.
+    // Clients of the internet reach the uplink's port forwards, and its port for devices, but not the host's own programs.
     step("port_forwards", [
       `iifname != ${VETH_NAME} return`,
       "ct direction reply return",
@@ -67,11 +70,29 @@ export function ownNetworkParts({ table, captures, links, portForwards, exitPoli
       ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
     ]),
   ];
-  return { sets: [...sets, ...addressSets.all], chains: own.length + portForwards.length === 0 ? [] : chains };
+  return {
+    sets: [...sets, ...addressSets.all],
+    chains: own.length + portForwards.length === 0 && devicePort === undefined ? [] : chains,
+  };
 }
 
-/** The gateway's own programs connect from an address that a rule allows, whichever address the kernel chose. */
-function ownSourceRules(table: RouteTable, addresses: readonly IpAddress[], sets: AddressSets): string[] {
+/** The host's addresses in its own networks. */
+export function ownAddresses({ networks }: RouteTable, links: readonly HostLink[], family: 4 | 6): IpAddress[] {
+  const all = links.flatMap(addressesOn).filter((address) => address.family === family);
+  return networks.flatMap(({ real }) => all.filter((address) => isInCidr(real, address)));
+}
+
+/**
+ * The gateway's own programs connect from an address that a rule allows, whichever address the kernel chose.
+ * @param shownAs the form in which the other end sees an address.
+ */
+export function ownSourceRules(
+  table: RouteTable,
+  all: readonly IpAddress[],
+  sets: AddressSets,
+  shownAs: (address: IpAddress) => IpAddress = (address) => address,
+): string[] {
+  const addresses = all.slice(0, MAX_OWN_SOURCES);
   const [first, second] = addresses;
   if (first === undefined) return [];
   const { family } = first;
@@ -84,7 +105,7 @@ function ownSourceRules(table: RouteTable, addresses: readonly IpAddress[], sets
       TO_SERVER,
     );
   };
-  const become = (address: IpAddress): string => `snat ${ip} to ${formatAddress(address)}`;
+  const become = (address: IpAddress): string => `snat ${ip} to ${formatAddress(shownAs(address))}`;
   return [
     ...addresses.flatMap((one) => allowed(one, single(one)).map((match) => `${match} ${become(one)}`)),
     ...addresses.flatMap((one) => allowed(one, everything(family)).map((match) => `${match} ${become(one)}`)),

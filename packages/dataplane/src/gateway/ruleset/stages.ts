@@ -43,7 +43,7 @@ export const STAGES = [
     hook: "prerouting",
     type: "filter",
     priority: PRIORITY.conntrack + 10,
-    steps: ["own_source_forged", "tcp_answers"],
+    steps: ["device_ipv6", "own_source_forged", "tcp_answers"],
   },
   {
     name: "prerouting_draining",
@@ -128,7 +128,7 @@ export const STAGES = [
     hook: "postrouting",
     type: "nat",
     priority: PRIORITY.srcnat + 10,
-    steps: ["veth_masquerade"],
+    steps: ["veth_masquerade", "device_tunnels"],
   },
   {
     name: "postrouting_last",

@@ -94,6 +94,36 @@ const devices = extended(
   [leg(THIRD, "entry", LAPTOP, FAR)],
 );
 
+const MAPPED = "10.201.0.0/24";
+const OLD_LAPTOP = "100.96.0.3/32";
+
+/** The second laptop has a file of 0.4. The LAN reaches the internet through the far site, and laptops of that site visit it. */
+const devicesAndMapping: NetworkPlan = {
+  ...gatewayPlan(
+    { cidr: LAN, as: MAPPED },
+    {
+      address_sets: [[MAPPED], ["100.96.0.2/31"]],
+      matches: [
+        { sources: 1, destinations: 0, ports: ["tcp/22", "udp/53"] },
+        { sources: 0, destinations: 1, ports: ["tcp/5900"] },
+      ],
+      captured: [{ dest_cidr: FAR }, { source_cidr: LAN, dest_cidr: "0.0.0.0/0" }],
+      networks: [{ cidr: LAN, as: MAPPED }, { cidr: LAPTOP }, { cidr: OLD_LAPTOP }],
+      devices: {
+        peers: [
+          { public_key: "B".repeat(43), cidrs: [LAPTOP], sees_mapped: true },
+          { public_key: "C".repeat(43), cidrs: [OLD_LAPTOP] },
+        ],
+        range: "100.96.0.0/24",
+        masqueraded: [LAN],
+        has_internet: false,
+      },
+    },
+  ),
+  services: [],
+  device_endpoints: [{ address: "198.51.100.7", port: 51_830 }],
+};
+
 const hub = plan([
   service(OUT, "entry", { routes: [{ route_id: 1, priority: 0, source_cidr: "10.3.0.0/24", dest_cidr: FAR }] }),
   service(IN, "exit", {
@@ -126,6 +156,14 @@ export const GATEWAYS = {
         allow: [],
         sources: ["100.96.0.0/24", FAR],
       },
+    },
+  },
+  "devices-and-mapping": {
+    plan: devicesAndMapping,
+    links: LINKS,
+    config: {
+      devicePort: 51_830,
+      exitPolicy: { allowHost: [{ cidr: "10.1.0.1/32", protocol: "udp", port: 53 }], allow: [MAPPED], sources: [] },
     },
   },
   "hub-with-bridge-and-vrf": {

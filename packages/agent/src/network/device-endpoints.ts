@@ -1,0 +1,44 @@
+/** Where the devices of a cluster dial their gateways. No gateway captures that traffic, so a laptop connects from inside any site. */
+import { isIP } from "node:net";
+import type { PeerId } from "@arctic/core";
+import type { Access, Device } from "@arctic/core/access";
+import { isInCidr, parseAddress } from "@arctic/core/cidr";
+import type { NetworkPlan } from "@arctic/dataplane";
+import { parseHostPort } from "../transport/address.ts";
+
+type Endpoint = NetworkPlan["cluster_endpoints"][number];
+
+export interface DeviceEndpointSource {
+  readonly access: Access;
+  readonly devices: readonly Device[];
+  /** The port for devices in a peer's record. */
+  readonly portOf: (peer: PeerId) => number | undefined;
+  /** The IP addresses at which a handshake has proven a peer. */
+  readonly provenAddressesOf: (peer: PeerId) => readonly string[];
+  /** The addresses of a host name. */
+  readonly resolved: (name: string) => readonly string[];
+}
+
+/**
+ * Returns the proven addresses of the gateways with devices, and the endpoints that operators have signed, sorted. An address that
+ * a peer merely announces does not count, because traffic to it would leave a site unencrypted.
+ */
+export function deviceEndpoints(source: DeviceEndpointSource): Endpoint[] {
+  const { access, devices, portOf, provenAddressesOf, resolved } = source;
+  const proven = [...new Set(devices.map(({ peer_id }) => peer_id))].flatMap((peer) => {
+    const port = portOf(peer);
+    return port === undefined ? [] : provenAddressesOf(peer).map((address) => ({ address, port }));
+  });
+  const signed = [...new Set(devices.flatMap(({ endpoint }) => endpoint ?? []))]
+    .flatMap((text) => parseHostPort(text) ?? [])
+    .flatMap(({ host, port }) => (isIP(host) === 0 ? resolved(host) : [host]).map((address) => ({ address, port })))
+    .filter(({ address }) => isOutsideNetworks(address, access));
+  const byText = new Map([...proven, ...signed].map((one) => [`${one.address} ${one.port}`, one]));
+  return [...byText.keys()].sort().flatMap((text) => byText.get(text) ?? []);
+}
+
+/** Only the tunnels lead to an address in a network of the cluster. */
+function isOutsideNetworks(text: string, { networks }: Access): boolean {
+  const address = parseAddress(text);
+  return address !== undefined && !networks.some((one) => !one.isInternet && isInCidr(one.addresses, address));
+}
