@@ -196,7 +196,9 @@ export class DataplaneSync {
     const { clock } = this.#options;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const known = this.#options.devices?.hasDevicePath ? this.#options.plan() : planWithoutDevicePath(this.#options.plan());
+      const known = this.#options.devices?.hasDevicePath
+        ? this.#options.plan()
+        : planWithoutDevicePath(this.#options.plan());
       const plan = this.#gateway === "unsupported" ? planForOldDataplane(known) : known;
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {

@@ -11,6 +11,8 @@ type Endpoint = NetworkPlan["cluster_endpoints"][number];
 export interface DeviceEndpointSource {
   readonly access: Access;
   readonly devices: readonly Device[];
+  /** For the devices that name no endpoint of their own. */
+  readonly defaultEndpoint: string | undefined;
   /** The port for devices in a peer's record. */
   readonly portOf: (peer: PeerId) => number | undefined;
   /** The IP addresses at which a handshake has proven a peer. */
@@ -24,12 +26,12 @@ export interface DeviceEndpointSource {
  * a peer merely announces does not count, because traffic to it would leave a site unencrypted.
  */
 export function deviceEndpoints(source: DeviceEndpointSource): Endpoint[] {
-  const { access, devices, portOf, provenAddressesOf, resolved } = source;
+  const { access, devices, defaultEndpoint, portOf, provenAddressesOf, resolved } = source;
   const proven = [...new Set(devices.map(({ peer_id }) => peer_id))].flatMap((peer) => {
     const port = portOf(peer);
     return port === undefined ? [] : provenAddressesOf(peer).map((address) => ({ address, port }));
   });
-  const signed = [...new Set(devices.flatMap(({ endpoint }) => endpoint ?? []))]
+  const signed = [...new Set(devices.flatMap(({ endpoint }) => endpoint ?? defaultEndpoint ?? []))]
     .flatMap((text) => parseHostPort(text) ?? [])
     .flatMap(({ host, port }) => (isIP(host) === 0 ? resolved(host) : [host]).map((address) => ({ address, port })))
     .filter(({ address }) => isOutsideNetworks(address, access));

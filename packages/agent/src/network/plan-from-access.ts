@@ -23,7 +23,7 @@ import {
   twinAddresses,
   usualRange,
 } from "@arctic/core/access";
-import { formatCidr, parseCidr } from "@arctic/core/cidr";
+import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import type { NetworkPlan, PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
 
 export interface AccessPlan {
@@ -73,12 +73,16 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
   const { access, devices = [], deviceRange } = policy;
   const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(self));
   const networksByDevice = Map.groupBy(own, ({ device }) => device);
-  const peers = devices.flatMap(({ name, public_key, expires_at }) => {
+  const lans = networksByDevice.get(undefined) ?? [];
+  const mapped = lans.filter(({ as, addresses }) => as !== undefined && addresses.family === 4);
+  const peers = devices.flatMap((device) => {
+    const { name, public_key, expires_at } = device;
     const cidrs = networksByDevice.get(name)?.map(({ cidr }) => cidr);
-    return cidrs === undefined ? [] : { public_key, cidrs, ...(expires_at && { expires_at }) };
+    if (cidrs === undefined) return [];
+    const seesMapped = mapped.length > 0 && routesMappedAddresses(policy.issuedFileOf?.(device)?.routes, mapped);
+    return { public_key, cidrs, ...(expires_at && { expires_at }), ...(seesMapped && { sees_mapped: true as const }) };
   });
   if (peers.length === 0) return undefined;
-  const lans = networksByDevice.get(undefined) ?? [];
   return {
     // WireGuard tells devices apart by their keys, so the older one keeps a key that two have.
     peers: [...new Map(peers.toReversed().map((peer) => [peer.public_key, peer])).values()],
@@ -89,6 +93,17 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
       .map(({ cidr }) => cidr),
     has_internet: lans.some(({ cidr }) => cidr === "0.0.0.0/0"),
   };
+}
+
+/**
+ * Whether a device can answer the clients of these networks at their mapped addresses, wherever it could at their real ones.
+ * @param routes of the device's recorded file. No file of 0.4 is recorded, and those route only the real addresses.
+ */
+function routesMappedAddresses(routes: readonly string[] | undefined, networks: readonly Site[]): boolean {
+  if (routes === undefined) return false;
+  const routed = routes.flatMap((text) => parseCidr(text) ?? []);
+  const isRouted = (addresses: Cidr) => routed.some((route) => overlaps(route, addresses));
+  return networks.every((lan) => isRouted(lan.addresses) || !isRouted(atItsSite(lan.addresses, lan)));
 }
 
 /** The services by which this host enters other sites' networks. */

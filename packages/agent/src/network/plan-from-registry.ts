@@ -25,7 +25,7 @@ export interface PlanSource {
   /** The live service records, in any order. */
   readonly services: readonly LiveRecord[];
   readonly policy: Pick<Policy, "access" | "approvalOf" | "requiresApproval"> &
-    Partial<Pick<Policy, "devices" | "deviceRange" | "failovers">>;
+    Partial<Pick<Policy, "devices" | "deviceRange" | "deviceDefaults" | "issuedFileOf" | "failovers">>;
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
   /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
@@ -264,10 +264,11 @@ function clusterEndpoints(source: PlanSource, members = source.members): Network
 
 /** `undefined` if there are none. */
 function deviceEndpointsIn(source: PlanSource): NetworkPlan["device_endpoints"] {
-  const { access, devices = [] } = source.policy;
+  const { access, devices = [], deviceDefaults } = source.policy;
   const endpoints = deviceEndpoints({
     access,
     devices,
+    defaultEndpoint: deviceDefaults?.endpoint,
     portOf: (peer) => deviceServiceOf(peerBody(source, peer))?.port,
     provenAddressesOf: (peer) => {
       const members = source.members.filter(({ peerId }) => peerId === peer);

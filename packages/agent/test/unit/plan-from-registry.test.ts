@@ -1,7 +1,8 @@
 import type { LiveRecord, PeerId } from "@arctic/core";
-import { Access } from "@arctic/core/access";
+import { Access, type Device, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
+import { planWithoutDevicePath } from "../../src/network/plan-from-access.ts";
 import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
 import { newClusterId, newIdentity, recordOf } from "../helpers/records.ts";
 
@@ -204,3 +205,58 @@ const PLAIN = {
   bandwidth_limit_mbps: 0,
   routes: [{ route_id: 1, priority: 10, dest_cidr: "10.9.0.0/16" }],
 };
+
+describe("a plan in a cluster with devices", () => {
+  const lan: Network = {
+    name: "lan",
+    cidr: "192.168.1.0/24",
+    as: "10.201.1.0/24",
+    peer_ids: [self.peerId],
+    groups: [],
+    masquerade: false,
+  };
+  const laptop: Device = {
+    name: "laptop",
+    peer_id: self.peerId,
+    public_key: TUNNEL_KEY,
+    address: "10.213.0.7",
+    groups: [],
+  };
+
+  function planFor(device: Device, routes?: string[]) {
+    const issuedFileOf = (() => routes && { routes }) as Policy["issuedFileOf"];
+    const devices = [device] as unknown as Policy["devices"];
+    const access = new Access([lan, ...networksOfDevice(device)], []);
+    const record = peerRecord(target, "target", { devices: { public_key: TUNNEL_KEY, port: 51830 } });
+    return planWith([], {
+      policy: { access, devices, issuedFileOf, approvalOf: () => undefined, requiresApproval: false },
+      peerRecord: (peer) => (peer === target.peerId ? record : undefined),
+      resolved: (name) => (name === "vpn.example" ? ["198.51.100.7"] : []),
+    });
+  }
+
+  it.each([
+    [undefined, []],
+    ["vpn.example:443", [{ address: "198.51.100.7", port: 443 }]],
+    ["10.201.1.1:51830", []],
+  ])("exempts their gateway's proven address and the endpoint %s, unless that is in a network", (endpoint, signed) => {
+    const plan = planFor({ ...laptop, peer_id: target.peerId, endpoint });
+    expect(networkPlanSchema.parse(plan).device_endpoints).toEqual([{ address: "192.0.2.1", port: 51830 }, ...signed]);
+  });
+
+  it.each([
+    [undefined, undefined],
+    [["192.168.1.0/24"], undefined],
+    [["10.0.0.0/8", "192.168.0.0/16"], true],
+    [["0.0.0.0/0", "::/0"], true],
+  ])("shows mapped clients to a device only if its file routes them: %s", (routes, expected) => {
+    expect(planFor(laptop, routes).access?.devices?.peers[0]?.sees_mapped).toBe(expected);
+  });
+
+  it("has none of the new fields for a 0.4 data plane", () => {
+    const plan = planFor({ ...laptop, endpoint: "vpn.example:443" }, ["10.0.0.0/8"]);
+    const newFields = (one: object) => JSON.stringify(one).match(/device_endpoints|sees_mapped/g);
+    expect(newFields(plan)).toHaveLength(2);
+    expect(newFields(planWithoutDevicePath(plan))).toBeNull();
+  });
+});

@@ -41,9 +41,19 @@ export interface DeviceInput {
 const REFUSE = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
 
 /** Arctic carries no IPv6 for devices. A refusal makes their programs try IPv4 at once. */
-export const DEVICE_IPV6: TableParts = {
+const IPV6_STEP = step("device_ipv6", [`iifname != ${DEVICE_NAME} return`, "meta nfproto ipv4 return", ...REFUSE]);
+
+/**
+ * For the table that outlasts a flush. The kernel delivers a packet to the host's own programs before any routing rule of ours
+ * sees it. So this table drops a device's packet that the other table has not marked.
+ */
+export const DEVICE_GUARD: TableParts = {
   sets: [],
-  chains: [step("device_ipv6", [`iifname != ${DEVICE_NAME} return`, "meta nfproto ipv4 return", ...REFUSE])],
+  chains: [
+    step("device_unmarked", [
+      `iifname ${DEVICE_NAME} meta mark & ${markText(HOST_MARK_MASK)} != ${markText(HOST_MARK.device)} drop`,
+    ]),
+  ],
 };
 
 const ROUTING_STEPS: readonly Chain[] = [
@@ -64,7 +74,7 @@ const ROUTING_STEPS: readonly Chain[] = [
 /** Pure. */
 export function deviceParts(input: DeviceInput): TableParts {
   const sets = new AddressSets();
-  const chains = [...DEVICE_IPV6.chains, ...ROUTING_STEPS, ...verdictChains(input, sets), ...sourceChains(input, sets)];
+  const chains = [IPV6_STEP, ...ROUTING_STEPS, ...verdictChains(input, sets), ...sourceChains(input, sets)];
   const { table } = input;
   const addressSets = [
     intervalSet("devices", 4, table.devices),

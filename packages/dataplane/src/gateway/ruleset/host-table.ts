@@ -7,7 +7,7 @@ import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
 import { bystanderExemptions } from "./bystanders.ts";
-import { DEVICE_IPV6, deviceParts } from "./devices.ts";
+import { DEVICE_GUARD, deviceParts } from "./devices.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { ownNetworkParts } from "./own-networks.ts";
@@ -69,13 +69,13 @@ export const relayTable = (config: HostConfig): TableParts => staged([{ sets: []
 /**
  * The table that the host keeps across a firewall's reload. Undefined if it has neither exits nor devices. Only services get the
  * answer guard, which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the
- * clients of rules anyway. No routing rule can keep a device's IPv6 from the host's own programs, so its refusal is kept, too.
+ * clients of rules anyway.
  */
 export function keptTable(table: RouteTable): TableParts | undefined {
   const parts = [
     ...(needsReturnPath(table) ? [RETURN_PATH] : []),
     ...(table.legsBy("exit").some(({ byRules }) => !byRules) ? [ANSWER_GUARD] : []),
-    ...(table.access?.devices === undefined ? [] : [DEVICE_IPV6]),
+    ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
   ];
   return parts.length === 0 ? undefined : staged(parts);
 }

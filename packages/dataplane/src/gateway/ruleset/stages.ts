@@ -60,6 +60,8 @@ export const STAGES = [
     priority: LAST,
     steps: ["outside", "veth_return", "untracked_return", "device_marks"],
   },
+  // This stage reads the mark that the next one clears.
+  { name: "input_marked", hook: "input", type: "filter", priority: FIRST - 1, steps: ["device_unmarked"] },
   {
     name: "input_first",
     hook: "input",

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
-import { LABEL } from "../../../src/planning/mark.ts";
+import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
 import { gatewayPlan, IN, ip, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
@@ -91,4 +91,53 @@ test.each([
         .inner({ ...flow, mark }),
     ),
   ).toBe(expected);
+});
+
+function withDevice(options: { as?: string; isMasqueraded?: boolean; seesMapped?: true }): NetworkPlan {
+  const lan = { cidr: "10.1.0.0/24", as: options.as };
+  const cidrs = ["10.213.0.7/32"];
+  const access = {
+    address_sets: [cidrs, [lan.as ?? lan.cidr]],
+    matches: [
+      { sources: 0, destinations: 1 },
+      { sources: 1, destinations: 0 },
+    ],
+    networks: [lan, { cidr: "10.213.0.7/32" }],
+    devices: {
+      peers: [{ public_key: "A".repeat(43), cidrs, sees_mapped: options.seesMapped }],
+      masqueraded: options.isMasqueraded ? [lan.cidr] : [],
+      has_internet: false,
+    },
+  };
+  return { ...gatewayPlan(lan, access), services: [] };
+}
+
+const DEVICE_PLANS = {
+  unmapped: withDevice({}),
+  oldFile: withDevice({ as: "10.201.0.0/24" }),
+  newFile: withDevice({ as: "10.201.0.0/24", seesMapped: true }),
+  masqueraded: withDevice({ as: "10.201.0.0/24", isMasqueraded: true }),
+  remapped: withDevice({ as: "10.202.0.0/24", seesMapped: true }),
+};
+
+test.each<[string, "host" | "inner", TrackedFlow, string]>([
+  ["to a real address", "host", entry("10.213.0.7 10.1.0.7", [LABEL.device]), "unmapped oldFile newFile remapped"],
+  [
+    "into the veth",
+    "host",
+    entry("10.213.0.7 10.201.0.7", [LABEL.device, LABEL.captured]),
+    "oldFile newFile masqueraded",
+  ],
+  [
+    "that is translated",
+    "inner",
+    entry("10.213.0.7 10.201.0.7 10.1.0.7", [], { mark: MAPPED_DEVICE_MARK }),
+    "oldFile newFile masqueraded",
+  ],
+  ["out of the veth", "host", entry("10.213.0.7 10.1.0.7", [LABEL.fromVeth]), "oldFile newFile remapped"],
+  ["from a real address", "host", entry("10.1.0.7 10.213.0.7", [LABEL.device]), "unmapped oldFile masqueraded"],
+  ["from a mapped address", "host", entry("10.1.0.7 10.213.0.7 10.213.0.7 10.201.0.7", [LABEL.device]), "newFile"],
+])("a device's flow %s lasts only under the plans that would translate it the same", (_, namespace, flow, expected) => {
+  const keeping = Object.entries(DEVICE_PLANS).filter(([, plan]) => !stateOf(plan).outdatedFlows()[namespace](flow));
+  expect(keeping.map(([name]) => name).join(" ")).toBe(expected);
 });

@@ -105,6 +105,12 @@ describe("a device whose rule names its own site and the internet", () => {
     expect(chains.find(({ name }) => name === "device_input")?.rules.join()).toMatch(/ip daddr 10\.1\.0\./);
   });
 
+  test.each(["10.1.0.0/24", MAPPED.as])("reaches both addresses of a server if exit_allow names %s", (cidr) => {
+    for (const server of ["10.1.0.7", "10.201.0.7"])
+      expect(ask(planWith(false), `entry 10.213.0.1 ${server}`, {}, { allow: [cidr] })).toMatch(/a rule allows it/);
+    expect(ask(planWith(false), "entry 10.213.0.1 10.1.0.7", {}, { allow: ["10.9.0.0/24"] })).toMatch(/exit_allow/);
+  });
+
   test("is not remembered as a LAN, whose route would then count as lost", () => {
     const services = [leg(IN, "exit", "10.2.0.0/24", "0.0.0.0/0")];
     expect(stateOf({ ...planWith(true), services }).exitNetworks).toEqual(["10.1.0.0/24", "203.0.113.0/24"]);
