@@ -47,6 +47,7 @@ export {
   type FileFinding,
   type FileStatus,
   inputOfDevice,
+  valueOfDefaults,
 } from "./schema/device.ts";
 export type { Change, ClusterEvent, History } from "./schema/event.ts";
 export type { Fault, Readiness } from "./schema/health.ts";

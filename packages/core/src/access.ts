@@ -22,6 +22,7 @@ export {
 export { approvedRoutes } from "./access/approval.ts";
 export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./access/device-ipv6.ts";
 export {
+  DEFAULT_DEVICE_MTU,
   type Device,
   type DeviceSettings,
   deviceVersionsIn,

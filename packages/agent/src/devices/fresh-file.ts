@@ -1,6 +1,13 @@
 /** Derives the WireGuard file that a device would get now, from the policy and its gateway's records. Pure. */
 import type { PeerId } from "@arctic/core";
-import { type Access, contains, type Device, type DeviceSettings, type Selection } from "@arctic/core/access";
+import {
+  type Access,
+  contains,
+  DEFAULT_DEVICE_MTU,
+  type Device,
+  type DeviceSettings,
+  type Selection,
+} from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
 import { hostPortText, parseHostPort } from "../transport/address.ts";
 import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
@@ -45,9 +52,6 @@ export interface FreshFile {
   /** The networks that the derived routes are for. */
   readonly networks: readonly Cidr[];
 }
-
-/** The smallest MTU of IPv6. With WireGuard's headers it also fits through mobile networks that drop fragments. */
-const DEFAULT_MTU = 1280;
 
 const EVERYTHING: Cidr = { family: 4, network: 0n, prefix: 0 };
 
@@ -119,7 +123,7 @@ function freshFile(source: FileSource, device: Device, otherSides: readonly Sele
       : [...networks.map((one) => summaryOf(one, endpoints)), ...otherSides.flatMap(internetRoutes)];
   const isFullTunnel = wanted.some(({ prefix }) => prefix === 0);
   const dns = device.dns ?? defaults.dns ?? [];
-  const mtu = device.mtu ?? defaults.mtu ?? DEFAULT_MTU;
+  const mtu = device.mtu ?? defaults.mtu ?? DEFAULT_DEVICE_MTU;
   return {
     gateway,
     endpoint,
@@ -132,7 +136,7 @@ function freshFile(source: FileSource, device: Device, otherSides: readonly Sele
     // wg-quick replaces all resolvers with those of the line `DNS`, even if that line has only domains.
     searchDomains: dns.length === 0 ? [] : (device.search_domains ?? defaults.search_domains ?? []),
     // Linux refuses an IPv6 address on an interface with a smaller MTU.
-    mtu: isFullTunnel ? Math.max(mtu, DEFAULT_MTU) : mtu,
+    mtu: isFullTunnel ? Math.max(mtu, DEFAULT_DEVICE_MTU) : mtu,
     connected,
     networks,
   };

@@ -5,7 +5,7 @@ import type { IssuedFile } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
 import { hostPortText } from "../transport/address.ts";
 import { type FreshFile, hostOf, isPrivateHost } from "./fresh-file.ts";
-import { cidrsFrom, cidrsText, intersect, outermost, publicPartOf, subtract, yieldsTo } from "./routes.ts";
+import { cidrsFrom, cidrsText, intersect, publicPartOf, subtract, yieldsTo } from "./routes.ts";
 
 /**
  * Returns the reasons why the issued file is outdated, if there are any.
@@ -36,11 +36,10 @@ export function outdatedReasons(issued: IssuedFile, fresh: FreshFile, address: s
   return reasons;
 }
 
-/** A digest of what a device needs from its file. Single addresses of other devices count as the network around them. */
+/** A digest of what a device needs from its file. A 0.4 file has exact routes, so every network counts, even without a rule. */
 export function revisionOf(fresh: FreshFile): string {
-  const { gateway, endpoint, dns, searchDomains, mtu, connected, networks, routes } = fresh;
-  const used = networks.filter((network) => intersect([network], connected).length > 0);
-  const needed = fresh.areRoutesDerived ? outermost([...used, ...publicPartOf(routes)]) : routes;
+  const { gateway, endpoint, dns, searchDomains, mtu, networks, routes } = fresh;
+  const needed = fresh.areRoutesDerived ? [...networks, ...publicPartOf(routes)] : routes;
   const parts = [gateway.publicKey, endpoint, dns, searchDomains, mtu, needed.map(formatCidr)];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 12);
 }

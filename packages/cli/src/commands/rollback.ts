@@ -81,6 +81,7 @@ export default class Rollback extends ClusterCommand {
     }
     say(lines.join("\n"));
     await confirm("Roll back?", flags);
+    await this.watchDeviceFiles(client);
     const outcome = await carryOut(client, steps, peers, `arctic rollback ${target ?? `--to ${to}`}`);
     this.print(flags, { ...plan, ...outcome }, () => `Done: ${countText(outcome.done.length, "step")}.`);
   }

@@ -3,11 +3,14 @@ import {
   ApiError,
   type Client,
   type Device,
+  type DeviceDefaults,
+  type DeviceSettings,
   differencesOf,
   type Failover,
   type Network,
   type RevokedKey,
   type Rule,
+  valueOfDefaults,
 } from "@arctic/agent/client";
 import {
   accessOf,
@@ -41,6 +44,8 @@ export interface ObservedAccess {
   readonly revokedKeys?: readonly RevokedKey[];
   /** Absent unless an operator has set it. */
   readonly deviceRange?: string | undefined;
+  /** Absent if the agent is older than 0.5. */
+  readonly deviceDefaults?: DeviceDefaults | undefined;
   readonly requiresApproval: boolean;
 }
 
@@ -59,6 +64,7 @@ export type AccessStep =
   | (Put & { readonly type: "put_rule"; readonly rule: ComposeRule })
   /** `isKeyMoved`: an earlier step takes the key from another device, which revokes it. This step reinstates it. */
   | (Put & { readonly type: "put_device"; readonly device: ComposeDevice; readonly isKeyMoved: boolean })
+  | (Put & { readonly type: "put_defaults"; readonly defaults: DeviceSettings })
   | { readonly type: "put_range"; readonly cidr: string; readonly etag?: undefined }
   | { readonly type: "delete_device"; readonly name: string; readonly etag: string }
   | { readonly type: "delete_network"; readonly name: string; readonly etag: string }
@@ -102,10 +108,13 @@ export async function observeAccess(client: Client): Promise<ObservedAccess | un
   }
 }
 
-export async function observeDevices(client: Client): Promise<Pick<ObservedAccess, "devices" | "deviceRange">> {
+export async function observeDevices(
+  client: Client,
+): Promise<Pick<ObservedAccess, "devices" | "deviceRange" | "deviceDefaults">> {
   const page = await unlessUnavailable(client.listDevices());
   const devices = page?.next_cursor === undefined ? page?.devices : await client.allDevices();
-  return { devices, deviceRange: page?.is_range_set ? page.range : undefined };
+  const deviceDefaults = await unlessUnavailable(client.getDeviceDefaults());
+  return { devices, deviceRange: page?.is_range_set ? page.range : undefined, deviceDefaults };
 }
 
 /**
@@ -113,13 +122,29 @@ export async function observeDevices(client: Client): Promise<Pick<ObservedAcces
  * alone, and one without `devices` leaves the devices.
  */
 export function planAccess(
-  compose: Pick<Compose, "peers" | "networks" | "access" | "failovers" | "devices" | "device_range">,
-  { networks, rules, failovers = [], devices = [], revokedKeys = [], deviceRange }: ObservedAccess = NOTHING,
+  compose: Pick<
+    Compose,
+    "peers" | "networks" | "access" | "failovers" | "devices" | "device_range" | "device_defaults"
+  >,
+  {
+    networks,
+    rules,
+    failovers = [],
+    devices = [],
+    revokedKeys = [],
+    deviceRange,
+    deviceDefaults,
+  }: ObservedAccess = NOTHING,
   idOf: (peer: string) => string | undefined,
   isPruning: boolean,
 ): AccessPlan {
   if (
-    (compose.networks ?? compose.access ?? compose.failovers ?? compose.devices ?? compose.device_range) === undefined
+    (compose.networks ??
+      compose.access ??
+      compose.failovers ??
+      compose.devices ??
+      compose.device_range ??
+      compose.device_defaults) === undefined
   )
     return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
   const { networks: wantedNetworks = [], access: listedRules = [], device_range: range = deviceRange } = compose;
@@ -165,6 +190,7 @@ export function planAccess(
       return isNeeded(put) ? [{ type: "put_network", network, ...put }] : [];
     }),
     ...(range === undefined || range === deviceRange ? [] : [{ type: "put_range" as const, cidr: range }]),
+    ...planDefaults(compose.device_defaults, deviceDefaults),
     ...ofFailovers.steps,
     ...ofDevices.pairs.flatMap(({ current, device, isKeyMoved }): AccessStep[] => {
       const put = putOf("device", current, { ...device, peer_id: idOf(device.peer) ?? device.peer });
@@ -217,6 +243,16 @@ function planRules(
   return { steps, skipped };
 }
 
+/** A file without the section leaves the defaults alone. The section replaces all of them. */
+function planDefaults(wanted: DeviceSettings | undefined, present: DeviceDefaults | undefined): AccessStep[] {
+  if (wanted === undefined) return [];
+  const defaults = valueOfDefaults(wanted);
+  const differs = differencesOf(valueOfDefaults(present ?? {}), defaults, String);
+  return differs.length === 0
+    ? []
+    : [{ type: "put_defaults", defaults, etag: present?.etag, differs, isGranting: false }];
+}
+
 function planDevices(
   wanted: readonly ComposeDevice[] | undefined,
   present: readonly Device[],
@@ -248,7 +284,7 @@ function planDevices(
 }
 
 export function isAccessStep(step: { readonly type: string }): step is AccessStep {
-  return /^(put|delete)_(network|failover|device|range|rule)$/.test(step.type);
+  return /^(put|delete)_(network|failover|device|range|defaults|rule)$/.test(step.type);
 }
 
 /** The network or rule that a step is about. */
@@ -257,6 +293,7 @@ export function subjectOf(step: AccessStep): string {
   if (step.type === "put_failover") return `failover ${step.name}`;
   if (step.type === "put_rule") return `rule ${step.rule.name}`;
   if (step.type === "put_device") return `device ${step.device.name}`;
+  if (step.type === "put_defaults") return "defaults";
   return step.type === "put_range" ? "range" : `${step.type.slice("delete_".length)} ${step.name}`;
 }
 
@@ -275,6 +312,8 @@ export async function applyAccessStep(client: Client, step: AccessStep, idOf: (p
       const { name, peer, ...device } = step.device;
       return void (await writer.putDevice(name, { ...device, peer_id: idOf(peer) }, { reinstate: step.isKeyMoved }));
     }
+    case "put_defaults":
+      return void (await client.ifMatch(step.etag).putDeviceDefaults(step.defaults));
     case "put_range":
       return client.putDeviceRange(step.cidr);
     case "put_failover":
@@ -306,6 +345,8 @@ export function accessStepText(step: AccessStep): string {
       return `${verb} rule ${step.rule.name}: ${ruleText(step.rule)}`;
     case "put_device":
       return `${verb} device ${step.device.name} at ${step.device.peer}`;
+    case "put_defaults":
+      return "set the defaults of devices";
     case "put_range":
       return `set the range of devices to ${step.cidr}`;
     case "put_failover":

@@ -1,5 +1,11 @@
 /** The sections `networks`, `devices` and `access` of a compose file. */
-import { deviceInputSchema, networkInputSchema, readBy, ruleInputSchema } from "@arctic/agent/client";
+import {
+  deviceInputSchema,
+  deviceSettingsSchema,
+  networkInputSchema,
+  readBy,
+  ruleInputSchema,
+} from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 import { Access, isMappable, lanNameOf, MOST, type Network, networksOfDevice, readName } from "@arctic/core/access";
 import * as z from "zod";
@@ -37,6 +43,16 @@ export const networkSchema = z
   }));
 export type ComposeNetwork = z.infer<typeof networkSchema>;
 
+/** As {@link listOr}, with a word that stands for an empty list. */
+const listOrWord = <T>(word: string, list: z.ZodType<T>) =>
+  z.preprocess((given) => (typeof given === "string" && given.toLowerCase() === word ? [] : given), listOr(list));
+
+export const deviceDefaultsSchema = deviceSettingsSchema.extend({
+  routes: listOrWord("auto", deviceSettingsSchema.shape.routes).optional(),
+  dns: listOrWord("none", deviceSettingsSchema.shape.dns).optional(),
+  search_domains: listOrWord("none", deviceSettingsSchema.shape.search_domains).optional(),
+});
+
 export const deviceSchema = deviceInputSchema
   .omit({ peer_id: true })
   .extend({
@@ -44,7 +60,7 @@ export const deviceSchema = deviceInputSchema
     peer: z.string().min(1),
     group: groups.optional(),
     groups: groups.optional(),
-    dns: listOr(deviceInputSchema.shape.dns).optional(),
+    ...deviceDefaultsSchema.shape,
   })
   .transform(({ group = [], groups = [], ...device }) => ({ ...device, groups: [...new Set([...group, ...groups])] }));
 export type ComposeDevice = z.infer<typeof deviceSchema>;

@@ -282,6 +282,7 @@ class PlanRunner {
         failovers: undefined,
         devices: undefined,
         device_range: undefined,
+        device_defaults: undefined,
       },
       { peerByName, services },
       { isPruning: this.#options.isPruning },

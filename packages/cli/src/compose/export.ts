@@ -83,7 +83,20 @@ function accessValue(
     usable,
   );
   const devices = usable.flatMap(
-    ({ name, peer_id, address, network, groups, public_key, expires_at, dns, endpoint }) => {
+    ({
+      name,
+      peer_id,
+      address,
+      network,
+      groups,
+      public_key,
+      expires_at,
+      routes,
+      dns,
+      search_domains,
+      endpoint,
+      mtu,
+    }) => {
       const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
       if (conflict !== undefined) leaveOut(`the device ${name}, because it ${conflict}`);
       const device = {
@@ -94,7 +107,10 @@ function accessValue(
         public_key: wireguardKeyText(public_key),
         expires_at,
         dns,
+        search_domains,
         endpoint,
+        mtu,
+        routes,
       };
       return conflict === undefined ? { ...device, groups: groups.length === 0 ? undefined : groups } : [];
     },
@@ -129,10 +145,12 @@ function accessValue(
       leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
     return isKept ? rule : [];
   });
+  const { etag: _, ...defaults } = observed?.deviceDefaults ?? {};
   const failovers = exportedFailovers(observed?.failovers ?? [], names, leaveOut);
   const ofDevices = {
     ...(failovers.length > 0 && { failovers }),
     device_range: observed?.deviceRange,
+    ...(Object.keys(defaults).length > 0 && { device_defaults: defaults }),
     ...(devices.length > 0 && { devices }),
   };
   return networks.length + devices.length === 0 ? ofDevices : { networks, ...ofDevices, access: rules };

@@ -11,7 +11,14 @@ import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers"
 import * as z from "zod";
 import { type Issue, predicateOf } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
-import { accessIssues, deviceSchema, failoverSchema, networkSchema, ruleSchema } from "./access-schema.ts";
+import {
+  accessIssues,
+  deviceDefaultsSchema,
+  deviceSchema,
+  failoverSchema,
+  networkSchema,
+  ruleSchema,
+} from "./access-schema.ts";
 
 // Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
 const api = createServiceSchema.shape;
@@ -87,6 +94,7 @@ const fileSchema = z.strictObject({
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
   networks: z.array(networkSchema).optional(),
   device_range: networkInputSchema.shape.cidr.optional(),
+  device_defaults: deviceDefaultsSchema.optional(),
   failovers: z.array(failoverSchema).optional(),
   devices: z.array(deviceSchema).optional(),
   access: z.array(ruleSchema).optional(),

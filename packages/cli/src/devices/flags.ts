@@ -1,10 +1,32 @@
 /** The flags that describe a device. */
-import { type DeviceInput, deviceInputSchema, type Peer } from "@arctic/agent/client";
+import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } from "@arctic/agent/client";
+import { readDomain } from "@arctic/core/access";
 import { readTime } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { networkFieldsFrom } from "../access/flags.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { pickGateways } from "./failover.ts";
+
+/** The settings of files, for the cluster's defaults and for one device. */
+export const settingsFlags = {
+  routes: Flags.string({
+    helpValue: "CIDRS",
+    summary: "What goes into the tunnel, with commas. 0.0.0.0/0 is everything, and auto follows networks and rules.",
+  }),
+  dns: Flags.string({
+    helpValue: "ADDRESSES",
+    summary: "Resolvers with commas between them, or none. Search domains may follow.",
+  }),
+  "search-domains": Flags.string({
+    helpValue: "DOMAINS",
+    summary: "DNS search domains with commas between them, or none.",
+  }),
+  endpoint: Flags.string({
+    helpValue: "HOST:PORT",
+    summary: "Where a device reaches the gateway. Default: the gateway's announced name or address.",
+  }),
+  mtu: Flags.string({ helpValue: "BYTES", summary: "MTU of the tunnel, from 576 to 1420. Default: 1280." }),
+};
 
 /** `--peer` replaces the global flag. */
 export const deviceFlags = (required: boolean) => ({
@@ -21,40 +43,68 @@ export const deviceFlags = (required: boolean) => ({
     summary: "Its groups, with commas between them. Rules can name a group.",
   }),
   network: Flags.string({ helpValue: "CIDR", summary: "The IPv4 LAN behind it, if it is a router." }),
-  dns: Flags.string({ helpValue: "ADDRESSES", summary: "Its resolvers, with commas between them." }),
   expires: Flags.string({ helpValue: "TIME", summary: "When it is locked out: a time, or a span such as 12h or 30d." }),
   "public-key": Flags.string({ helpValue: "KEY", summary: "The public key of a device that has made its own key." }),
-  endpoint: Flags.string({
-    helpValue: "HOST:PORT",
-    summary: "Where it reaches the gateway. Default: the gateway's announced name or address.",
-  }),
+  ...settingsFlags,
   address: Flags.string({ helpValue: "ADDRESS", summary: "Its IPv4 address. Default: a free one of the range." }),
   out: Flags.string({ helpValue: "FILE", summary: "Write its WireGuard file there. Default: stdout, with a QR code." }),
 });
 
-type Text = "peer" | "network" | "dns" | "expires" | "public-key" | "endpoint" | "address";
-type DeviceFlags = Partial<Record<Text, string | undefined>> & { readonly group?: string[] | undefined };
+type SettingsFlags = Partial<Record<keyof typeof settingsFlags, string | undefined>>;
+type TextFlag = keyof SettingsFlags | "peer" | "network" | "expires" | "public-key" | "address";
+type DeviceFlags = Partial<Record<TextFlag, string | undefined>> & { readonly group?: string[] | undefined };
 
 /** The fields that the flags set. An empty text, or `never`, sets a field to `undefined`. */
 export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Partial<DeviceInput> {
-  const field = (name: keyof DeviceInput, flag: Text, read: (text: string) => unknown = String) => {
-    const text = flags[flag]?.trim();
-    if (text === undefined) return {};
-    const parsed = deviceInputSchema.shape[name].safeParse(text === "" || text === "never" ? undefined : read(text));
-    if (parsed.success) return { [name]: parsed.data };
-    // The text is not repeated, because it may be a private key.
-    throw usageFailure(`--${flag} ${parsed.error.issues[0]?.message}.`);
-  };
   return {
     ...networkFieldsFrom({ group: flags.group }, []),
-    ...field("peer_id", "peer", (text) => pickGateways(peers, text)[0]),
-    ...field("network", "network"),
-    ...field("dns", "dns", (text) => text.split(/[,\s]+/)),
-    ...field("expires_at", "expires", futureTime),
-    ...field("public_key", "public-key"),
-    ...field("endpoint", "endpoint"),
-    ...field("address", "address"),
+    ...fieldFrom(flags, "peer_id", "peer", (text) => pickGateways(peers, text)[0]),
+    ...fieldFrom(flags, "network", "network"),
+    ...fieldFrom(flags, "expires_at", "expires", futureTime),
+    ...fieldFrom(flags, "public_key", "public-key"),
+    ...fieldFrom(flags, "address", "address"),
+    ...settingsFrom(flags),
   };
+}
+
+/** The settings of files that the flags set. As in WireGuard's line `DNS`, `--dns` may have search domains among its addresses. */
+export function settingsFrom(flags: SettingsFlags): DeviceSettings {
+  const items = itemsOf(flags.dns ?? "");
+  const resolvers = items.filter((item) => !readDomain(item).ok);
+  // Without an address, a name is more likely meant as a resolver, which the schema then refuses.
+  const domains = resolvers.length === 0 ? [] : items.filter((item) => readDomain(item).ok);
+  const both = [...domains, ...itemsOf(flags["search-domains"] ?? "")];
+  const split = domains.length === 0 ? flags : { dns: resolvers.join(), "search-domains": both.join() };
+  return {
+    ...fieldFrom(flags, "routes", "routes", listUnless("auto")),
+    ...fieldFrom(split, "dns", "dns", listUnless("none")),
+    ...fieldFrom(split, "search_domains", "search-domains", listUnless("none")),
+    ...fieldFrom(flags, "endpoint", "endpoint"),
+    ...fieldFrom(flags, "mtu", "mtu"),
+  };
+}
+
+function fieldFrom(
+  flags: DeviceFlags,
+  field: keyof DeviceInput,
+  flag: TextFlag,
+  read: (text: string) => unknown = String,
+): object {
+  const text = flags[flag]?.trim();
+  if (text === undefined) return {};
+  const parsed = deviceInputSchema.shape[field].safeParse(text === "" || text === "never" ? undefined : read(text));
+  if (parsed.success) return { [field]: parsed.data };
+  // The text is not repeated, because it may be a private key.
+  throw usageFailure(`--${flag} ${parsed.error.issues[0]?.message}.`);
+}
+
+function itemsOf(text: string): string[] {
+  return text.split(/[,\s]+/).filter((item) => item !== "");
+}
+
+/** Reads a list, or the word that stands for an empty list. */
+function listUnless(word: string): (text: string) => string[] {
+  return (text) => (text.toLowerCase() === word ? [] : itemsOf(text));
 }
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };

@@ -1,17 +1,17 @@
 /** Changes a device and delivers its WireGuard file, in an order that does not lose a new private key. */
 import { existsSync, rmSync } from "node:fs";
+import { basename } from "node:path";
 import type { DeviceWithTunnel } from "@arctic/agent/client";
-import { deviceFile, reachText } from "@arctic/agent/client/portable";
-import { renderUnicodeCompact } from "uqr";
+import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/agent/client/portable";
+import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { replacePrivate, writeNew } from "../host/files.ts";
 import { mayHaveSucceeded, withNextStep } from "../session/write-outcome.ts";
 import { say } from "../view/output.ts";
 import { printOrRescue, rescueSecret } from "../view/rescue-secret.ts";
 import { oneLine } from "../view/table.ts";
-
-/** A camera does not read a larger code from a terminal. */
-const MAX_QR_BYTES = 1_200;
+import { qrCodeOf } from "./qr-code.ts";
+import { warn } from "./warnings.ts";
 
 export interface Delivery {
   readonly name: string;
@@ -19,6 +19,8 @@ export interface Delivery {
   readonly privateKey: string | undefined;
   /** The file to create. Without it, the file goes to stdout. */
   readonly out: string | undefined;
+  /** Records the file. Absent if the command only shows the file, and the device keeps the one that it has. */
+  readonly record: ((device: DeviceWithTunnel) => Promise<unknown>) | undefined;
   readonly showsQrCode: boolean;
   print(value: object, text: string): void;
 }
@@ -54,22 +56,44 @@ export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, r
     });
   }
   if (file === undefined) say(`Warning: the file is incomplete until the gateway serves devices. ${remedy}`);
-  else if (out === undefined && privateKey !== undefined && delivery.showsQrCode) say(qrCodeOf(file));
   show(delivery, device, file ?? keyOnly);
+  if (file !== undefined) await recordAndCheck(delivery, device);
   return device;
 }
 
-function qrCodeOf(file: string): string {
-  if (file.length > MAX_QR_BYTES) return "The file is too long for a QR code.";
-  return renderUnicodeCompact(file, { border: 2 });
+function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: DeviceWithTunnel, file: string): void {
+  const printFile = () => print({ ...device, file: file || undefined }, file.trimEnd());
+  if (out === undefined && privateKey === undefined) printFile();
+  else if (out === undefined) {
+    printOrRescue(file, printFile);
+    // The code comes after the file, which would otherwise push it off the screen.
+    const { columns, rows, isTTY } = process.stderr;
+    const hasColor = isTTY && environmentOf().isColorWanted;
+    if (showsQrCode && device.tunnel !== undefined) say(qrCodeOf(file, { columns, rows, hasColor }));
+  }
+  if (privateKey !== undefined) say("The private key is stored nowhere else, and is not shown again.");
+  else if (out !== undefined) say("The file lacks the private key: add the device's line PrivateKey to it.");
+  say(oneLine(device.problem === undefined ? reachText(device) : `Warning: ${device.problem}`));
+  if (out !== undefined) print(device, oneLine(`Wrote ${out}. On the device: wg-quick up ${pathOnDevice(name, out)}`));
 }
 
-function show({ privateKey, out, print }: Delivery, device: DeviceWithTunnel, file: string): void {
-  if (privateKey !== undefined) say("The private key is stored nowhere else, and is not shown again.");
-  say(oneLine(device.problem === undefined ? reachText(device) : `Warning: ${device.problem}`));
-  const printFile = () => print({ ...device, file: file || undefined }, file.trimEnd());
-  if (out !== undefined)
-    print(device, oneLine(`Wrote ${out}. On the device: wg-quick up ${out.includes("/") ? "" : "./"}${out}`));
-  else if (privateKey === undefined) printFile();
-  else printOrRescue(file, printFile);
+/** The path to advise. If wg-quick would refuse the name of the file, this warns and proposes another name. */
+function pathOnDevice(name: string, out: string): string {
+  if (isUsableFileName(basename(out))) return out.includes("/") ? out : `./${out}`;
+  const usable = deviceFileName(name);
+  warn([
+    `wg-quick and NetworkManager refuse the name ${basename(out)}: it must have at most 15 characters (letters, digits and _=+.-), and then .conf. Rename it to ${usable} on the device.`,
+  ]);
+  return `./${usable}`;
+}
+
+/** The file is out, so a failure to record it is only a warning. A 0.4 agent neither records nor checks files. */
+async function recordAndCheck({ name, record }: Delivery, device: DeviceWithTunnel): Promise<void> {
+  if (record === undefined || device.tunnel?.mtu === undefined) return;
+  warn(device.file_status?.warnings.map(({ message }) => message) ?? []);
+  await record(device).catch((error: unknown) =>
+    warn([
+      `the file works, but is not on record (${messageOf(error)}), so Arctic cannot tell when it is outdated. To record it: arctic devices update ${name} --new-file`,
+    ]),
+  );
 }

@@ -93,8 +93,11 @@ function addCommand(device: Device): string {
     address: device.address,
     group: device.groups.join(","),
     network: device.network,
-    dns: device.dns?.join(","),
+    routes: device.routes && (device.routes.join(",") || "auto"),
+    dns: device.dns && (device.dns.join(",") || "none"),
+    "search-domains": device.search_domains && (device.search_domains.join(",") || "none"),
     endpoint: device.endpoint,
+    mtu: device.mtu?.toString(),
     expires: device.expires_at,
   };
   // A thief may have signed these values, and the operator pastes the command into a shell.

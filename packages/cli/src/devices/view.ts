@@ -1,5 +1,6 @@
 import type { Client, Device, Peer } from "@arctic/agent/client";
 import { askMembers } from "../diagnosis/ask-members.ts";
+import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import { agoText, bytesText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -48,7 +49,7 @@ export function devicesTable(devices: readonly Device[], peers: readonly Peer[],
     (field: "bytes_in" | "bytes_out") =>
     ({ status }: Device) =>
       status ? bytesText(status[field]) : "?";
-  return table<Device>(
+  const rows = table<Device>(
     [
       { head: "name", cell: ({ name }) => name },
       { head: "address", cell: ({ address }) => address },
@@ -65,8 +66,26 @@ export function devicesTable(devices: readonly Device[], peers: readonly Peer[],
         head: "expires",
         cell: ({ is_expired, expires_at = "" }) => (is_expired ? "expired" : expires_at.replace(/\.\d+Z$/, "Z")),
       },
+      { head: "file", cell: ({ file_status }) => file_status?.state ?? "" },
       { head: "problem", cell: ({ problem = "" }) => problem },
     ],
     devices,
   );
+  const notes = fileNotes(devices).map(oneLine);
+  return notes.length === 0 ? rows : `${rows}\n\n${notes.join("\n")}`;
+}
+
+/** Explains the files that are not current. */
+function fileNotes(devices: readonly Device[]): string[] {
+  const reasons = devices.flatMap(
+    ({ name, file_status }) => file_status?.reasons.map(({ message }) => ({ name, message })) ?? [],
+  );
+  const notes = [...Map.groupBy(reasons, ({ message }) => message)].map(
+    ([message, concerned]) => `Outdated file for ${namesText(concerned)}: ${message}.`,
+  );
+  if (devices.some(({ file_status }) => file_status?.state === "unrecorded"))
+    notes.push(
+      "Unrecorded: the file is from Arctic 0.4, or none was handed over. Arctic cannot tell whether it is outdated.",
+    );
+  return notes.length === 0 ? [] : [...notes, NEW_FILE_ADVICE];
 }

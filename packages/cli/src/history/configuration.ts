@@ -45,7 +45,11 @@ export function missingText(missing: readonly string[]): string {
 }
 
 export async function readConfiguration(client: Client): Promise<Configuration> {
-  return configurationOf(await readWholeCluster(client));
+  const [view, deviceDefaults] = await Promise.all([
+    readWholeCluster(client),
+    unlessUnavailable(client.getDeviceDefaults()),
+  ]);
+  return configurationOf({ ...view, deviceDefaults });
 }
 
 /** `undefined` if the agent is too old for the request, or if the caller lacks its scope. */

@@ -71,6 +71,7 @@ function send(client: Client, step: Step): Promise<unknown> {
   if (type === "network") return body ? writer.putNetwork(id, body as NetworkInput) : client.deleteNetwork(id);
   if (type === "device")
     return body ? writer.putDevice(id, body as DeviceInput, { reinstate }) : client.deleteDevice(id);
+  if (type === "defaults") return writer.putDeviceDefaults(body ?? {});
   if (type === "failover") return body ? writer.putFailover(id, body as FailoverInput) : client.deleteFailover(id);
   if (type === "rule") return body ? putRule(writer, id, body as RuleInput) : client.deleteRule(id);
   if (body === undefined) return client.deleteService(id as Service["id"]);

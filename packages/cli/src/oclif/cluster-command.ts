@@ -1,10 +1,14 @@
+import { ApiError, type Client, ConnectionError, type Device } from "@arctic/agent/client";
 import { failureFromClient } from "../session/client-failure.ts";
 import { beginBatch, closeClients } from "../session/clients.ts";
+import { watchFiles } from "../session/file-watch.ts";
 import { openSession, type Session, type SessionKind } from "../session/session.ts";
 import { BaseCommand, type GlobalFlags } from "./base-command.ts";
 
 /** The base of commands that call an agent. It translates the errors of API clients, and closes the clients at the end. */
 export abstract class ClusterCommand extends BaseCommand {
+  #reportFiles: (() => Promise<void>) | undefined;
+
   protected override async init(): Promise<void> {
     await super.init();
     beginBatch((this.id ?? "arctic").replaceAll(":", " "));
@@ -15,11 +19,18 @@ export abstract class ClusterCommand extends BaseCommand {
     return openSession(flags, kind);
   }
 
+  /** Call this before a change. When the command ends, it names the files of devices that have become outdated. */
+  protected async watchDeviceFiles(client: Client, devices?: readonly Device[]): Promise<void> {
+    this.#reportFiles = await watchFiles(client, devices);
+  }
+
   protected override async catch(error: Error): Promise<never> {
     throw failureFromClient(error);
   }
 
-  protected override async finally(): Promise<void> {
+  protected override async finally(error: Error | undefined): Promise<void> {
+    // A plan that fails halfway has changed something, but a single request that fails has not, or the agent is gone.
+    if (!(error instanceof ApiError || error instanceof ConnectionError)) await this.#reportFiles?.();
     closeClients();
   }
 }

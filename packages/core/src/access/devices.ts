@@ -37,6 +37,9 @@ export interface Device extends DeviceSettings {
   readonly expires_at?: string | undefined;
 }
 
+/** The smallest MTU of IPv6. With WireGuard's headers it also fits through mobile networks that drop fragments. */
+export const DEFAULT_DEVICE_MTU = 1280;
+
 /** The MTUs that a file may set: from the least that IPv4 hosts must accept, to that of the gateway's interface. */
 export const MTU_RANGE = { least: 576, most: 1420 } as const;
 

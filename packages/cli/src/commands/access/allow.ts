@@ -31,6 +31,7 @@ export default class AccessAllow extends ClusterCommand {
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the rule ${name} exists already: ${ruleText(other)}.`, {
         next: `Choose another --name, or change it with arctic access update ${name}.`,
       });
+    await this.watchDeviceFiles(client);
     const rule = same ?? (await putRule(client.ifNew(), name, input));
     await warnOfOutdated(client);
     warnOfProblems([rule]);

@@ -16,6 +16,7 @@ export default class AccessDelete extends ClusterCommand {
     const { client } = await this.connect(flags);
     const rule = pickNamed("rule", await client.allRules(), args.rule);
     await confirm(`Delete the rule ${rule.name} (${ruleText(rule)})?`, flags);
+    await this.watchDeviceFiles(client);
     await awaitRemoval(client.ifMatch(rule.etag).deleteRule(rule.name));
     this.print(flags, { deleted: rule.name }, () => `Deleted the rule ${rule.name}.`);
   }

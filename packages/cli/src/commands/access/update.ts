@@ -20,6 +20,7 @@ export default class AccessUpdate extends ClusterCommand {
       throw usageFailure("there is nothing to change.", "Add --from, --to, --ports, --proxy or --no-proxy.");
     const { client } = await this.connect(flags);
     const { name, from, to, ports, proxy, etag } = pickNamed("rule", await client.allRules(), args.rule);
+    await this.watchDeviceFiles(client);
     const rule = await putRule(client.ifMatch(etag), name, { from, to, ports, proxy, ...fields });
     await warnOfOutdated(client);
     warnOfProblems([rule]);

@@ -90,6 +90,7 @@ export default class ComposeApply extends ClusterCommand {
     ).length;
     if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
     if (isBootstrapping) access.store.requireWritable();
+    if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
     const applied = await applyPlan(prepared, { access, license, ...options });
     if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {
       await warnOfOutdated(prepared.hub.client);

@@ -79,6 +79,7 @@ export default class CredentialsDelete extends ClusterCommand {
 
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
+    if (until !== undefined) await this.watchDeviceFiles(client, before?.devices ?? []);
     // If the agent is going to refuse the named client, none of the others may be revoked before that.
     const isAbove = createdBy(caller?.client_id ?? "", all).some((one) => one.client_id === client_id);
     const offer = async (question: string) => isAbove && !flags.yes && (await ask(question));

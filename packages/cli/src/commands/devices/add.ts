@@ -41,9 +41,11 @@ export default class DevicesAdd extends ClusterCommand {
       name,
       privateKey: keys?.privateKey,
       out: flags.out,
+      record: (device) => client.recordDeviceFile(device),
       showsQrCode: outputFormat(flags) === "table",
       print: (value, text) => this.print(flags, value, () => text),
     };
+    await this.watchDeviceFiles(client, devices);
     const device = await handOver(delivery, () => client.ifNew().putDevice(name, input));
     warnIfReinstated(name, device.reinstated);
   }

@@ -3,7 +3,7 @@ import { watch, watchFlags } from "../../flags/watch-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 
 export default class DevicesList extends ClusterCommand {
-  static override summary = "List the devices, with their last handshakes and their traffic.";
+  static override summary = "List the devices, with their handshakes, their traffic and the state of their files.";
   static override examples = ["arctic devices list"];
   static override flags = watchFlags;
 

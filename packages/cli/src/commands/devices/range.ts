@@ -12,7 +12,10 @@ export default class DevicesRange extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesRange);
     const { client } = await this.connect(flags);
-    if (args.cidr !== undefined) await client.putDeviceRange(valueFrom("the range", args.cidr, readNetwork));
+    if (args.cidr !== undefined) {
+      await this.watchDeviceFiles(client);
+      await client.putDeviceRange(valueFrom("the range", args.cidr, readNetwork));
+    }
     const { range } = await client.listDevices({ limit: 1 });
     this.print(
       flags,

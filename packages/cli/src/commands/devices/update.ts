@@ -1,3 +1,4 @@
+import { inputOfDevice } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
@@ -14,7 +15,8 @@ import { say } from "../../view/output.ts";
 export default class DevicesUpdate extends ClusterCommand {
   static override summary = "Change a device.";
   static override description =
-    'It prints the present file. An empty value, such as --dns "", removes a setting, and so does --expires never.';
+    'It prints the present file. An empty value, such as --dns "", removes a setting, and so does --expires never. ' +
+    "With --new-key, --new-file, --public-key or --out, Arctic records the file as the one that the device has.";
   static override examples = [
     "arctic devices update phone-1 --group staff,admins",
     "arctic devices update phone-1 --new-key",
@@ -28,6 +30,9 @@ export default class DevicesUpdate extends ClusterCommand {
       summary: "Make a new key and a whole file. The old file stops working.",
       exclusive: ["public-key"],
     }),
+    "new-file": Flags.boolean({
+      summary: "Hand over the present file for the key that the device has. The file lacks the private key.",
+    }),
   };
 
   async run(): Promise<void> {
@@ -36,27 +41,31 @@ export default class DevicesUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
     const before = pickNamed("device", devices, args.device);
-    const { name, etag, peer_id, public_key, address, network, groups, dns, endpoint, expires_at } = before;
+    const { name, etag, public_key } = before;
     const keys = flags["new-key"] ? createDeviceKeys() : undefined;
     const fields = { ...deviceFieldsFrom(given, peers), ...(keys && { public_key: keys.public_key }) };
-    if (Object.keys(fields).length === 0)
+    const isHandedOver = flags["new-file"] || flags.out !== undefined || "public_key" in fields;
+    if (Object.keys(fields).length === 0 && !isHandedOver)
       throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
-    const kept = { peer_id, public_key, address, network, groups, dns, endpoint, expires_at };
     await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
       name,
       privateKey: keys?.privateKey,
       out: flags.out,
+      record: isHandedOver ? (device) => client.recordDeviceFile(device) : undefined,
       showsQrCode: outputFormat(flags) === "table",
       print: (value, text) => this.print(flags, value, () => text),
     };
     const options = { reinstate: flags["public-key"] !== undefined };
+    await this.watchDeviceFiles(client, isHandedOver ? devices.filter((one) => one !== before) : devices);
     const device = await handOver(delivery, () =>
-      client.ifMatch(etag).putDevice(name, { ...kept, ...fields }, options),
+      client.ifMatch(etag).putDevice(name, { ...inputOfDevice(before), ...fields }, options),
     );
     warnIfReinstated(name, device.reinstated);
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
-    if (keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
+    // A 0.4 agent does not judge files.
+    const isUnjudged = device.tunnel?.mtu === undefined;
+    if (isUnjudged && keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
       say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");
   }
 }

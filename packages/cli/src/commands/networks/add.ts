@@ -38,6 +38,7 @@ export default class NetworksAdd extends ClusterCommand {
     const usual = cidr.endsWith("/0") ? "internet" : nameFrom(gateway?.name ?? cidr);
     const name = flags.name ?? same?.name ?? freeName(usual, networks);
     const before = networks.find((one) => one.name === name);
+    await this.watchDeviceFiles(client);
     const network =
       before === undefined
         ? await client.ifNew().putNetwork(name, input)

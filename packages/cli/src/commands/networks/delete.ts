@@ -26,6 +26,7 @@ export default class NetworksDelete extends ClusterCommand {
     const { name, cidr, etag } = pickNamed("network", networks, args.network);
     warnOfEffects({ networks, rules, devices }, name, undefined);
     await confirm(`Delete the network ${name} (${cidr})?`, flags);
+    await this.watchDeviceFiles(client);
     await awaitRemoval(client.ifMatch(etag).deleteNetwork(name));
     this.print(flags, { deleted: name }, () => `Deleted the network ${name}.`);
   }

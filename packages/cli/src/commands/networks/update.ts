@@ -46,6 +46,7 @@ export default class NetworksUpdate extends ClusterCommand {
     if (Object.keys(fields).length === 0)
       throw usageFailure("there is nothing to change.", "Add --name, --cidr, --peer, --group, --as or --masquerade.");
     warnOfEffects({ networks, rules, devices }, before.name, { ...before, ...fields } as Network);
+    await this.watchDeviceFiles(client, devices ?? []);
     const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOf(before), ...fields });
     await warnOfOutdated(client);
     this.print(flags, network, () => {

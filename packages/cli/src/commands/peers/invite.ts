@@ -17,6 +17,7 @@ export default class PeersInvite extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersInvite);
     const session = await this.connect(flags);
+    if (flags.network !== undefined) await this.watchDeviceFiles(session.client);
     const invited = await invite(session.client, session.cluster);
     const network = await addSite(session.client, flags, invited.peer_id as PeerId).catch(async (error: unknown) => {
       // If this fails too, the ticket expires unused, because its secret was not shown.

@@ -47,6 +47,7 @@ export default class PeersReplace extends ClusterCommand {
     const revocation = isMember ? " This revokes it permanently." : "";
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
     await confirm(oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`), flags);
+    await this.watchDeviceFiles(client);
     if (isMember) {
       await client.deletePeer(legacy.id as Peer["id"], reasonForReplacing(name));
       say(oneLine(`Revoked ${name} (${legacy.id}).`));

@@ -64,6 +64,7 @@ export default class PeersUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const peers = await client.allPeers();
     const { id } = pickPeer(peers, args.peer);
+    if (change.addresses !== undefined) await this.watchDeviceFiles(client);
     const peer = await client.updatePeer(id, change);
     if (flags.name !== undefined)
       warnOfNamesakes(

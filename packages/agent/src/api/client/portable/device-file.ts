@@ -1,12 +1,9 @@
 import type { DeviceWithTunnel } from "@arctic/client/schema";
 import { bytesFromBase64url, nobleCrypto } from "@arctic/core";
-import { wireguardPublicKey } from "@arctic/core/access";
+import { DEFAULT_DEVICE_MTU, wireguardPublicKey } from "@arctic/core/access";
 
 /** A NAT forgets a silent device, and servers could then no longer reach it. */
 const KEEPALIVE_S = 25;
-
-/** A 0.4 agent names no MTU. */
-const DEFAULT_MTU = 1280;
 
 /** wg-quick and NetworkManager name the interface after the file, and Linux allows 15 characters. */
 const INTERFACE_NAME = /^[\w=+.-]{1,15}$/;
@@ -28,7 +25,7 @@ export function deviceFile(
   privateKey: string | undefined,
 ): string | undefined {
   if (tunnel === undefined) return undefined;
-  const { ipv6_address, mtu = DEFAULT_MTU } = tunnel;
+  const { ipv6_address, mtu = DEFAULT_DEVICE_MTU } = tunnel;
   const addresses = [`${address}/32`, ...(ipv6_address === undefined ? [] : [`${ipv6_address}/128`])];
   const dns = [...(tunnel.dns ?? ownResolvers), ...(tunnel.search_domains ?? [])];
   const values = [...addresses, tunnel.endpoint, ...tunnel.routes, ...dns, String(mtu)];

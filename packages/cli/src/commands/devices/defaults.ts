@@ -1,0 +1,51 @@
+import { ApiError } from "@arctic/agent/client";
+import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
+import { settingsFlags, settingsFrom } from "../../devices/flags.ts";
+import { EXIT, Failure } from "../../host/failure.ts";
+import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { fields } from "../../view/table.ts";
+
+export default class DevicesDefaults extends ClusterCommand {
+  static override summary = "Show or set the routes, DNS, endpoint and MTU of all devices' files.";
+  static override description =
+    'A device with a setting of its own keeps that setting. An empty value, such as --dns "", removes a default. ' +
+    "The command names the files that a change makes outdated.";
+  static override examples = [
+    "arctic devices defaults",
+    "arctic devices defaults --dns 10.1.0.53 --search-domains corp.example --endpoint vpn.example.com:51830",
+  ];
+  static override flags = settingsFlags;
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(DevicesDefaults);
+    const changes = settingsFrom(flags);
+    const { client } = await this.connect(flags);
+    let defaults = await client.getDeviceDefaults().catch(explainOldAgent);
+    if (Object.keys(changes).length > 0) {
+      const { etag, ...kept } = defaults;
+      await this.watchDeviceFiles(client);
+      defaults = await client.ifMatch(etag).putDeviceDefaults({ ...kept, ...changes });
+    }
+    this.print(flags, defaults, () =>
+      fields([
+        ["routes", defaults.routes?.join(",") ?? "auto"],
+        ["dns", defaults.dns?.join(",") ?? "none"],
+        ["search domains", defaults.search_domains?.join(",") ?? "none"],
+        ["endpoint", defaults.endpoint ?? "as each gateway announces"],
+        ["mtu", String(defaults.mtu ?? DEFAULT_DEVICE_MTU)],
+      ]),
+    );
+  }
+}
+
+function explainOldAgent(error: unknown): never {
+  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
+  throw new Failure(
+    EXIT.general,
+    "PEER_OUTDATED",
+    `the peer at ${error.endpoint} is too old for defaults of devices.`,
+    {
+      next: "Upgrade Arctic there, or send the command to an upgraded peer with --url.",
+    },
+  );
+}

@@ -1,0 +1,62 @@
+/** Tells the operator what a command has done to the files of devices. The agent judges the files; this compares its verdicts. */
+import type { Client, Device } from "@arctic/agent/client";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
+
+export const NEW_FILE_ADVICE =
+  "For a fresh file, run arctic devices update NAME with --new-file (the device keeps its key) or --new-key.";
+
+const MAX_NAMES = 10;
+
+/**
+ * Returns a function that warns of the files that have got worse since this call. A failed read never fails the command.
+ * @param before the devices to watch, if the command has read them already
+ */
+export async function watchFiles(client: Client, before?: readonly Device[]): Promise<() => Promise<void>> {
+  const watched = before ?? (await client.allDevices().catch(() => []));
+  return async () => {
+    if (watched.length === 0) return;
+    const lines = await client.allDevices().then(
+      (after) => fileChanges(watched, after),
+      () => ["Warning: cannot tell whether files of devices are outdated now: see arctic devices list."],
+    );
+    for (const line of lines) say(oneLine(line));
+  };
+}
+
+/** One line for each new finding, with the devices that it concerns. */
+export function fileChanges(before: readonly Device[], after: readonly Device[]): string[] {
+  const earlierByName = new Map(before.map((device) => [device.name, device.file_status]));
+  const watched = after.filter(({ name }) => earlierByName.has(name));
+  const newFindings = (kind: "reasons" | "warnings") => {
+    const found = watched.flatMap(({ name, file_status }) => {
+      const known = earlierByName.get(name)?.[kind].map(({ message }) => message) ?? [];
+      return (file_status?.[kind] ?? [])
+        .filter(({ message }) => !known.includes(message))
+        .map(({ message }) => ({ name, message }));
+    });
+    return [...Map.groupBy(found, ({ message }) => message)];
+  };
+  const unrecorded = watched.filter(({ name, file_status }) => {
+    const earlier = earlierByName.get(name);
+    return file_status?.state === "unrecorded" && earlier !== undefined && earlier.revision !== file_status.revision;
+  });
+  const outdated = [
+    ...newFindings("reasons").map(
+      ([message, devices]) => `Warning: outdated file for ${namesText(devices)}: ${message}.`,
+    ),
+    ...(unrecorded.length === 0
+      ? []
+      : [`Warning: possibly outdated file for ${namesText(unrecorded)}: Arctic has no record of its content.`]),
+  ];
+  return [
+    ...newFindings("warnings").map(([message, devices]) => `Warning: for ${namesText(devices)}, ${message}`),
+    ...outdated,
+    ...(outdated.length === 0 ? [] : [NEW_FILE_ADVICE]),
+  ];
+}
+
+export function namesText(devices: readonly { readonly name: string }[]): string {
+  const names = devices.slice(0, MAX_NAMES).map(({ name }) => name);
+  return names.join(", ") + (devices.length > MAX_NAMES ? ` and ${devices.length - MAX_NAMES} more` : "");
+}
