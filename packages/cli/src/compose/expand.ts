@@ -5,7 +5,17 @@ import { isAlias, isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap
 import { TOO_DEEP, TOO_MANY, YAML_LIMITS, YamlError, type YamlFile } from "../config/yaml-file.ts";
 
 /** Any other empty field is a mistake: without its `source_cidr`, a route would take more traffic than its author meant. */
-const SECTIONS = new Set(["server", "features", "networks", "access", "services", "interface", "qos", "routes"]);
+const SECTIONS = new Set([
+  "server",
+  "features",
+  "networks",
+  "device_defaults",
+  "access",
+  "services",
+  "interface",
+  "qos",
+  "routes",
+]);
 
 /**
  * The document's value. Scalars are texts, because the readers decide what `1.000` or `no` means. Keys are folded. Fields
