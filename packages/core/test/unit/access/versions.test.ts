@@ -1,6 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { keyTarget, Policy, removalSubject, type Subject, signPolicy } from "../../../src/access.ts";
+import {
+  keyTarget,
+  Policy,
+  removalSubject,
+  type Subject,
+  signedPartsOfDevice,
+  signPolicy,
+} from "../../../src/access.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { base64urlFromBytes } from "../../../src/encoding/base64url.ts";
 import type { LiveRecord } from "../../../src/registry/record.ts";
@@ -22,7 +29,7 @@ function sites() {
     const site = {
       records: [] as LiveRecord[],
       skewMs: 0,
-      write(subject: Subject, value?: object, { reinstates = false, isOldRelease = false } = {}) {
+      write(subject: Subject, value?: object, { reinstates = false, isOldRelease = false, notes = {} as object } = {}) {
         const policy = policyFrom(site.records);
         elapsedMs += 1_000;
         const signer = {
@@ -37,7 +44,7 @@ function sites() {
         const removals = targets.map((target) =>
           signPolicy(signer, removalSubject(target, peer.identity.peerId), undefined),
         );
-        const records = [signPolicy(signer, subject, value, {}, basis), ...(isOldRelease ? [] : removals)];
+        const records = [signPolicy(signer, subject, value, notes, basis), ...(isOldRelease ? [] : removals)];
         site.records.push(...(records as LiveRecord[]));
       },
     };
@@ -218,4 +225,64 @@ it("records of 0.4 alone give the result of 0.4: the latest record of each subje
     }),
     { seed: 1, numRuns: 60 },
   );
+});
+
+describe("the settings of a device's file", () => {
+  const settings = { routes: ["10.0.0.0/8"], dns: [], search_domains: ["corp.example"], mtu: 1400 };
+
+  it("stay out of the signed value, which 0.4 peers would otherwise discard", () => {
+    const { hq, heal, laptop } = sites();
+    const { value, notes } = signedPartsOfDevice({ ...laptop(1), ...settings });
+    expect(JSON.parse(JSON.stringify(value))).toEqual(laptop(1));
+    hq.write("device:x", value, { notes });
+    expect(heal().devices).toMatchObject([settings]);
+  });
+
+  it("win and lose together with the rest of an edit", () => {
+    const { hq, branch, heal, laptop } = sites();
+    hq.write("device:x", laptop(1));
+    heal();
+    hq.write("device:x", laptop(1), { notes: { file: { mtu: 1400 } } });
+    branch.write("device:x", laptop(1, ["staff"]));
+    const { devices, conflicts } = heal();
+    expect(devices.map(({ groups, mtu }) => [groups, mtu])).toEqual([[["staff"], undefined]]);
+    expect(conflicts).toMatchObject([{ discarded: [{ value: { mtu: 1400 } }] }]);
+  });
+
+  it("cannot replace a field of the value, and malformed ones leave the device in force", () => {
+    const { hq, heal, laptop } = sites();
+    hq.write("device:x", laptop(1), { notes: { file: { network: "10.9.0.0/24", mtu: 1400 } } });
+    expect(heal().devices.map(({ network, mtu }) => [network, mtu])).toEqual([[undefined, 1400]]);
+    hq.write("device:x", laptop(1), { notes: { file: { routes: ["10.0.0.0/8\nPostUp = true"] } } });
+    expect(heal().devices.map(({ routes }) => routes)).toEqual([undefined]);
+  });
+});
+
+describe("the record of an issued file", () => {
+  const file = (key: number, mtu: number) => ({
+    public_key: keyOf(key),
+    address: "10.213.0.1",
+    gateway_key: keyOf(9),
+    endpoint: "203.0.113.1:51830",
+    routes: [],
+    dns: [],
+    search_domains: [],
+    mtu,
+  });
+  const withoutBasis = { isOldRelease: true };
+
+  it("counts only for its own key, and neither conflicts with a new key nor undoes it", () => {
+    const { hq, branch, heal, laptop } = sites();
+    hq.write("device:x", laptop(1));
+    heal();
+    hq.write("device:x", laptop(2));
+    hq.write("issued:x", file(2, 1300), withoutBasis);
+    branch.write("issued:x", file(1, 1400), withoutBasis);
+    const policy = heal();
+    expect(keysIn(policy)).toEqual([keyOf(2)]);
+    expect([...policy.revokedKeys.keys()]).toEqual([keyOf(1)]);
+    expect(policy.issuedFileOf({ name: "x", public_key: keyOf(2) })?.mtu).toBe(1300);
+    expect(policy.issuedFileOf({ name: "x", public_key: keyOf(3) })).toBeUndefined();
+    expect(policy.conflicts).toEqual([]);
+  });
 });
