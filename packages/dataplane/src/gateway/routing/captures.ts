@@ -19,6 +19,7 @@ import { LINE_PROBE_PORT, STUN_PORT } from "../../planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../../planning/host-info.ts";
 import { connectedNetworksOf } from "../../planning/host-links.ts";
 import { leadsOutward, outwardLinks } from "../../planning/site.ts";
+import { forwardsByItself } from "./forwarding.ts";
 
 /**
  * Which of the host's packets must go into the veth, and nowhere else. The inner namespace chooses their route or refuses them.
@@ -89,7 +90,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
     hostRoutes: hostInfo.routes
       .filter(({ network }) => network.prefix > 0 && destinations.longestAround(network) !== undefined)
       .map((route) => ({ ...route, isConnected: connected.has(formatCidr(route.network)) })),
-    exempt: exemptEndpoints(plan, destinations),
+    exempt: exemptEndpoints(plan, destinations, hostInfo),
     ownPorts: [
       ...portsOf("tcp", [...plan.agent_ports, config.pegasusPort]),
       ...portsOf("udp", [config.tunnelPort, ...devicePorts, STUN_PORT, LINE_PROBE_PORT]),
@@ -164,14 +165,17 @@ export function captureTest(
 const routeKey = ({ source, destination }: CapturedRoute): string =>
   `${source && formatCidr(source)} ${formatCidr(destination)}`;
 
-function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes): ExemptEndpoint[] {
+function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes, hostInfo: HostInfo): ExemptEndpoint[] {
   const announced = plan.peers.flatMap(({ addresses, pegasus, tunnel, agent_endpoints = [] }) => {
     const agentPorts = [...plan.agent_ports, ...agent_endpoints.map(({ port }) => port)];
     const ports = [...agentPorts, pegasus?.port, tunnel?.port].filter((port) => port !== undefined);
     return addresses.flatMap((address) => ports.map((port) => ({ address, port, isOwnOnly: true })));
   });
   const proven = plan.cluster_endpoints.map((endpoint) => ({ ...endpoint, isOwnOnly: false }));
-  const ofDevices = (plan.device_endpoints ?? []).map((one) => ({
+  // A host that forwards only for Arctic has no other path for a visiting device, so its tunnel stays captured there.
+  const hasOwnPath = ({ address }: { readonly address: string }) =>
+    forwardsByItself(address.includes(":") ? 6 : 4, hostInfo);
+  const ofDevices = (plan.device_endpoints ?? []).filter(hasOwnPath).map((one) => ({
     ...one,
     protocol: "udp" as const,
     isOwnOnly: false,

@@ -49,6 +49,12 @@ export function forwardingFrom(own: readonly string[], families: readonly (4 | 6
   };
 }
 
+/** Whether the host would be a router without the data plane. */
+export function forwardsByItself(family: 4 | 6, { links, baseSysctl }: HostInfo): boolean {
+  const names = family === 6 ? ["all"] : links.filter(mayBringTraffic).map(({ name }) => name);
+  return names.some((name) => baseSysctl(forwardingPath(family, name)) === "1");
+}
+
 const forwardingPath = (family: 4 | 6, link: string): string => `net/ipv${family}/conf/${link}/forwarding`;
 const forcePath = (link: string): string => `net/ipv6/conf/${link}/force_forwarding`;
 

@@ -193,3 +193,20 @@ describe("the routes into the veth", () => {
 test("a draining worker of 0.3 still learns which legs rules apply to", () => {
   expect(legsOf(gatewayPlan(LAN)).map(forFormerWorker)).toMatchObject([{ isFiltered: true }, { isFiltered: true }]);
 });
+
+describe("a visiting device's tunnel, at a site whose internet goes through another site", () => {
+  const plan = {
+    ...gatewayPlan(LAN, { captured: [{ source_cidr: LAN.cidr, dest_cidr: "0.0.0.0/0" }] }),
+    device_endpoints: [{ address: "198.51.100.7", port: 443 }],
+  };
+  const exemptionsWith = (forwarding: string) =>
+    stateOf(plan, { baseSysctl: () => forwarding }).host.rules.filter(({ dport }) => dport === 443);
+
+  test("keeps the host's own routes, but TCP to the same port does not", () => {
+    expect(exemptionsWith("1")).toMatchObject([{ destination: "198.51.100.7", protocol: "udp" }]);
+  });
+
+  test("is carried if the host forwards only for Arctic", () => {
+    expect(exemptionsWith("0")).toEqual([]);
+  });
+});
