@@ -21,6 +21,8 @@ export interface DeviceGateway {
   readonly hosts: readonly string[];
   /** The addresses of its uplinks. */
   readonly uplinkAddresses: readonly string[];
+  /** True if its devices can fail over to another gateway. */
+  readonly hasFailover?: boolean;
 }
 
 /** The parts of a cluster that files depend on. */

@@ -37,7 +37,7 @@ function warning(code: (typeof FILE_WARNING_CODES)[number], facts: FileFinding["
   return { code, facts, message };
 }
 
-function endpointWarnings(source: FileSource, { endpoint, gateway }: FreshFile): FileFinding[] {
+function endpointWarnings(source: FileSource, { endpoint, gateway, isEndpointAnnounced }: FreshFile): FileFinding[] {
   const warnings: FileFinding[] = [];
   if (isPrivateHost(hostOf(endpoint)))
     warnings.push(
@@ -45,6 +45,14 @@ function endpointWarnings(source: FileSource, { endpoint, gateway }: FreshFile):
         "endpoint_private",
         { endpoint },
         `the endpoint ${endpoint} is private, so a device on the internet cannot reach it. Give the public address or name with --endpoint.`,
+      ),
+    );
+  if (gateway.hasFailover && isEndpointAnnounced)
+    warnings.push(
+      warning(
+        "endpoint_of_one_gateway",
+        { endpoint, gateway: gateway.name },
+        `the endpoint ${endpoint} is the one that ${gateway.name} announces, so the device may not fail over. Give the address that the gateways share with --endpoint.`,
       ),
     );
   const rival = source.devices

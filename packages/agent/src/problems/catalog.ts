@@ -144,6 +144,9 @@ export const CATALOG = {
   network_degraded: warning(ofNetwork),
   device_conflict: failing(ofDevice),
   device_without_gateway: failing(ofDevice),
+  device_without_failover: warning(
+    (facts) => `the device ${found({ ...facts, detail: `it cannot fail over, because ${facts.detail}` })}`,
+  ),
   rule_matches_nothing: warning(ofRule),
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),

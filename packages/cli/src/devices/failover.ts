@@ -36,10 +36,14 @@ export async function shareKey(
   const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainOldAgent);
   const failover = await withKeyDelivered(client, signed);
   const recipients = added.filter((id) => id !== failover.key_owner_id);
+  const { peers_without_revocations: outdated = [] } = await client.getAccess();
   const lines = [
     `${namesOf(peer_ids, peers)} serve each other's devices. For that, the private key for devices goes to ${namesOf(recipients, peers)}, encrypted.`,
     "A device fails over only if its endpoint is an address that moves between these gateways.",
     ...failover.without_key.map(({ reason }) => `Warning: ${reason}.`),
+    ...outdated.map(
+      ({ name: old }) => `Warning: ${old} runs 0.4 or older, so its site does not follow a device to another gateway.`,
+    ),
   ];
   for (const line of lines) say(oneLine(line));
   return failover;

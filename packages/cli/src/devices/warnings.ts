@@ -1,6 +1,6 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
 import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/agent/client";
-import { networksOfDevice, selectorsInside } from "@arctic/core/access";
+import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -25,11 +25,17 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
 /** Names the gateways that may still accept the present keys of these devices after a revocation. A failed read does not throw. */
 export async function gatewayWarnings(client: Client, devices: readonly Device[]): Promise<string[]> {
   if (devices.length === 0) return [];
-  const [peers, access] = await Promise.all([
+  const [peers, access, failovers] = await Promise.all([
     client.allPeers().catch(() => []),
     client.getAccess().catch(() => undefined),
+    client.allFailovers().catch(() => []),
   ]);
-  return enforcementWarnings(devices, peers, access);
+  const gateways = devices.flatMap(({ peer_id }) => failoverOf(failovers, peer_id)?.peer_ids ?? peer_id);
+  return enforcementWarnings(
+    gateways.map((peer_id) => ({ peer_id })),
+    peers,
+    access,
+  );
 }
 
 /** The sentences of {@link gatewayWarnings}. If `access` lacks the list of old peers, the answering peer itself is old. */

@@ -96,6 +96,7 @@ export const OUTDATED_CODES = [
 export const FILE_WARNING_CODES = [
   "endpoint_private",
   "endpoint_shared",
+  "endpoint_of_one_gateway",
   "endpoint_in_network",
   "resolver_missing",
   "resolver_unreachable",

@@ -1,7 +1,16 @@
 /** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
-import { type Followed, followConnection, type Hop, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
+import {
+  accessFrom,
+  type Followed,
+  followConnection,
+  type Hop,
+  hasFeature,
+  hasPorts,
+  parsePorts,
+  type Traffic,
+} from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
@@ -61,6 +70,19 @@ function deviceAt({ policy }: LocalPeer, address: IpAddress): string | undefined
   return policy.devices.find((device) => device.address === text)?.name;
 }
 
+/** The policy as a 0.4 peer sees it: each device is at the gateway that it names, wherever its session is. */
+function withoutFailovers({ policy }: LocalPeer): PlanSource["policy"] {
+  if (policy.failovers.length === 0) return policy;
+  const { networks, rules, devices, deviceRange, requiresApproval } = policy;
+  const inForce = new Set(policy.access.networks.map(({ device }) => device));
+  const access = accessFrom(
+    networks,
+    rules,
+    devices.filter(({ name }) => inForce.has(name)),
+  );
+  return { access, devices, deviceRange, requiresApproval, approvalOf: (id) => policy.approvalOf(id) };
+}
+
 /** A peer decides by its plan, which follows from the records, and by what it has reported. */
 function hopAt(peer: LocalPeer, id: PeerId): Hop {
   const [own, report] = [peer.planSource(), gatewayReportOf(peer, id)];
@@ -70,7 +92,17 @@ function hopAt(peer: LocalPeer, id: PeerId): Hop {
   // A gateway of 0.3 does not know the addresses of other gateways.
   const reportOf = isOld ? () => ({ links: [], faults: [] }) : own.reportOf;
   const isMember = peerView(id)?.standing === "member";
-  const plan = planFromRegistry({ ...own, self: id, peerView, reportOf, isMember, members: [], resolved: () => [] });
+  const policy = hasFeature(peer.bodyOf(id), "revocations") ? own.policy : withoutFailovers(peer);
+  const plan = planFromRegistry({
+    ...own,
+    self: id,
+    policy,
+    peerView,
+    reportOf,
+    isMember,
+    members: [],
+    resolved: () => [],
+  });
   // Without a report, the peer counts as connected to its networks.
   const addresses = [...(links[0]?.addresses ?? []), ...(plan.access?.networks ?? []).map(({ cidr }) => cidr)];
   const host = hostFactsOf(report ?? { links: [{ name: "", is_uplink: false, addresses }] });

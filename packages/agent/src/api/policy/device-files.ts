@@ -7,7 +7,14 @@ import {
   valueOfDefaults,
 } from "@arctic/client/schema";
 import { canonicalJson, type PeerId } from "@arctic/core";
-import { DEVICE_DEFAULTS, type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
+import {
+  DEVICE_DEFAULTS,
+  type Device,
+  deviceIpv6Address,
+  endOfDevice,
+  failoverOf,
+  type Traffic,
+} from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
 import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
 import { outdatedReasons, revisionOf } from "../../devices/outdated.ts";
@@ -103,7 +110,8 @@ function gatewayOf(peer: LocalPeer, id: PeerId): DeviceGateway | undefined {
   const hosts = body?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
   if (body === undefined || service === undefined || hosts.length === 0) return undefined;
   const uplinkAddresses = gatewayReportOf(peer, id)?.port_forwards ?? [];
-  return { name: body.name, publicKey: service.public_key, port: service.port, hosts, uplinkAddresses };
+  const hasFailover = (failoverOf(peer.policy.failovers, id)?.peer_ids.length ?? 0) > 1;
+  return { name: body.name, publicKey: service.public_key, port: service.port, hosts, uplinkAddresses, hasFailover };
 }
 
 function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: FileSource): DeviceTunnel {

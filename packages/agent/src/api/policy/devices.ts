@@ -9,6 +9,7 @@ import {
   type Device as DeviceValue,
   deviceVersionsIn,
   endOfDevice,
+  failoverOf,
   freeAddress,
   networksOfDevice,
   overlaps,
@@ -28,6 +29,7 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 import { addressesInRules, checkInheritedRules } from "./address-reuse.ts";
 import { deviceFilesOf } from "./device-files.ts";
+import { gatewaysWithoutKey } from "./failover-state.ts";
 import { checkAddresses, current, etagFor, existing, signedPartOf } from "./networks.ts";
 
 export const deviceHandlers: Pick<
@@ -117,13 +119,16 @@ export function deviceFrom(peer: LocalPeer, device: DeviceValue & Authored, now:
   const { access } = peer.policy;
   const is_expired = endOfDevice(device) <= now;
   const [conflict] = networksOfDevice(device).flatMap(({ name }) => access.conflictOf(name) ?? []);
-  const gateway = is_expired ? undefined : gatewayProblem(peer, device.peer_id);
+  const sessionPeer = peer.policy.sessions.gatewayOf(device);
+  const gateway = is_expired ? undefined : gatewayProblem(peer, sessionPeer);
+  const failover = is_expired ? undefined : failoverOf(peer.policy.failovers, device.peer_id);
+  const [withoutKey] = failover === undefined ? [] : gatewaysWithoutKey(peer, failover);
   const faults = [
     ...(conflict === undefined ? [] : [fault("device_conflict", { detail: `it ${conflict}` })]),
     ...(gateway === undefined ? [] : [fault("device_without_gateway", { detail: gateway })]),
+    ...(withoutKey === undefined ? [] : [fault("device_without_failover", { detail: withoutKey.reason })]),
   ];
   const problem = faults[0]?.facts.detail;
-  const sessionPeer = peer.policy.sessions.gatewayOf(device);
   return {
     ...(device as unknown as Device),
     ...peer.policy.originOfDevice(device.name),

@@ -3,12 +3,12 @@ import { type Failover, valueOfFailover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Authored, type Failover as FailoverValue, failoverOf } from "@arctic/core/access";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
-import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { announcementOf } from "./devices.ts";
+import { cannotShare, gatewaysWithoutKey, isMember, servesWith } from "./failover-state.ts";
 import { current, etagFor, existing, signedPartOf } from "./networks.ts";
 
 export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | "deleteFailover"> = {
@@ -40,32 +40,13 @@ export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | 
 
 function failoverFrom(peer: LocalPeer, failover: FailoverValue & Authored): Failover {
   const { public_key, peer_ids } = failover;
-  const without = peer_ids.filter((id) => !isMember(peer, id) || !servesWith(peer, id, public_key));
   return {
     ...failover,
     peer_ids: [...peer_ids],
     key_owner_id: peer_ids.find((id) => isMember(peer, id) && announcedKeysOf(peer.bodyOf(id))?.own_key === public_key),
-    without_key: without.map((peer_id) => ({ peer_id, reason: whyWithoutKey(peer, peer_id) })),
+    without_key: gatewaysWithoutKey(peer, failover),
     etag: etagFor(peer, failover),
   };
-}
-
-function whyWithoutKey(peer: LocalPeer, id: PeerId): string {
-  if (!isMember(peer, id)) return `${id} is not a member: arctic devices failover --remove ${id}`;
-  if (announcedKeysOf(peer.bodyOf(id)) === undefined) return cannotShare(peer, id);
-  return `${peer.nameOf(id)} has not received the key yet: its agent and the agent of a gateway with the key must run`;
-}
-
-function cannotShare(peer: LocalPeer, id: PeerId): string {
-  return `${peer.nameOf(id) || id} cannot share a key for devices: it needs Arctic 0.5, and a running data plane with WireGuard and CAP_SYS_ADMIN`;
-}
-
-function isMember(peer: LocalPeer, id: PeerId): boolean {
-  return id === peer.identity.peerId || peer.node.peers.isMember(id);
-}
-
-function servesWith(peer: LocalPeer, id: PeerId, publicKey: string): boolean {
-  return deviceServiceOf(peer.bodyOf(id))?.public_key === publicKey;
 }
 
 /** The first gateway's own key. Throws Problem if that gateway announces none. */

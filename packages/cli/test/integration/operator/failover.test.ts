@@ -51,6 +51,7 @@ beforeAll(async () => {
   laptop = await founder.json("devices add laptop --peer peer-0");
   await founder.ok("access allow --from branch --to laptop");
   ownKeys = keys();
+  backUp(office.cluster.at(1).agent.config.stateDir, office.at("backup"), Date.now());
 });
 afterAll(() => office.remove());
 
@@ -75,6 +76,10 @@ test("the decision gives the key to the listed gateway, and to no third peer", a
   await expect.poll(() => admitted(1), PATIENT).toEqual([{ public_key: laptop.public_key, cidrs: [] }]);
   expect(admitted(2)).toBeUndefined();
   expect(await said("history")).toContain("created failover peer-0");
+  expect((await office.client.getDevice("laptop")).file_status).toMatchObject({
+    reasons: [],
+    warnings: expect.arrayContaining([expect.objectContaining({ code: "endpoint_of_one_gateway" })]),
+  });
   const refusal = office.client.putFailover("other", { peer_ids: [idOf(2), idOf(1)] });
   await expect(refusal).rejects.toMatchObject({ code: "CONFLICT" });
 });
@@ -162,6 +167,7 @@ test("a gateway whose data plane is too old gets no key and no new field in its 
   await office.client.putFailover("peer-0", { peer_ids: [idOf(0), idOf(1), idOf(2)] });
   await office.cluster.settle();
   expect(await said("devices failover")).toContain("peer-2 cannot share a key");
+  expect((await founder.run("status")).stdout).toContain("it cannot fail over, because peer-2 cannot share a key");
   expect(dataplane(2).deviceKey).toBe(ownKeys[2]);
   expect(admitted(2)).toBeUndefined();
   dataplane(2).deviceReport = { can_share: true };
@@ -170,19 +176,24 @@ test("a gateway whose data plane is too old gets no key and no new field in its 
   await founder.ok("devices failover --remove peer-2");
 });
 
-test("the key survives the first gateway's revocation and a restore, and passes to a replacement", async () => {
+test("the key survives the first gateway's revocation and a backup from before the decision, and passes to a replacement", async () => {
   const { agent, client } = office.cluster.at(1);
   await office.cluster.settle();
   await office.agent.agent.stop();
   await until("peer-0 is down", async () => (await client.allPeers()).some(({ is_down }) => is_down));
+  await founder.ok(`devices add lost --peer peer-1 ${via(1)}`);
+  expect(await said(`devices delete lost --yes ${via(1)}`)).toContain("the gateway peer-0 is down");
   expect(await said(`peers delete peer-0 --yes ${via(1)}`)).toContain("peer-0 may still know the private key");
-  backUp(agent.config.stateDir, office.at("backup"), Date.now());
+  await until(
+    "peer-2 knows of the revocation",
+    async () => (await office.cluster.at(2).client.getStatus()).totals.members === 2,
+  );
   await agent.restart(() => {
     rmSync(agent.config.stateDir, { recursive: true });
     restore(office.at("backup"), agent.config.stateDir);
     delete dataplane(1).deviceKey;
   });
-  expect(await until("the agent sends a key", () => dataplane(1).deviceKey)).toBe(ownKeys[0]);
+  await expect.poll(() => dataplane(1).deviceKey, PATIENT).toBe(ownKeys[0]);
   await connectTo(1);
   await until("peer-2 is linked", async () => (await client.getStatus()).totals.connected === 1);
   const output = await said(`peers replace ${idOf(0)} --with peer-2 --yes ${via(2)}`);
