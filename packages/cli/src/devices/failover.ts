@@ -103,6 +103,12 @@ function freeName(gateway: string, taken: readonly Failover[]): string {
   }
 }
 
+/** Waits for some seconds until this gateway has the key of its failover. Returns at once if it is in none. */
+export async function awaitKeyAt(client: Client, gateway: PeerId): Promise<void> {
+  const failover = failoverOf(await client.allFailovers(), gateway);
+  if (failover !== undefined) await withKeyDelivered(client, failover);
+}
+
 async function withKeyDelivered(client: Client, signed: Failover): Promise<Failover> {
   const endsAt = Date.now() + KEY_WAIT.limitMs;
   let failover = signed;

@@ -52,6 +52,7 @@ export default class DevicesFailover extends ClusterCommand {
       const gateways = pickGateways(peers, args.gateways);
       if (gateways.length < 2)
         throw usageFailure("a failover needs two gateways.", "Name them with a comma between them, such as hq,spare.");
+      await this.watchDeviceFiles(client);
       await shareKey(client, peers, gateways, flags.force);
     }
     const failovers = await client.allFailovers();

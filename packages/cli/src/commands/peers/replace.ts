@@ -3,7 +3,7 @@ import { type Client, ConnectionError, type Peer } from "@arctic/agent/client";
 import { type Configuration, reasonForReplacing } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { warnIfKeyIsShared } from "../../devices/failover.ts";
+import { awaitKeyAt, warnIfKeyIsShared } from "../../devices/failover.ts";
 import { readConfiguration, readHistory } from "../../history/configuration.ts";
 import { type Legacy, legaciesIn, legacyOfMember, replacementPlan } from "../../history/replacement-plan.ts";
 import { carryOut } from "../../history/steps.ts";
@@ -58,6 +58,8 @@ export default class PeersReplace extends ClusterCommand {
     for (const note of notes) say(oneLine(`  !  ${note}`));
     savePeers(session, present.peers);
     const outcome = await carryOut(client, steps, present.peers, `arctic peers replace ${legacy.id} --with ${newId}`);
+    // Until then, the files of its devices would count as outdated.
+    await awaitKeyAt(client, newId);
     const value = { replaced: legacy.id, peer_id: newId, name, ...outcome, notes };
     this.print(flags, value, () => oneLine(`${name} is now ${newId}.`));
   }

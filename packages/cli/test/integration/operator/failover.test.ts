@@ -197,6 +197,6 @@ test("the key survives the first gateway's revocation and a backup from before t
   await connectTo(1);
   await until("peer-2 is linked", async () => (await client.getStatus()).totals.connected === 1);
   const output = await said(`peers replace ${idOf(0)} --with peer-2 --yes ${via(2)}`);
-  expect(output).not.toContain("needs a new file");
+  expect(output).not.toMatch(/new file|outdated/);
   await expect.poll(() => dataplane(2).deviceKey, PATIENT).toBe(ownKeys[0]);
 });
