@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { launcher } from "../../../packages/cli/test/support/arctic.ts";
 import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
 import { useCubic } from "../../support/congestion-control.ts";
@@ -16,6 +16,12 @@ const LANS = { "site-a": "client", "site-b": "server", "site-c": "printer" } as 
 const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 9 } as const;
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const RUNS_ARCTIC = /^site-|^new-host$/;
+
+/** wg-quick sets resolvers through this program. Debian's packages of it would also take over the file of the host that runs the tests. */
+const RESOLVCONF = `#!/bin/sh
+rm -f /etc/resolv.conf
+if [ "$1" = -a ]; then cat >/etc/resolv.conf; fi
+`;
 
 export interface Ran {
   readonly code: number;
@@ -41,6 +47,7 @@ export async function makeSites(): Promise<Sites> {
   try {
     mkdirSync(`${world.folder}/bin`);
     for (const name of ["arctic", "arctic-agent", "arctic-dataplane"] as const) launcher(`${world.folder}/bin`, name);
+    writeFileSync(`${world.folder}/bin/resolvconf`, RESOLVCONF, { mode: 0o755 });
     await wire(world);
     await world.file("index.html", "Hello from site B\n");
     world.start("server", "busybox", "httpd", "-f", "-h", world.folder);
