@@ -38,6 +38,11 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     await must(to, `ip address add ${address}/24 dev ${link}`);
     for (const machine of ["laptop", "client"]) await must(machine, "ip neighbour flush all");
   };
+  /** Saves the 15 seconds until WireGuard's next handshake. */
+  const redial = async () => {
+    expect(await must("laptop", "wg show wg0 endpoints")).toContain(`${SHARED.public}:`);
+    await must("laptop", "wg-quick down ./wg0.conf; wg-quick up ./wg0.conf");
+  };
   const listed = async () => JSON.parse(await arctic("devices list --json 2>/dev/null"));
   const admitted = async (gateway: string) => (await sites.run(gateway, "wg show arctic-dev peers 2>/dev/null")).output;
   const kill = (machine: string) => must(machine, "kill -9 $(cat /run/arctic-agent.pid /run/arctic-dataplane.pid)");
@@ -93,6 +98,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
 
   test("the device fails back", async () => {
     await move(SHARED.public, "wan0", SECOND, FIRST);
+    await redial();
     await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
     expect(JSON.stringify(await listed())).not.toContain("session_peer_id");
   });
@@ -106,6 +112,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     await must(SECOND, "sleep 1; rm /var/lib/arctic/dataplane/device-key.json");
     for (const program of ["arctic-dataplane", "arctic-agent"])
       await must(SECOND, `${program} >/run/${program}.log 2>&1 & echo $! >/run/${program}.pid`);
+    await redial();
     await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
   });
 
