@@ -5,7 +5,7 @@ import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from 
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
-
+import { issuedFileOf } from "./portable/issued-file.ts";
 import type { Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
 import {
   type Device,
@@ -14,7 +14,6 @@ import {
   type DeviceWithTunnel,
   type Failover,
   type FailoverInput,
-  issuedFileOf,
   valueOfDefaults,
   valueOfFailover,
 } from "./schema/device.ts";

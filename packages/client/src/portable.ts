@@ -1,4 +1,5 @@
 /** Tickets and texts. They need nothing of Node, so they also run in a browser. */
 export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
+export * from "./portable/issued-file.ts";
 export * from "./portable/ticket.ts";

@@ -13,9 +13,10 @@ export class RequestError extends Error {
     this.issues = issues;
   }
 
-  /** What is wrong with a field of the body, such as `routes.0.dest_cidr`. */
+  /** What is wrong with a field of the body, such as `routes.0.dest_cidr`, or with an item of that list. */
   problemOf(field: string): string | undefined {
-    return this.issues.find(({ path }) => path === `body.${field}`)?.message;
+    return this.issues.find(({ path }) => path === `body.${field}` || path.replace(/\.\d+$/, "") === `body.${field}`)
+      ?.message;
   }
 }
 
@@ -48,6 +49,19 @@ export async function request<T>(method: string, path: string, { body, peer, hea
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   return response.status === 204 ? (undefined as T) : ((await response.json()) as T);
+}
+
+/** The items in this field of all pages of a list. Throws RequestError. */
+export async function readPages<T>(path: string, field: string): Promise<T[]> {
+  const items: T[] = [];
+  let cursor: string | undefined;
+  do {
+    const query: string = cursor === undefined ? "" : `?cursor=${encodeURIComponent(cursor)}`;
+    const page = await request<Record<string, T[]> & { next_cursor?: string }>("GET", path + query);
+    items.push(...(page[field] ?? []));
+    cursor = page.next_cursor;
+  } while (cursor !== undefined);
+  return items;
 }
 
 /** The events of the agent as they arrive, until the stream ends. Throws RequestError. */

@@ -11,7 +11,7 @@ import {
   type Step,
   withGrantMark,
 } from "@arctic/agent/client/portable";
-import { request, unchangedSince } from "../api/request.ts";
+import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import type { State } from "../state/store.ts";
 
@@ -30,7 +30,7 @@ export async function rollbackTo(entry: HistoryEntry, history: History, state: S
   const [{ peers }, access, revokedKeys, { failovers }] = await Promise.all([
     request<{ peers: Peer[] }>("GET", "/v1/peers"),
     request<AccessStatus>("GET", "/v1/access"),
-    allRevokedKeys(),
+    readPages<RevokedKey>("/v1/access/revoked-keys", "revoked_keys"),
     request<{ failovers: Failover[] }>("GET", "/v1/failovers"),
   ]);
   const changes = changesSince(history.changes, entry);
@@ -61,19 +61,15 @@ function historyOf({ id }: Peer): Promise<History | undefined> {
   return request<History>("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
 }
 
-async function allRevokedKeys(cursor?: string): Promise<RevokedKey[]> {
-  const path = `/v1/access/revoked-keys${cursor === undefined ? "" : `?cursor=${encodeURIComponent(cursor)}`}`;
-  const { revoked_keys, next_cursor } = await request<{ revoked_keys: RevokedKey[]; next_cursor?: string }>(
-    "GET",
-    path,
-  );
-  return next_cursor === undefined ? revoked_keys : [...revoked_keys, ...(await allRevokedKeys(next_cursor))];
-}
-
 function send(step: Step, batch: string): Promise<unknown> {
   const { id, body } = requestOf(step);
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };
+  // The defaults always exist, so the agent takes no condition that they do not.
+  if (step.type === "defaults") {
+    const headers = { ...unchangedSince(step.present?.etag ?? "*"), "x-arctic-batch": batch };
+    return request("PUT", "/v1/access/device-defaults", { headers, body: body ?? {} });
+  }
   if (step.type === "service" && step.present === undefined) return request("POST", "/v1/services", options);
   const query = step.type === "device" && body !== undefined ? `?reinstate=${step.reinstates === true}` : "";
   return request(

@@ -33,3 +33,17 @@ export function lossText(share: number | undefined): string {
 export function countText(count: number, noun: string): string {
   return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 }
+
+/** `5 min ago`, in the largest whole unit. */
+export function agoText(at: string): string {
+  const seconds = Math.max(0, Math.floor((Date.now() - Date.parse(at)) / 1000));
+  if (seconds < 60) return `${seconds} s ago`;
+  if (seconds < 3_600) return `${Math.floor(seconds / 60)} min ago`;
+  if (seconds < 86_400) return `${Math.floor(seconds / 3_600)} h ago`;
+  return `${countText(Math.floor(seconds / 86_400), "day")} ago`;
+}
+
+/** A date and a time in the browser's time zone. */
+export function timeText(at: string): string {
+  return new Date(at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
+}

@@ -2,6 +2,7 @@ import type {
   AccessStatus,
   ClusterEvent,
   Device,
+  DeviceDefaults,
   LicenseReply,
   Network,
   Peer,
@@ -9,7 +10,7 @@ import type {
   Rule,
   Service,
 } from "@arctic/agent/client";
-import { events, RequestError, request } from "../api/request.ts";
+import { events, RequestError, readPages, request } from "../api/request.ts";
 import { hasScope } from "./rights.ts";
 import { currentState, type Session, type State, update } from "./store.ts";
 
@@ -153,30 +154,23 @@ async function readServices(): Promise<void> {
 }
 
 /** Keeps the lists that have not changed, so that the matrix is not drawn again. */
-async function readAccess(session: State["session"]): Promise<void> {
+export async function readAccess(session: State["session"]): Promise<void> {
   if (!hasScope({ session }, "access.read")) return;
-  const [networks, rules, devices, access] = await Promise.all([
+  const [networks, rules, devices, deviceDefaults, access] = await Promise.all([
     readList<Network>("/v1/networks", "networks"),
     readList<Rule>("/v1/access/rules", "rules"),
     readList<Device>("/v1/devices", "devices"),
+    request<DeviceDefaults>("GET", "/v1/access/device-defaults"),
     request<AccessStatus>("GET", "/v1/access"),
   ]);
-  update({ devices, access });
+  update({ devices, deviceDefaults, access });
   const known = currentState();
   if (JSON.stringify([networks, rules]) !== JSON.stringify([known.networks, known.rules])) update({ networks, rules });
 }
 
 /** All pages of a list, sorted by name. */
 async function readList<T extends { readonly name: string }>(path: string, field: string): Promise<T[]> {
-  const items: T[] = [];
-  let cursor: string | undefined;
-  do {
-    const query: string = cursor === undefined ? "" : `?cursor=${encodeURIComponent(cursor)}`;
-    const page = await request<Record<string, T[]> & { next_cursor?: string }>("GET", path + query);
-    items.push(...(page[field] ?? []));
-    cursor = page.next_cursor;
-  } while (cursor !== undefined);
-  return items.sort(byName);
+  return (await readPages<T>(path, field)).sort(byName);
 }
 
 /** Reads one service again, with its latest traffic. Forgets it if it was deleted. */

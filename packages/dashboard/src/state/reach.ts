@@ -1,16 +1,21 @@
-import type { Network, Rule, Service } from "@arctic/agent/client";
+import type { Service } from "@arctic/agent/client";
 import {
-  Access,
+  type Access,
   formatPorts,
   hasPorts,
+  isCarried,
+  joinPorts,
+  type Network as Member,
   overlaps,
   PROTOCOLS,
   type ResolvedRule,
   type Selection,
+  type Site,
 } from "@arctic/core/access";
 import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
+import type { Party } from "./parties.ts";
 
-/** What rules and services name from one network to another. Only the agent's `checkAccess` says whether the gateways carry it. */
+/** What rules and services name from one party to another. Only the agent's `checkAccess` says whether the gateways carry it. */
 export interface Reach {
   /** Whether every host may reach every port of every host. */
   readonly isWhole: boolean;
@@ -23,101 +28,52 @@ export interface Reach {
 
 export type Sample = Readonly<Record<"source" | "destination" | "port", string>>;
 
-/** Returns a lookup by the names of two networks. Pure. */
+/** Returns a lookup for two parties. Pure. */
 export function reachBetween(
-  networks: readonly Network[],
-  rules: readonly Rule[],
+  access: Access,
   services: readonly Service[],
-): (from: string, to: string) => Reach | undefined {
-  // Of two networks that overlap, the older one is in force.
-  const access = new Access(
-    networks.toSorted((a, b) => a.changed_at.localeCompare(b.changed_at)),
-    rules,
-  );
-  const coverByRule = new Map(
-    access.rules.map(({ name, from, to, ports }) => [name, { from: covered(from), to: covered(to), ports }]),
-  );
-  const connectionByPair = new Map(access.connections().map((one) => [`${one.from} ${one.to}`, one]));
-  const byRules = (from: string, to: string): Reach | undefined => {
-    const connection = connectionByPair.get(`${from} ${to}`);
-    if (connection === undefined) return undefined;
-    const forAllHosts = connection.rules
-      .flatMap((name) => coverByRule.get(name) ?? [])
-      .filter((cover) => cover.from.has(from) && cover.to.has(to));
-    const isWhole = forAllHosts.some(({ ports }) => ports === undefined);
-    const note = isWhole || forAllHosts.length === connection.rules.length ? "" : " (depends on the host)";
-    const samples = () =>
-      samplesOf(
-        access.rules.find(({ name }) => name === connection.rules[0]),
-        from,
-        to,
-      );
-    return { isWhole, text: `${connection.ports?.join(", ") ?? "all ports"}${note}`, rules: connection.rules, samples };
-  };
-  const networkByName = new Map(networks.map((network) => [network.name, network]));
+): (from: Party, to: Party) => Reach | undefined {
+  const asClient = sharesOn("from", access.rules);
+  const asServer = sharesOn("to", access.rules);
   const servicesByEntry = Map.groupBy(services, ({ source_peer_id }) => source_peer_id);
   return (from, to) => {
-    const [ruled, clients, servers] = [byRules(from, to), networkByName.get(from), networkByName.get(to)];
-    if (ruled?.isWhole || from === to || clients === undefined || servers === undefined) return ruled;
-    const served = byServices(
-      clients.peer_ids.flatMap((id) => servicesByEntry.get(id) ?? []),
-      clients,
-      servers,
-    );
+    const ruled = byRules(asClient(from), asServer(to), from.kind === "group" || to.kind === "group");
+    if (ruled?.isWhole || from.name === to.name) return ruled;
+    const served = byServices(servicesByEntry, from.members, to.members);
     if (ruled === undefined || served === undefined || served.isWhole) return served ?? ruled;
     const samples = () => [...ruled.samples(), ...served.samples()];
     return { ...ruled, text: `${ruled.text}; ${served.text}`, rules: [...ruled.rules, ...served.rules], samples };
   };
 }
 
-/** What the routes of services carry from one network to another. A service carries every port. */
-function byServices(services: readonly Service[], clients: Network, servers: Network): Reach | undefined {
-  const within = ({ cidr }: Network, route: string | undefined): { part: Cidr; isWhole: boolean }[] => {
-    const [whole, named = whole] = [parseCidr(cidr), route === undefined ? undefined : parseCidr(route)];
-    if (whole === undefined || named === undefined || !overlaps(whole, named)) return [];
-    return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
+/** The part of a party that one side of a rule names. */
+interface Share {
+  readonly sites: readonly Site[];
+  /** Whether the side names every host of the party. */
+  readonly isWhole: boolean;
+}
+
+type Shares = ReadonlyMap<ResolvedRule, Share>;
+
+/** Returns a lookup of the rules that name a party on this side. It computes each party once. */
+function sharesOn(side: "from" | "to", rules: readonly ResolvedRule[]): (party: Party) => Shares {
+  const selected = rules.map((rule) => ({
+    rule,
+    siteByName: new Map(rule[side].flatMap(({ networks }) => networks).map((site) => [site.name, site])),
+    whole: covered(rule[side]),
+  }));
+  const sharesByParty = new Map<Party, Shares>();
+  return (party) => {
+    const known = sharesByParty.get(party);
+    if (known !== undefined) return known;
+    const shares = new Map<ResolvedRule, Share>();
+    for (const { rule, siteByName, whole } of selected) {
+      const sites = party.members.flatMap(({ name }) => siteByName.get(name) ?? []);
+      if (sites.length > 0) shares.set(rule, { sites, isWhole: party.members.every(({ name }) => whole.has(name)) });
+    }
+    sharesByParty.set(party, shares);
+    return shares;
   };
-  const ways = services
-    .filter(({ target_peer_id }) => servers.peer_ids.includes(target_peer_id))
-    .flatMap(({ name, routes }) =>
-      routes.flatMap(({ source_cidr, dest_cidr }) =>
-        within(clients, source_cidr).flatMap((from) => within(servers, dest_cidr).map((to) => ({ name, from, to }))),
-      ),
-    );
-  const whole = ways.find(({ from, to }) => from.isWhole && to.isWhole);
-  const way = whole ?? ways[0];
-  if (way === undefined) return undefined;
-  return {
-    isWhole: whole !== undefined,
-    text: `all ports${whole === undefined ? " (depends on the host)" : ""}`,
-    rules: [...new Set(ways.map(({ name }) => `the service ${name}`))],
-    samples: () => samplesIn(way.from.part, way.to.part, "tcp/443"),
-  };
-}
-
-function samplesOf(rule: ResolvedRule | undefined, from: string, to: string): Sample[] {
-  const [clients, servers] = [partOf(rule?.from ?? [], from), partOf(rule?.to ?? [], to)];
-  if (clients === undefined || servers === undefined) return [];
-  const { protocol = PROTOCOLS.icmp, last = 0 } = rule?.ports?.[0] ?? {};
-  const port = formatPorts(hasPorts(protocol) ? { protocol, first: last, last } : { protocol, first: 0, last: 65_535 });
-  return samplesIn(clients, servers, port);
-}
-
-function samplesIn(clients: Cidr, servers: Cidr, port: string): Sample[] {
-  return [2n, 3n].map((fifths) => ({ source: hostIn(clients, fifths), destination: hostIn(servers, fifths), port }));
-}
-
-/** Addresses of a network that a rule's side names. */
-function partOf(side: readonly Selection[], name: string): Cidr | undefined {
-  return side.flatMap(({ networks, addresses }) => {
-    const network = networks.find((one) => one.name === name);
-    return addresses.filter((part) => network !== undefined && overlaps(part, network.addresses));
-  })[0];
-}
-
-function hostIn({ family, network, prefix }: Cidr, fifths: bigint): string {
-  const size = 1n << BigInt((family === 4 ? 32 : 128) - prefix);
-  return formatAddress({ family, value: network + (size * fifths) / 5n });
 }
 
 /** The networks that a rule's side names as a whole, and not by a CIDR inside them. */
@@ -127,4 +83,125 @@ function covered(side: readonly Selection[]): Set<string> {
       networks.filter(({ cidr, as = cidr }) => !selector.includes("/") || selector === as).map(({ name }) => name),
     ),
   );
+}
+
+function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach | undefined {
+  const allowing = [...asClient].flatMap(([rule, clients]) => {
+    const servers = asServer.get(rule);
+    if (servers === undefined || carriedPair(clients.sites, servers.sites) === undefined) return [];
+    return { rule, clients: clients.sites, servers: servers.sites, isForAll: clients.isWhole && servers.isWhole };
+  });
+  const [first] = allowing;
+  if (first === undefined) return undefined;
+  const forAll = allowing.filter(({ isForAll }) => isForAll);
+  const portsOf = (some: typeof allowing) =>
+    joinPorts(some.map(({ rule }) => rule.ports))
+      ?.map(formatPorts)
+      .join(", ") ?? "all ports";
+  const common = portsOf(forAll);
+  const any = portsOf(allowing);
+  // An exception for one laptop must not hide what the whole group may do.
+  const uneven = hasGroup && forAll.length > 0 ? `${common}; some hosts: ${any}` : `${any} (depends on the host)`;
+  return {
+    isWhole: forAll.some(({ rule }) => rule.ports === undefined),
+    text: common === any ? any : uneven,
+    rules: allowing.map(({ rule }) => rule.name),
+    samples: () => samplesOf(first.rule, first.clients, first.servers),
+  };
+}
+
+function carriedPair(
+  clients: readonly Site[],
+  servers: readonly Site[],
+): Record<"client" | "server", Site> | undefined {
+  for (const client of clients) {
+    const server = servers.find((one) => isCarried(client, one));
+    if (server !== undefined) return { client, server };
+  }
+  return undefined;
+}
+
+/** What the routes of services carry from some networks to others. A service carries every port. */
+function byServices(
+  servicesByEntry: ReadonlyMap<string, readonly Service[]>,
+  clients: readonly Member[],
+  servers: readonly Member[],
+): Reach | undefined {
+  const waysByPair = clients.flatMap((client) => {
+    const services = client.peer_ids.flatMap((id) => servicesByEntry.get(id) ?? []);
+    return services.length === 0 ? [[]] : servers.map((server) => servedWays(services, client, server));
+  });
+  const ways = waysByPair.flat();
+  const way = ways.find(({ isWhole }) => isWhole) ?? ways[0];
+  if (way === undefined) return undefined;
+  const isWhole = waysByPair.every((some) => some.some((one) => one.isWhole));
+  return {
+    isWhole,
+    text: isWhole ? "all ports" : "all ports (depends on the host)",
+    rules: [...new Set(ways.map(({ name }) => `the service ${name}`))],
+    samples: () => FIFTHS.map((fifths) => sampleIn(way.from, way.to, "tcp/443", fifths)),
+  };
+}
+
+interface ServedWay {
+  readonly name: string;
+  readonly from: Cidr;
+  readonly to: Cidr;
+  readonly isWhole: boolean;
+}
+
+function servedWays(services: readonly Service[], client: Member, server: Member): ServedWay[] {
+  const within = ({ cidr }: Member, route: string | undefined): { part: Cidr; isWhole: boolean }[] => {
+    const whole = parseCidr(cidr);
+    const named = route === undefined ? whole : parseCidr(route);
+    if (whole === undefined || named === undefined || !overlaps(whole, named)) return [];
+    return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
+  };
+  return services
+    .filter(({ target_peer_id }) => server.peer_ids.includes(target_peer_id))
+    .flatMap(({ name, routes }) =>
+      routes.flatMap(({ source_cidr, dest_cidr }) =>
+        within(client, source_cidr).flatMap((from) =>
+          within(server, dest_cidr).map((to) => ({
+            name,
+            from: from.part,
+            to: to.part,
+            isWhole: from.isWhole && to.isWhole,
+          })),
+        ),
+      ),
+    );
+}
+
+/** Where the hosts of the two samples lie in their networks. */
+const FIFTHS = [2n, 3n];
+
+/** The first sample takes the first members of a group, and the second sample takes the last ones. */
+function samplesOf(rule: ResolvedRule, clients: readonly Site[], servers: readonly Site[]): Sample[] {
+  const { protocol = PROTOCOLS.icmp, last = 0 } = rule.ports?.[0] ?? {};
+  const port = formatPorts(hasPorts(protocol) ? { protocol, first: last, last } : { protocol, first: 0, last: 65_535 });
+  const pairs = [carriedPair(clients, servers), carriedPair(clients.toReversed(), servers.toReversed())];
+  return FIFTHS.flatMap((fifths, at) => {
+    const pair = pairs[at];
+    const from = pair && partOf(rule.from, pair.client);
+    const to = pair && partOf(rule.to, pair.server);
+    return from === undefined || to === undefined ? [] : sampleIn(from, to, port, fifths);
+  });
+}
+
+function sampleIn(clients: Cidr, servers: Cidr, port: string, fifths: bigint): Sample {
+  return { source: hostIn(clients, fifths), destination: hostIn(servers, fifths), port };
+}
+
+/** Addresses of a network that a rule's side names. */
+function partOf(side: readonly Selection[], site: Site): Cidr | undefined {
+  return side
+    .filter(({ networks }) => networks.includes(site))
+    .flatMap(({ addresses }) => addresses)
+    .find((part) => overlaps(part, site.addresses));
+}
+
+function hostIn({ family, network, prefix }: Cidr, fifths: bigint): string {
+  const size = 1n << BigInt((family === 4 ? 32 : 128) - prefix);
+  return formatAddress({ family, value: network + (size * fifths) / 5n });
 }

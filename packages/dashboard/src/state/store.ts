@@ -1,4 +1,14 @@
-import type { AccessStatus, Device, LicenseReply, Network, Peer, Report, Rule, Service } from "@arctic/agent/client";
+import type {
+  AccessStatus,
+  Device,
+  DeviceDefaults,
+  LicenseReply,
+  Network,
+  Peer,
+  Report,
+  Rule,
+  Service,
+} from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */
@@ -26,6 +36,7 @@ export interface State {
   readonly networks: readonly Network[];
   readonly rules: readonly Rule[];
   readonly devices: readonly Device[];
+  readonly deviceDefaults: DeviceDefaults | undefined;
   readonly access: AccessStatus | undefined;
   readonly license: LicenseReply | undefined;
   /** Only of members that are not down. */
@@ -42,6 +53,7 @@ let state: State = {
   networks: [],
   rules: [],
   devices: [],
+  deviceDefaults: undefined,
   access: undefined,
   license: undefined,
   reportByPeer: new Map(),

@@ -1,6 +1,8 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { DevicesPage } from "../edit/devices.tsx";
+import { DevicePage } from "../devices/device.tsx";
+import { DefaultsForm, DeviceForm } from "../devices/forms.tsx";
+import { DevicesPage } from "../devices/list.tsx";
 import { NetworkForm, RuleForm } from "../edit/policy.tsx";
 import { signOut } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
@@ -87,6 +89,7 @@ function pageAt(path: string, state: State): Page {
   const [, topic = "", id = "", verb = ""] = path.split("/");
   const service = state.services.find((one) => one.id === id);
   const peer = state.peers.find((one) => one.id === id);
+  const device = state.devices.find((one) => one.name === verb);
   if (topic === "services" && id === "new")
     return { title: "New service", content: <ServiceForm key="new" state={state} /> };
   if (topic === "services" && service !== undefined && verb === "edit")
@@ -102,12 +105,18 @@ function pageAt(path: string, state: State): Page {
     return { title: "Rule", content: <RuleForm key={verb} state={state} name={verb} /> };
   if (topic === "access" && id === "network")
     return { title: "Network", content: <NetworkForm key={verb} state={state} name={verb} /> };
-  if (topic === "devices") return { title: "Devices", content: <DevicesPage state={state} /> };
+  if (topic === "devices" && id === "defaults" && state.deviceDefaults !== undefined)
+    return { title: "Defaults for devices", content: <DefaultsForm state={state} defaults={state.deviceDefaults} /> };
+  if (topic === "devices" && id === "edit" && device !== undefined)
+    return { title: `Edit ${verb}`, content: <DeviceForm key={verb} state={state} device={device} /> };
+  if (topic === "devices" && id === "show" && device !== undefined)
+    return { title: verb, content: <DevicePage key={verb} state={state} device={device} /> };
+  if (topic === "devices" && id === "") return { title: "Devices", content: <DevicesPage state={state} /> };
   if (topic === "access") return { title: "Access", content: <AccessPage state={state} /> };
   if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
   if (topic === "history" || topic === "changes") return { title: "History", content: <HistoryPage state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };
-  return { title: "Not found", content: <p class="empty">This peer or service does not exist.</p> };
+  return { title: "Not found", content: <p class="empty">This peer, service or device does not exist.</p> };
 }
 
 /** The part of the address after `#`. */

@@ -30,7 +30,7 @@ export function TracePage({ state }: { readonly state: State }) {
       <form onSubmit={start}>
         <div class="card fields">
           <Field label="Client" problem={refusal?.problemOf("source")}>
-            <input name="source" placeholder="any address" />
+            <input name="source" placeholder="address or device" />
           </Field>
           <Field label="At the site">
             <select name="entry">
@@ -43,7 +43,7 @@ export function TracePage({ state }: { readonly state: State }) {
             </select>
           </Field>
           <Field label="Server" problem={refusal?.problemOf("destination")}>
-            <input name="destination" required placeholder="192.168.2.10" />
+            <input name="destination" required placeholder="192.168.2.10 or a device" />
           </Field>
           <Field label="Port" problem={refusal?.problemOf("port")}>
             <input name="port" inputMode="numeric" placeholder="none: ping" />
@@ -92,7 +92,12 @@ async function traced(
   { peers, networks: named, devices, reportByPeer }: State,
   typed: (field: string) => string | undefined,
 ): Promise<Traced> {
-  const [source, destination, port] = ["source", "destination", "port"].map(typed);
+  // The client's address decides at which gateway the trace starts, and a gateway of 0.4 knows no names.
+  const addressIn = (field: string) =>
+    devices.find(({ name }) => name === typed(field)?.toLowerCase())?.address ?? typed(field);
+  const source = addressIn("source");
+  const destination = addressIn("destination");
+  const port = typed("port");
   const protocol = typed("protocol") ?? (port === undefined ? "icmp" : "tcp");
   const asked = { source, destination, port, protocol } as TraceRequest;
   const networks = peers.map((peer) => ({

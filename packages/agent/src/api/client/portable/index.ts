@@ -6,6 +6,7 @@ export {
   hostTagOf,
   type IssuedTicket,
   invitedIdentity,
+  issuedFileOf,
   LOGIN_PREFIX,
   prepareTicket,
   proofOf,

@@ -1,0 +1,92 @@
+/** The page of one device: its state, its file, and the changes that a help desk makes. */
+import type { Device, DeviceWithTunnel } from "@arctic/agent/client";
+import { settingsOf } from "@arctic/agent/client/portable";
+import { useState } from "preact/hooks";
+import { request, unchangedSince } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import { Confirm, type Question } from "../parts/confirm.tsx";
+import { timeText } from "../parts/format.ts";
+import { Card, DescriptionList, Refusal } from "../parts/parts.tsx";
+import { nameOf } from "../state/findings.ts";
+import { hasScope } from "../state/rights.ts";
+import type { State } from "../state/store.ts";
+import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
+import { Connection, FileBadge, useDeviceStates } from "./states.tsx";
+
+/** The body of a request that leaves the device as it is. */
+export function inputOf(device: Device): object {
+  const { name: _, ...input } = settingsOf("device", device);
+  return input;
+}
+
+export function DevicePage({ state, device }: { readonly state: State; readonly device: Device }) {
+  const { name, etag, file_status } = device;
+  const mayWrite = hasScope(state, "access.write");
+  const states = useDeviceStates([device]);
+  const connection = states.stateByName.get(name);
+  const [issued, setIssued] = useState<IssuedFile>();
+  const { isRunning, refusal, run } = useAction<void>();
+  const showFile = () =>
+    run(async () => setIssued({ device: await request<DeviceWithTunnel>("GET", `/v1/devices/${name}`) }));
+  const gateway = state.peers.find(({ id }) => id === device.peer_id);
+  const delay = gateway?.is_down
+    ? [`The gateway ${gateway.name} is down, and locks the key out only when it hears of this.`]
+    : [];
+  const rekey = (): Question => ({
+    title: `Give ${name} a new key?`,
+    lines: ["Its present file stops working, and its connections end. You get a whole new file.", ...delay],
+    act: async () => setIssued(await putWithNewKey(name, inputOf(device), etag)),
+  });
+  const remove = (): Question => ({
+    title: `Delete the device ${name}?`,
+    lines: ["Its connections end, and its file stops working.", ...delay],
+    act: async () => {
+      await request("DELETE", `/v1/devices/${name}`, { headers: unchangedSince(etag) });
+      location.hash = "#/devices";
+    },
+  });
+  // The card of a file shows the warnings itself.
+  const findings = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];
+  return (
+    <>
+      <div class="page-head">
+        <h1>{name}</h1>
+      </div>
+      <Card title="State">
+        <DescriptionList
+          rows={[
+            ["Last handshake", connection && <Connection key="connection" state={connection} />],
+            ["File", file_status && <FileBadge key="file" device={device} />],
+            ["File handed over", file_status?.issued_at && timeText(file_status.issued_at)],
+            ["Address", device.address],
+            ["Network behind it", device.network],
+            ["Gateway", nameOf(state.peers, device.peer_id)],
+            ["Groups", device.groups.join(", ")],
+            ["Expires", device.expires_at === undefined ? "never" : timeText(device.expires_at)],
+          ]}
+        />
+        {connection !== undefined && connection.code !== "connected" && <p>{connection.text}</p>}
+        {device.problem !== undefined && <p class="reason">{device.problem}</p>}
+        <Findings lines={findings.map(({ message }) => message)} />
+        <Refusal error={refusal ?? states.refusal} />
+      </Card>
+      <div class="actions">
+        <button type="button" disabled={isRunning || issued?.privateKey !== undefined} onClick={showFile}>
+          Show the file
+        </button>
+        {mayWrite && (
+          <>
+            <a class="button" href={`#/devices/edit/${name}`}>
+              Edit
+            </a>
+            <Confirm verb="New key" ask={rekey} />
+            <Confirm verb="Delete" ask={remove} />
+          </>
+        )}
+      </div>
+      {issued !== undefined && (
+        <HandOver issued={issued} recordsDownload={mayWrite && issued.privateKey === undefined} />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,198 @@
+/** The forms for one device and for the cluster's defaults. The agent checks the values, so most are sent as they were typed. */
+import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
+import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
+import { RequestError, request, unchangedSince } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import { type TypedForm, typedForm } from "../edit/typed-form.ts";
+import { Card, Field, Refusal } from "../parts/parts.tsx";
+import { nameOf } from "../state/findings.ts";
+import { readAccess } from "../state/live.ts";
+import { hasScope } from "../state/rights.ts";
+import type { State } from "../state/store.ts";
+import { inputOf } from "./device.tsx";
+
+/** `empty` is the word for an empty list, by which a device overrides a default. */
+const SETTINGS = [
+  { field: "routes", label: "Routes", empty: "auto", fallback: "auto", hint: "0.0.0.0/0 is a full tunnel" },
+  { field: "dns", label: "DNS servers", empty: "none", fallback: "none" },
+  { field: "search_domains", label: "Search domains", empty: "none", fallback: "none" },
+  { field: "endpoint", label: "Endpoint", fallback: "the gateway's address", hint: "HOST:PORT" },
+  { field: "mtu", label: "MTU", fallback: "1280" },
+] as const;
+
+type Setting = (typeof SETTINGS)[number];
+
+export function DeviceForm({ state, device }: { readonly state: State; readonly device: Device }) {
+  const old = useRef(device).current;
+  const oldExpiry = old.expires_at === undefined ? "" : localTime(old.expires_at);
+  const gateways = [...new Set([old.peer_id, ...state.peers.map(({ id }) => id)])];
+  const read = (form: TypedForm): object => ({
+    ...inputOf(old),
+    ...settingsIn(form),
+    peer_id: form.text("peer_id"),
+    groups: wordsIn(form.text("groups")),
+    network: form.text("network") || undefined,
+    // The field has no seconds, so an untouched one would move the time.
+    expires_at: form.text("expires_at") === oldExpiry ? old.expires_at : futureTime(form.text("expires_at")),
+  });
+  const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
+  return (
+    <SettingsForm title={`Edit the device ${old.name}`} state={state} target={target} read={read}>
+      {(refusal) => (
+        <>
+          <Card title="Settings">
+            <div class="fields">
+              <Field label="Gateway">
+                <select name="peer_id">
+                  {gateways.map((id) => (
+                    <option key={id} value={id}>
+                      {nameOf(state.peers, id)}
+                    </option>
+                  ))}
+                </select>
+              </Field>
+              <Field label="Groups" problem={refusal?.problemOf("groups")}>
+                <input name="groups" defaultValue={old.groups.join(", ")} />
+              </Field>
+              <Field label="Expires" hint="Your local time. Empty for never">
+                <input name="expires_at" type="datetime-local" defaultValue={oldExpiry} />
+              </Field>
+              <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
+                <input name="network" defaultValue={old.network} />
+              </Field>
+            </div>
+          </Card>
+          <Card title="Its file">
+            <SettingFields values={old} defaults={state.deviceDefaults} refusal={refusal} />
+            <p class="hint">An empty field takes the cluster's default. To override a default, write auto or none.</p>
+          </Card>
+        </>
+      )}
+    </SettingsForm>
+  );
+}
+
+export function DefaultsForm({ state, defaults }: { readonly state: State; readonly defaults: DeviceDefaults }) {
+  const old = useRef(defaults).current;
+  const target = { path: "/v1/access/device-defaults", etag: old.etag, back: "#/devices" };
+  return (
+    <SettingsForm title="Defaults for devices" state={state} target={target} read={settingsIn}>
+      {(refusal) => (
+        <Card title="Their files">
+          <SettingFields values={old} defaults={undefined} refusal={refusal} />
+          <p class="hint">
+            Files that were handed over do not change. The list of devices marks those that are outdated.
+          </p>
+        </Card>
+      )}
+    </SettingsForm>
+  );
+}
+
+interface FormProps {
+  readonly title: string;
+  readonly state: State;
+  /** `etag` is that of the item when the form was opened. `back` is the page to return to. */
+  readonly target: Readonly<Record<"path" | "etag" | "back", string>>;
+  read(form: TypedForm): object;
+  children(refusal: RequestError | undefined): ComponentChildren;
+}
+
+function SettingsForm({ title, state, target, read, children }: FormProps) {
+  const { isRunning, refusal, run } = useAction<void>();
+  const mayWrite = hasScope(state, "access.write");
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const form = typedForm(event.currentTarget as HTMLFormElement);
+    run(async () => {
+      await request("PUT", target.path, { body: read(form), headers: unchangedSince(target.etag) });
+      await readAccess(state.session);
+      location.hash = target.back;
+    });
+  };
+  return (
+    <form onSubmit={submit}>
+      <div class="page-head">
+        <h1>{title}</h1>
+      </div>
+      <fieldset class="plain" disabled={!mayWrite}>
+        {children(refusal)}
+      </fieldset>
+      <Refusal error={refusal} />
+      <div class="actions">
+        {mayWrite && (
+          <button type="submit" class="primary" disabled={isRunning}>
+            Save
+          </button>
+        )}
+        <a class="button" href={target.back}>
+          Cancel
+        </a>
+      </div>
+    </form>
+  );
+}
+
+interface SettingFieldsProps {
+  readonly values: DeviceSettings;
+  readonly defaults: DeviceSettings | undefined;
+  readonly refusal: RequestError | undefined;
+}
+
+function SettingFields({ values, defaults = {}, refusal }: SettingFieldsProps) {
+  return (
+    <div class="fields">
+      {SETTINGS.map((setting) => (
+        <Field
+          key={setting.field}
+          label={setting.label}
+          hint={"hint" in setting ? setting.hint : undefined}
+          problem={refusal?.problemOf(setting.field)}
+        >
+          <input
+            name={setting.field}
+            defaultValue={textOf(setting, values)}
+            placeholder={textOf(setting, defaults) || setting.fallback}
+          />
+        </Field>
+      ))}
+    </div>
+  );
+}
+
+function textOf(setting: Setting, settings: DeviceSettings): string {
+  const value = settings[setting.field] ?? "";
+  if (!Array.isArray(value)) return String(value);
+  return value.length === 0 && "empty" in setting ? setting.empty : value.join(", ");
+}
+
+/** An empty field becomes `undefined`. */
+function settingsIn(form: TypedForm): object {
+  const entries = SETTINGS.map((setting) => {
+    const text = form.text(setting.field);
+    if (text === "" || !("empty" in setting)) return [setting.field, text || undefined];
+    return [setting.field, text.toLowerCase() === setting.empty ? [] : wordsIn(text)];
+  });
+  return Object.fromEntries(entries);
+}
+
+const wordsIn = (text: string): string[] => text.match(/[^,\s]+/g) ?? [];
+
+/** An instant as the value of a `datetime-local` field. */
+function localTime(instant: string): string {
+  const date = new Date(instant);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+/** The agent accepts a past expiry, because a rollback may restore one. A typed one is a mistake. */
+function futureTime(local: string): string | undefined {
+  if (local === "") return undefined;
+  const date = new Date(local);
+  if (date.getTime() > Date.now()) return date.toISOString();
+  throw new RequestError(
+    0,
+    "INVALID_REQUEST",
+    "Expires: this time has passed. Choose a later one, or delete the device.",
+  );
+}

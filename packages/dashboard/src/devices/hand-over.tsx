@@ -1,0 +1,116 @@
+/** Makes a device's file in the browser, and shows it with its warnings, as a QR code and for download. */
+import type { DeviceWithTunnel } from "@arctic/agent/client";
+import { createDeviceKeys, deviceFile, deviceFileName, issuedFileOf, reachText } from "@arctic/agent/client/portable";
+import { encode } from "uqr";
+import { type RequestError, request, unchangedSince } from "../api/request.ts";
+import { useAction } from "../api/use-action.ts";
+import { Card, Refusal } from "../parts/parts.tsx";
+
+/** A camera does not read a larger code from a screen. */
+const MAX_QR_BYTES = 2_000;
+
+export interface IssuedFile {
+  readonly device: DeviceWithTunnel;
+  /** Undefined if the device keeps the key that it has. */
+  readonly privateKey?: string | undefined;
+  /** Why the agent has not recorded the file. */
+  readonly recordRefusal?: RequestError | undefined;
+}
+
+/** Adds or re-keys a device. The private key is drawn in the browser, so the agent never sees it. */
+export async function putWithNewKey(name: string, settings: object, etag: string | undefined): Promise<IssuedFile> {
+  const { privateKey, public_key } = createDeviceKeys();
+  const device = await request<DeviceWithTunnel>("PUT", `/v1/devices/${name}`, {
+    body: { ...settings, public_key },
+    headers: unchangedSince(etag),
+  });
+  // The key exists only here, so a failure to record the file must not hide it.
+  const recordRefusal = await record(device).then(
+    () => undefined,
+    (error: RequestError) => error,
+  );
+  return { device, privateKey, recordRefusal };
+}
+
+async function record(device: DeviceWithTunnel): Promise<void> {
+  if (device.tunnel !== undefined)
+    await request("PUT", `/v1/devices/${device.name}/file`, { body: issuedFileOf(device) });
+}
+
+/** @param recordsDownload whether a download counts as handing the file over */
+export function HandOver({
+  issued,
+  recordsDownload,
+}: {
+  readonly issued: IssuedFile;
+  readonly recordsDownload?: boolean;
+}) {
+  const { device, privateKey, recordRefusal } = issued;
+  const { refusal, run } = useAction<void>();
+  const file = deviceFile(device, privateKey);
+  const fileName = deviceFileName(device.name);
+  const warnings = (device.file_status?.warnings ?? []).map(({ message }) => message);
+  const unrecorded = recordRefusal ? [`Arctic cannot tell when this file is outdated: ${recordRefusal.message}`] : [];
+  const save = (text: string): void => {
+    download(fileName, text);
+    if (recordsDownload) run(() => record(device));
+  };
+  return (
+    <Card title={`The file of ${device.name}`}>
+      <Findings lines={[...warnings, ...unrecorded]} />
+      <p>{device.problem ?? reachText(device)}</p>
+      {file !== undefined && (
+        <>
+          {privateKey !== undefined && file.length <= MAX_QR_BYTES && <QrCode text={file} />}
+          <pre class="ticket">{file}</pre>
+          <p class="hint">
+            {privateKey === undefined
+              ? "Only the device has its private key. Copy the line PrivateKey from its old file into this one."
+              : "Scan or save it now. The private key is stored nowhere else, and is not shown again."}
+          </p>
+          <div class="actions">
+            <button type="button" class="primary" onClick={() => save(file)}>
+              Download {fileName}
+            </button>
+          </div>
+          <Refusal error={refusal} />
+        </>
+      )}
+    </Card>
+  );
+}
+
+export function Findings({ lines }: { readonly lines: readonly string[] }) {
+  if (lines.length === 0) return null;
+  return (
+    <ul class="problems" aria-label="Warnings">
+      {lines.map((line) => (
+        <li key={line} class="warning">
+          {line}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Some browsers read the object only after the click has returned. */
+const DOWNLOAD_MS = 60_000;
+
+function download(fileName: string, text: string): void {
+  const link = document.createElement("a");
+  // Browsers add .txt to the name of a file of the type text/plain.
+  link.href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
+  link.download = fileName;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS);
+}
+
+function QrCode({ text }: { readonly text: string }) {
+  const { size, data } = encode(text, { border: 4 });
+  const squares = data.flatMap((row, y) => row.flatMap((isDark, x) => (isDark ? `M${x} ${y}h1v1h-1z` : [])));
+  return (
+    <svg class="qr-code" role="img" aria-label="The file as a QR code" viewBox={`0 0 ${size} ${size}`}>
+      <path d={squares.join("")} />
+    </svg>
+  );
+}

@@ -1,0 +1,70 @@
+/** Reads and shows the states that the agent computes for devices and their files. */
+import type { Device, DeviceState } from "@arctic/agent/client";
+import { useEffect, useState } from "preact/hooks";
+import { type RequestError, readPages } from "../api/request.ts";
+import { agoText } from "../parts/format.ts";
+import { StateBadge } from "../parts/parts.tsx";
+
+/** No event tells of a handshake. */
+const ASK_EVERY_MS = 5_000;
+
+interface DeviceStates {
+  readonly stateByName: ReadonlyMap<string, DeviceState>;
+  readonly refusal?: RequestError;
+}
+
+/** Asks the agent while the page is visible, and at once after a device has changed. */
+export function useDeviceStates(devices: readonly Device[]): DeviceStates {
+  const [states, setStates] = useState<DeviceStates>({ stateByName: new Map() });
+  useEffect(() => {
+    let isCurrent = true;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const ask = async () => {
+      const next = document.hidden ? undefined : await readStates();
+      if (!isCurrent) return;
+      if (next !== undefined) setStates(next);
+      timer = setTimeout(ask, ASK_EVERY_MS);
+    };
+    void ask();
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [devices.map(({ etag }) => etag).join()]);
+  return states;
+}
+
+function readStates(): Promise<DeviceStates> {
+  return readPages<DeviceState>("/v1/access/device-states", "states").then(
+    (states) => ({ stateByName: new Map(states.map((state) => [state.device, state])) }),
+    (refusal: RequestError) => ({ stateByName: new Map(), refusal }),
+  );
+}
+
+const CONNECTION_WORDS: Readonly<Record<DeviceState["code"], string>> = {
+  connected: "connected",
+  disconnected: "offline",
+  never_connected: "never connected",
+  not_seen: "not seen",
+  expired: "expired",
+  in_conflict: "in conflict",
+  unknown: "unknown",
+};
+
+export const connectionWord = (state: DeviceState | undefined): string => (state ? CONNECTION_WORDS[state.code] : "");
+
+export function Connection({ state }: { readonly state: DeviceState | undefined }) {
+  if (state === undefined) return null;
+  const at = "handshake_at" in state.facts ? state.facts.handshake_at : undefined;
+  return (
+    <span title={state.text}>
+      <StateBadge state={connectionWord(state)} /> {at !== undefined && <time dateTime={at}>{agoText(at)}</time>}
+    </span>
+  );
+}
+
+export const fileWord = ({ file_status }: Device): string => file_status?.state ?? "";
+
+export function FileBadge({ device }: { readonly device: Device }) {
+  return device.file_status === undefined ? null : <StateBadge state={device.file_status.state} />;
+}

@@ -1,0 +1,47 @@
+/** The rows and columns of the matrix: networks, groups of devices, and the devices that rules name directly. Pure. */
+import type { Network } from "@arctic/agent/client";
+import type { Access, Network as Member, Selection } from "@arctic/core/access";
+
+export interface Party {
+  readonly kind: "network" | "group" | "device";
+  readonly name: string;
+  /** The networks that it stands for. A device is a network of one address, and perhaps the LAN behind it. */
+  readonly members: readonly Member[];
+}
+
+/** A device appears only on the side on which a rule names it, so that many devices do not make the matrix wide. */
+export function partiesOf(networks: readonly Network[], access: Access): Record<"rows" | "columns", Party[]> {
+  const ofDevices = access.networks.filter(({ device }) => device !== undefined);
+  const groups = sorted(ofDevices.flatMap((member) => member.groups)).map(
+    (name): Party => ({ kind: "group", name, members: ofDevices.filter((member) => member.groups.includes(name)) }),
+  );
+  const named = (selections: readonly Selection[]): Party[] => {
+    const names = selections.flatMap(({ selector, networks: members }) =>
+      members.flatMap(({ device, groups }) => (device === undefined || groups.includes(selector) ? [] : device)),
+    );
+    return sorted(names).map((name) => ({ kind: "device", name, members: access.select(name).networks }));
+  };
+  const shared = [
+    ...networks.map((network): Party => ({ kind: "network", name: network.name, members: [network] })),
+    ...groups,
+  ];
+  return {
+    rows: [...shared, ...named(access.rules.flatMap(({ from }) => from))],
+    columns: [...shared, ...named(access.rules.flatMap(({ to }) => to))],
+  };
+}
+
+export const deviceCountOf = ({ members }: Party): number =>
+  new Set(members.flatMap(({ device }) => device ?? [])).size;
+
+/** The parties with the text in a name, a group or an address. A device's name also finds its groups. */
+export function matching(parties: readonly Party[], search: string): Party[] {
+  const word = search.trim().toLowerCase();
+  return parties.filter(({ members }) =>
+    members.some(({ name, cidr, as = "", groups }) => [name, cidr, as, ...groups].some((text) => text.includes(word))),
+  );
+}
+
+function sorted(names: readonly string[]): string[] {
+  return [...new Set(names)].sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+}
