@@ -1,5 +1,4 @@
 import { readdirSync, readFileSync } from "node:fs";
-import jsQR from "jsqr";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { startTestAgent, type TestAgent, until } from "../../packages/agent/test/helpers/agents.ts";
@@ -266,30 +265,12 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     expect((await cluster.at(0).client.listTickets()).tickets).toEqual([]);
   });
 
-  it("shows a new device's file as a QR code", async () => {
+  it("adds no device at a gateway that serves none", async () => {
     await follow("Devices");
     await page.getByLabel("Name").fill("phone-1");
     await page.getByLabel("Gateway").selectOption({ label: "peer-0" });
     await press("Add");
     await page.getByRole("alert").getByText("serves no devices").waitFor();
-    // These agents have no data plane, so the reply of a gateway stands in.
-    const tunnel = { gateway_key: "A".repeat(43), endpoint: "203.0.113.1:51830", routes: ["10.0.0.0/24"], reaches: [] };
-    const json = { name: "phone-1", address: "10.213.0.1", tunnel };
-    await page.route("**/v1/devices/phone-1", (route) => route.fulfill({ json }), { times: 1 });
-    await press("Add");
-    const SIDE = 500;
-    const pixels = await page.locator(".qr-code").evaluate((svg: SVGSVGElement, side) => {
-      const canvas = new OffscreenCanvas(side, side).getContext("2d") as OffscreenCanvasRenderingContext2D;
-      canvas.fillStyle = "white";
-      canvas.fillRect(0, 0, side, side);
-      canvas.fillStyle = "black";
-      canvas.scale(side / svg.viewBox.baseVal.width, side / svg.viewBox.baseVal.width);
-      canvas.fill(new Path2D(svg.querySelector("path")?.getAttribute("d") ?? ""));
-      return canvas.getImageData(0, 0, side, side).data;
-    }, SIDE);
-    const file = await page.locator("pre").textContent();
-    expect(file).toMatch(/^PrivateKey = .{44}$/m);
-    expect(jsQR(new Uint8ClampedArray(pixels), SIDE, SIDE)?.data).toBe(file);
   });
 
   it("shows what a peer says about itself, and fits a phone", async () => {

@@ -143,6 +143,18 @@ export const FAULTS: readonly SeededFault[] = [
     ["services delete x --yes"],
   ),
   {
+    ...mistake(
+      "a laptop has never connected, which is no fault of the cluster",
+      "",
+      ["devices add x --peer a --address 10.213.0.9", `${RULE} --from x --to b`],
+      [NO_RULE, "devices delete x --yes"],
+    ),
+    outputs: {
+      "access check x 10.71.3.10 tcp/7000 --peer c": /^allowed by the rule x; but x has never connected/,
+      "trace 10.213.0.9 10.71.3.10:7000": /✗ entry +x has never connected/,
+    },
+  },
+  {
     name: "IPv6 goes round a rule to the internet",
     expected: ["rule_ipv6_bypass x"],
     seed: async (tools) => {

@@ -1,5 +1,5 @@
 import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import { deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
+import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
 import { networksOfDevice } from "@arctic/core/access";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -106,7 +106,7 @@ async function traced(
   }));
   const entry =
     peers.find(({ id }) => id === typed("entry")) ??
-    gatewayFor(source ?? "", [...named, ...devices.flatMap(networksOfDevice)], peers) ??
+    gatewayFor(source ?? "", [...named, ...devices.map(atSessionGateway).flatMap(networksOfDevice)], peers) ??
     entryFor(source ?? "", networks) ??
     peers.find(({ is_local }) => is_local);
   if (entry === undefined) throw new Error("this peer is no longer a member of the cluster");

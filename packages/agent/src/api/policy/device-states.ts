@@ -43,11 +43,10 @@ export async function statesOfDevices(
   });
 }
 
-/** The gateway that has the device's session comes first. The other gateways of its LANs may have had the session before. */
-function gatewaysOf({ policy: { access, networks } }: LocalPeer, { name, peer_id }: Device): PeerId[] {
-  const present = access.select(name).networks.find(({ device }) => device === name)?.peer_ids ?? [];
-  const lans = networks.filter(({ cidr, peer_ids }) => !cidr.endsWith("/0") && peer_ids.includes(peer_id));
-  return [...new Set([...present, peer_id, ...lans.flatMap(({ peer_ids }) => peer_ids)])];
+/** The gateway that has the device's session comes first. The others of its failover may have had the session before. */
+function gatewaysOf({ policy }: LocalPeer, device: Device): PeerId[] {
+  const failover = policy.failovers.find(({ peer_ids }) => peer_ids.includes(device.peer_id));
+  return [...new Set([policy.sessions.gatewayOf(device), ...(failover?.peer_ids ?? [])])];
 }
 
 type PolicyRecord = ReturnType<LocalPeer["node"]["registry"]["live"]>[number];

@@ -58,6 +58,6 @@ export {
   reachText,
   wireguardKeyText,
 } from "./device-file.ts";
-export { accessOf, type Preview, previewOf } from "./preview.ts";
+export { accessOf, atSessionGateway, type Preview, previewOf } from "./preview.ts";
 export { isUnknownField } from "./refusals.ts";
 export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

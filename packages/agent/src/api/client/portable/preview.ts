@@ -22,6 +22,9 @@ export interface Preview extends AccessDifference {
   readonly broken: readonly string[];
 }
 
+/** After a failover, a device's traffic enters at the gateway that has its session. */
+export const atSessionGateway = (device: Device): Device => ({ ...device, peer_id: device.session_peer_id ?? device.peer_id });
+
 /** What is in force, from the API's lists. */
 export function accessOf(
   networks: readonly Network[],
@@ -31,7 +34,7 @@ export function accessOf(
   return accessFrom(
     networks,
     rules,
-    devices.filter(({ is_expired }) => !is_expired),
+    devices.filter(({ is_expired }) => !is_expired).map(atSessionGateway),
   );
 }
 
