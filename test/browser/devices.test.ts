@@ -147,7 +147,12 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
       await client.putDevice(`laptop-${number}`, { peer_id, groups, public_key: createDeviceKeys().public_key });
     }
     const expires_at = new Date(0).toISOString();
-    await client.putDevice("gone", { peer_id, groups: ["staff"], expires_at, public_key: createDeviceKeys().public_key });
+    await client.putDevice("gone", {
+      peer_id,
+      groups: ["staff"],
+      expires_at,
+      public_key: createDeviceKeys().public_key,
+    });
     await client.putRule("web", { from: ["staff"], to: ["hq"], ports: ["tcp/443"] });
     await client.putRule("ssh", { from: ["laptop-7"], to: ["hq"], ports: ["tcp/22"] });
     await client.putRule("support", { from: ["admins"], to: ["staff"], ports: ["tcp/5900"] });

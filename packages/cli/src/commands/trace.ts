@@ -1,5 +1,12 @@
 import type { Client, Device, Hop, Peer, Trace as TraceReply, TraceRequest } from "@arctic/agent/client";
-import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
+import {
+  atSessionGateway,
+  deadGatewayHop,
+  entryFor,
+  gatewayFor,
+  hopTitle,
+  traceBothEnds,
+} from "@arctic/agent/client/portable";
 import type { PeerId, ServiceId } from "@arctic/core";
 import { networksOfDevice } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
@@ -86,7 +93,11 @@ async function entryPeer(
   if (answering === undefined) throw new Error("the answering peer is not in its own list of peers");
   if (source.type === "any" || asked !== undefined) return answering;
   const named = (await unlessUnavailable(client.allNetworks())) ?? [];
-  const gateway = gatewayFor(source.address, [...named, ...devices.map(atSessionGateway).flatMap(networksOfDevice)], peers);
+  const gateway = gatewayFor(
+    source.address,
+    [...named, ...devices.map(atSessionGateway).flatMap(networksOfDevice)],
+    peers,
+  );
   if (gateway !== undefined) return gateway;
   const reports = await askMembers(client, peers, (member) => member.getReport());
   const networks = reports.map((answer) => ({

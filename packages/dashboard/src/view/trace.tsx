@@ -1,5 +1,12 @@
 import type { Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor, hopTitle, traceBothEnds } from "@arctic/agent/client/portable";
+import {
+  atSessionGateway,
+  deadGatewayHop,
+  entryFor,
+  gatewayFor,
+  hopTitle,
+  traceBothEnds,
+} from "@arctic/agent/client/portable";
 import { networksOfDevice } from "@arctic/core/access";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

@@ -23,7 +23,10 @@ export interface Preview extends AccessDifference {
 }
 
 /** After a failover, a device's traffic enters at the gateway that has its session. */
-export const atSessionGateway = (device: Device): Device => ({ ...device, peer_id: device.session_peer_id ?? device.peer_id });
+export const atSessionGateway = (device: Device): Device => ({
+  ...device,
+  peer_id: device.session_peer_id ?? device.peer_id,
+});
 
 /** What is in force, from the API's lists. */
 export function accessOf(
@@ -31,11 +34,7 @@ export function accessOf(
   rules: readonly RuleValue[],
   devices: readonly Device[] = [],
 ): Access {
-  return accessFrom(
-    networks,
-    rules,
-    devices.filter(({ is_expired }) => !is_expired).map(atSessionGateway),
-  );
+  return accessFrom(networks, rules, devices.filter(({ is_expired }) => !is_expired).map(atSessionGateway));
 }
 
 export interface AccessLists {
