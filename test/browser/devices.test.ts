@@ -167,7 +167,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
       ["hq", "", "–", "–", "–"],
       ["lab", "–", "", "–", "–"],
       ["admins 2 devices", "tcp/443", "–", "tcp/5900", "tcp/5900"],
-      ["staff 50 devices", "tcp/443; some hosts: tcp/22, tcp/443", "–", ofSome, ofSome],
+      ["staff 50 devices", "tcp/443; some hosts: tcp/22", "–", ofSome, ofSome],
       ["laptop-7 device", "tcp/22, tcp/443", "–", "–", "–"],
     ]);
     const rows = { hq: "10.1.0.5", lab: "10.2.0.5", admins: "laptop-1", "laptop-7": "laptop-7" };

@@ -28,22 +28,13 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
   const { isRunning, refusal, run } = useAction<void>();
   const showFile = () =>
     run(async () => setIssued({ device: await request<DeviceWithTunnel>("GET", `/v1/devices/${name}`) }));
-  const gateway = state.peers.find(({ id }) => id === device.peer_id);
-  const delay = gateway?.is_down
-    ? [`The gateway ${gateway.name} is down, and locks the key out only when it hears of this.`]
-    : [];
   const rekey = (): Question => ({
     title: `Give ${name} a new key?`,
-    lines: ["Its present file stops working, and its connections end. You get a whole new file.", ...delay],
+    lines: [
+      "Its present file stops working, and its connections end. You get a whole new file.",
+      ...delayNotes(state, device),
+    ],
     act: async () => setIssued(await putWithNewKey(name, inputOf(device), etag)),
-  });
-  const remove = (): Question => ({
-    title: `Delete the device ${name}?`,
-    lines: ["Its connections end, and its file stops working.", ...delay],
-    act: async () => {
-      await request("DELETE", `/v1/devices/${name}`, { headers: unchangedSince(etag) });
-      location.hash = "#/devices";
-    },
   });
   // The card of a file shows the warnings itself.
   const findings = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];
@@ -80,7 +71,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
               Edit
             </a>
             <Confirm verb="New key" ask={rekey} />
-            <Confirm verb="Delete" ask={remove} />
+            <Confirm verb="Delete" ask={() => deletion(state, device)} />
           </>
         )}
       </div>
@@ -89,4 +80,21 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
       )}
     </>
   );
+}
+
+export function deletion(state: State, device: Device): Question {
+  return {
+    title: `Delete the device ${device.name}?`,
+    lines: ["Its connections end, and its file stops working.", ...delayNotes(state, device)],
+    act: async () => {
+      await request("DELETE", `/v1/devices/${device.name}`, { headers: unchangedSince(device.etag) });
+      location.hash = "#/devices";
+    },
+  };
+}
+
+function delayNotes({ peers }: State, { peer_id }: Device): string[] {
+  return peers
+    .filter(({ id, is_down }) => id === peer_id && is_down)
+    .map(({ name }) => `The gateway ${name} is down, and locks the key out only when it hears of this.`);
 }

@@ -86,7 +86,7 @@ export function Findings({ lines }: { readonly lines: readonly string[] }) {
     <ul class="problems" aria-label="Warnings">
       {lines.map((line) => (
         <li key={line} class="warning">
-          {line}
+          Warning: {line}
         </li>
       ))}
     </ul>

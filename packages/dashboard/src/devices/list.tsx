@@ -4,11 +4,13 @@ import { readName } from "@arctic/core/access";
 import { useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
 import { typedForm } from "../edit/typed-form.ts";
+import { Confirm } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";
 import { Card, Field, Refusal, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
+import { deletion } from "./device.tsx";
 import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { Connection, connectionWord, FileBadge, fileWord, useDeviceStates } from "./states.tsx";
 
@@ -21,6 +23,8 @@ export function DevicesPage({ state }: { readonly state: State }) {
   const { devices, peers } = state;
   const { stateByName, refusal } = useDeviceStates(devices);
   const [search, setSearch] = useState("");
+  const mayWrite = hasScope(state, "access.write");
+  const deleteButton = (device: Device) => <Confirm verb="Delete" ask={() => deletion(state, device)} />;
   const words = search.toLowerCase().match(/\S+/g) ?? [];
   const rows = devices.filter((device) => {
     const { name, address, groups, peer_id } = device;
@@ -38,7 +42,7 @@ export function DevicesPage({ state }: { readonly state: State }) {
       </div>
       <Refusal error={refusal} />
       <Findings lines={summaryOf(devices, [...stateByName.values()])} />
-      {hasScope(state, "access.write") && <NewDevice state={state} />}
+      {mayWrite && <NewDevice state={state} />}
       {devices.length > SEARCH_ABOVE && (
         <input
           class="search"
@@ -63,6 +67,7 @@ export function DevicesPage({ state }: { readonly state: State }) {
             { head: "Gateway", cell: ({ peer_id }) => nameOf(peers, peer_id), isExtra: true },
             { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
             { head: "Expires", cell: ({ expires_at }) => expires_at && timeText(expires_at), isExtra: true },
+            ...(mayWrite ? [{ head: "Change", cell: deleteButton, isExtra: true }] : []),
           ]}
         />
       )}
@@ -92,14 +97,12 @@ function summaryOf(devices: readonly Device[], states: readonly DeviceState[]): 
   return [
     ...[...byGateway.values()].map(([first, ...others]) => {
       const more = others.length === 0 ? "" : ` This also concerns ${countText(others.length, "other device")}.`;
-      return `${sentence(first?.text ?? "")}${more}`;
+      return `${first?.text}.${more}`;
     }),
     ...(outdated.length === 0 ? [] : [`${namesOf(outdated)}: the file is outdated. Hand over a new one.`]),
     ...[...byMessage].map(([message, named]) => `${namesOf(named)}: ${message}`),
   ];
 }
-
-const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
 function namesOf(items: readonly { readonly name: string }[]): string {
   const names = items.slice(0, 3).map(({ name }) => name);

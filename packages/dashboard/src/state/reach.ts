@@ -101,7 +101,8 @@ function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach |
   const common = portsOf(forAll);
   const any = portsOf(allowing);
   // An exception for one laptop must not hide what the whole group may do.
-  const uneven = hasGroup && forAll.length > 0 ? `${common}; some hosts: ${any}` : `${any} (depends on the host)`;
+  const extra = portsOf(allowing.filter(({ isForAll }) => !isForAll));
+  const uneven = hasGroup && forAll.length > 0 ? `${common}; some hosts: ${extra}` : `${any} (depends on the host)`;
   return {
     isWhole: forAll.some(({ rule }) => rule.ports === undefined),
     text: common === any ? any : uneven,

@@ -4,6 +4,7 @@ import {
   type Carried,
   decide,
   isDevice,
+  isMappedForDevice,
   isMasqueradedForDevices,
   routeText,
   type Verdict,
@@ -74,10 +75,8 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   const from = { source: formatAddress(verdict.type === "carried" ? verdict.source : source) };
   if (named?.role === "exit")
     return { ...from, service_id: named.service_id, hops: await exitHops(named, connection, verdict, context) };
-  if (verdict.type === "ignored" && verdict.isAllowed) {
-    const within = { ...connection, destination: atThisSite(table, destination) };
-    return { ...from, hops: [ok("service", verdict.reason), ...(await hopsWithinSite(within, table, context))] };
-  }
+  if (verdict.type === "ignored" && verdict.isAllowed)
+    return { ...from, hops: [ok("service", verdict.reason), ...(await hopsWithinSite(connection, table, context))] };
   const leg = verdict.type === "carried" ? verdict.legs[0] : verdict.leg;
   const service = plan.services.find(({ service_id }) => service_id === leg?.serviceId);
   if (service !== undefined && (named === undefined || named === service)) {
@@ -125,12 +124,17 @@ function clientsFor(
 }
 
 async function hopsWithinSite(connection: TracedConnection, table: RouteTable, context: TraceContext): Promise<Hop[]> {
-  const { source, destination, protocol, port } = connection;
-  const entry = await siteHop(connection, context);
-  if (entry.status === "failing") return [entry];
-  const isMasqueraded = isDevice(table, source) && isMasqueradedForDevices(table, destination);
+  const { source, protocol, port } = connection;
+  const server = atThisSite(table, connection.destination);
+  const real = { ...connection, destination: server };
+  const hops = isMappedForDevice(table, { ...connection, protocol: PROTOCOLS[protocol] })
+    ? [await entryHop(connection, {}, context), await exitHop(real, context)]
+    : [await siteHop(real, context)];
+  const failure = hops.findIndex(({ status }) => status === "failing");
+  if (failure >= 0) return hops.slice(0, failure + 1);
+  const isMasqueraded = isDevice(table, source) && isMasqueradedForDevices(table, server);
   const client = isMasqueraded ? undefined : source;
-  return [entry, await destinationHop({ client, server: destination, protocol, port }, context)];
+  return [...hops, await destinationHop({ client, server, protocol, port }, context)];
 }
 
 const NO_INNER_NAMESPACE =
