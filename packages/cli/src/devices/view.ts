@@ -1,4 +1,4 @@
-import type { Client, Device, Peer } from "@arctic/agent/client";
+import type { Client, Device, DeviceState, Peer } from "@arctic/agent/client";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import { agoText, bytesText } from "../view/format.ts";
@@ -43,23 +43,30 @@ function gatewayText({ peer_id, session_peer_id }: Device, peers: readonly Peer[
   return session_peer_id === undefined ? nameOf(peer_id) : `${nameOf(session_peer_id)} (for ${nameOf(peer_id)})`;
 }
 
-export function devicesTable(devices: readonly Device[], peers: readonly Peer[], now: number): string {
+/** `state` is absent if the answering agent is older than 0.5. */
+type ListedDevice = Device & { readonly state?: DeviceState | undefined };
+
+function handshakeText({ state, status }: ListedDevice, now: number): string {
+  if (state?.code === "never_connected") return "never";
+  const at = state !== undefined && "handshake_at" in state.facts ? state.facts.handshake_at : status?.handshake_at;
+  if (at !== undefined) return agoText(at, now);
+  return status !== undefined || state?.code === "not_seen" ? "none" : "?";
+}
+
+export function devicesTable(devices: readonly ListedDevice[], peers: readonly Peer[], now: number): string {
   if (devices.length === 0) return "The cluster has no devices. To add one: arctic devices add NAME --peer GATEWAY";
   const counted =
     (field: "bytes_in" | "bytes_out") =>
     ({ status }: Device) =>
       status ? bytesText(status[field]) : "?";
-  const rows = table<Device>(
+  const rows = table<ListedDevice>(
     [
       { head: "name", cell: ({ name }) => name },
       { head: "address", cell: ({ address }) => address },
       { head: "network", cell: ({ network = "" }) => network },
       { head: "gateway", cell: (device) => gatewayText(device, peers) },
       { head: "groups", cell: ({ groups }) => groups.join(",") },
-      {
-        head: "handshake",
-        cell: ({ status }) => (status ? agoText(status.handshake_at, now).replace("-", "none") : "?"),
-      },
+      { head: "handshake", cell: (device) => handshakeText(device, now) },
       { head: "sent", cell: counted("bytes_in"), align: "right" },
       { head: "received", cell: counted("bytes_out"), align: "right" },
       {

@@ -103,6 +103,14 @@ export type DeviceState = z.infer<typeof deviceStateSchema>;
 export const deviceEndsSchema = z.object({
   source: deviceStateSchema.optional(),
   destination: deviceStateSchema.optional(),
+  /** Present if the file on record for the source device does not send the destination into the tunnel. */
+  file_warning: z
+    .object({
+      code: z.literal("route_missing"),
+      facts: z.object({ device: z.string(), destination: z.string() }),
+      text: z.string(),
+    })
+    .optional(),
 });
 export type DeviceEnds = z.infer<typeof deviceEndsSchema>;
 

@@ -38,7 +38,9 @@ function withDevices(verdict: Followed, devices: DeviceEnds | undefined): Access
   const states = [...new Set([devices?.source ?? [], devices?.destination ?? []].flat())];
   const lockOuts = states.filter(isLockedOut).map(({ text }) => text);
   const absences = states.filter(isAbsent).map(({ text }) => `${verdict.is_allowed ? "but" : "also,"} ${text}`);
-  if (lockOuts.length === 0) return { ...verdict, devices, reason: [verdict.reason, ...absences].join("; ") };
+  const warnings = verdict.is_allowed && devices?.file_warning ? [`but ${devices.file_warning.text}`] : [];
+  if (lockOuts.length === 0)
+    return { ...verdict, devices, reason: [verdict.reason, ...absences, ...warnings].join("; ") };
   const reason = `not allowed: ${lockOuts.join("; ")}`;
   return { ...verdict, devices, is_allowed: false, rules: [], services: [], reason };
 }

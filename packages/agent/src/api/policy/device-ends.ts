@@ -26,12 +26,11 @@ export function endOf(peer: LocalPeer, text: string): End {
   }
   const site = policy.access.networks.find(({ isInternet, addresses }) => !isInternet && isInCidr(addresses, address));
   if (site !== undefined) return { address: text, device: policy.devices.find(({ name }) => name === site.device) };
-  const isIn = (cidr = "") => [parseCidr(cidr) ?? []].flat().some((network) => isInCidr(network, address));
   // A service may have taken over the LAN of a device that is no longer in force.
   const isServed = liveServices(peer)
     .flatMap((record) => bodyOf(record).routes)
-    .some(({ source_cidr, dest_cidr }) => isIn(source_cidr) || isIn(dest_cidr));
-  const device = policy.devices.find((one) => one.address === text || (!isServed && isIn(one.network)));
+    .some(({ source_cidr, dest_cidr }) => isInside(text, source_cidr) || isInside(text, dest_cidr));
+  const device = policy.devices.find((one) => one.address === text || (!isServed && isInside(text, one.network)));
   return { address: text, device };
 }
 
@@ -45,7 +44,22 @@ export async function statesAtEnds(
   if (devices.length === 0) return undefined;
   const states = await statesOfDevices(context, peer, devices);
   const stateOf = (end: End | undefined) => states.find(({ device }) => device === end?.device?.name);
-  return { source: stateOf(source), destination: stateOf(destination) };
+  const file_warning = source?.device && missingRoute(peer, source.device, destination.address);
+  return { source: stateOf(source), destination: stateOf(destination), file_warning };
+}
+
+function missingRoute({ policy }: LocalPeer, device: Device, destination: string): DeviceEnds["file_warning"] {
+  const routes = policy.issuedFileOf(device)?.routes;
+  if (routes === undefined || routes.some((route) => isInside(destination, route))) return undefined;
+  const { name } = device;
+  const text = `the file that ${name} was given has no route to ${destination}: compare it with arctic devices get ${name}`;
+  return { code: "route_missing", facts: { device: name, destination }, text };
+}
+
+function isInside(address: string, cidr = ""): boolean {
+  const parsed = parseAddress(address);
+  const network = parseCidr(cidr);
+  return parsed !== undefined && network !== undefined && isInCidr(network, parsed);
 }
 
 /** Whether its gateway refuses the device, whatever the rules say. */

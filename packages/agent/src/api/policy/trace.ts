@@ -56,18 +56,21 @@ function lockedOutTrace({ source, destination }: DeviceEnds = {}): Trace | undef
 }
 
 /** The gateway sends its probes in the client's name, so they pass even if the client has no tunnel. */
-function withDevices(trace: Trace, { source, destination }: DeviceEnds = {}): Trace {
+function withDevices(trace: Trace, { source, destination, file_warning }: DeviceEnds = {}): Trace {
   let { hops } = trace;
   if (source !== undefined && isAbsent(source)) hops = failAt(hops, "entry", source.text);
-  else if (source !== undefined) hops = hops.map((hop) => (hop.name === "entry" ? withState(hop, source) : hop));
+  else if (source !== undefined)
+    hops = hops.map((hop) => (hop.name === "entry" ? withState(hop, source, file_warning?.text) : hop));
   const hasAnswered = trace.hops.some(({ name, status }) => name === "destination" && status === "ok");
   if (destination !== undefined && isAbsent(destination) && !hasAnswered)
     hops = failAt(hops, "destination", destination.text);
   return { ...trace, hops };
 }
 
-function withState(hop: Hop, { code, text }: DeviceState): Hop {
+/** A warning about the file is not a failure, because the device's owner may have edited the file. */
+function withState(hop: Hop, { code, text }: DeviceState, warning: string | undefined): Hop {
   if (hop.status === "failing") return hop;
+  if (warning !== undefined) return { ...hop, status: "unknown", text: `${text}; but ${warning}` };
   return { ...hop, status: code === "unknown" ? "unknown" : hop.status, text: `${text}; ${hop.text}` };
 }
 

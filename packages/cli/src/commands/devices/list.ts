@@ -12,7 +12,13 @@ export default class DevicesList extends ClusterCommand {
     const { client } = await this.connect(flags);
     await watch(flags, async () => {
       const [peers, all] = await Promise.all([client.allPeers(), client.allDevices()]);
-      const devices = await withStatus(client, all, peers);
+      // An older agent has no states, and a suspended license must not hide the list.
+      const [counted, states] = await Promise.all([
+        withStatus(client, all, peers),
+        client.allDeviceStates().catch(() => []),
+      ]);
+      const stateByName = new Map(states.map((state) => [state.device, state]));
+      const devices = counted.map((device) => ({ ...device, state: stateByName.get(device.name) }));
       this.print(flags, { devices }, () => devicesTable(devices, peers, Date.now()));
     });
   }

@@ -94,6 +94,22 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
     });
   });
 
+  test("devices list shows the same state", async () => {
+    expect(await office.founder.ok("devices list")).toMatch(/^laptop .* never /m);
+    gatewaySaw({ since: ago(0), remembered: ago(2.5 * HOUR_MS) });
+    expect(await office.founder.ok("devices list")).toMatch(/^laptop .* 2h ago /m);
+  });
+
+  test("a destination that the device's file does not route is named", async () => {
+    gatewaySaw({ since: ago(HOUR_MS), present: ago(0) });
+    await change("networks add 172.20.0.0/24 --peer peer-0 --name annex");
+    await change("access allow --from staff --to annex");
+    const warning = "but the file that laptop was given has no route to 172.20.0.5";
+    expect((await check("laptop 172.20.0.5 icmp")).stdout).toContain(warning);
+    expect((await trace("laptop 172.20.0.5")).stdout).toMatch(new RegExp(`\\? entry .*${warning}`));
+    expect((await check(`laptop ${SERVER} tcp/80`)).stdout).not.toContain("file");
+  });
+
   test("an edit does not restart the observation, and a new key does", async () => {
     const restartedAt = ago(0);
     await change("devices update laptop --group staff,sales");
