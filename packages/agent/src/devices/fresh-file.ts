@@ -10,6 +10,7 @@ import {
 } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
 import { hostPortText, parseHostPort } from "../transport/address.ts";
+import { memoized } from "./memoized.ts";
 import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
 
 /** A gateway that serves devices. */
@@ -57,23 +58,47 @@ export interface FreshFile {
 
 const EVERYTHING: Cidr = { family: 4, network: 0n, prefix: 0 };
 
+/** The work that the files of a cluster share. A list of 1,000 devices would otherwise take seconds. */
+interface Shared extends FileSource {
+  networksAt(gateway: PeerId): readonly Cidr[];
+  summaryOf: typeof summaryOf;
+}
+
 /** Returns a lookup that derives each distinct file once. It returns `undefined` if the device's gateway serves no devices. */
 export function freshFilesOf(source: FileSource): (device: Device) => FreshFile | undefined {
-  const directions = source.access.rules.flatMap(({ name, from, to }) => [
-    { id: `from ${name}`, devices: devicesIn(from), otherSide: to },
-    { id: `to ${name}`, devices: devicesIn(to), otherSide: from },
-  ]);
-  const fileByKey = new Map<string, FreshFile | undefined>();
-  return (device) => {
-    const { name, peer_id, network, routes, dns, search_domains, endpoint, mtu } = device;
-    const own = directions.filter(({ devices }) => devices.has(name));
-    const key = JSON.stringify([peer_id, network, routes, dns, search_domains, endpoint, mtu, own.map(({ id }) => id)]);
-    if (!fileByKey.has(key)) {
-      const otherSides = own.flatMap(({ otherSide }) => otherSide);
-      fileByKey.set(key, freshFile(source, device, otherSides));
-    }
-    return fileByKey.get(key);
+  const shared: Shared = {
+    ...source,
+    networksAt: memoized((gateway: PeerId) => networksAt(source, gateway)),
+    summaryOf: memoized(summaryOf, (network, endpoints) =>
+      [network, ...endpoints].map((one) => `${one.network}/${one.prefix}`).join(),
+    ),
   };
+  const directions = source.access.rules.flatMap(({ from, to, ports }) => [
+    { id: JSON.stringify(["to", selectorsOf(to), ports]), devices: devicesIn(from), otherSide: to },
+    { id: JSON.stringify(["from", selectorsOf(from)]), devices: devicesIn(to), otherSide: from },
+  ]);
+  const directionsOf = ({ name }: Device) => directions.filter(({ devices }) => devices.has(name));
+  return memoized(
+    (device: Device) =>
+      freshFile(
+        shared,
+        device,
+        directionsOf(device).flatMap(({ otherSide }) => otherSide),
+      ),
+    (device) => {
+      const { peer_id, network, routes, dns, search_domains, endpoint, mtu } = device;
+      return JSON.stringify([
+        peer_id,
+        network,
+        routes,
+        dns,
+        search_domains,
+        endpoint,
+        mtu,
+        directionsOf(device).map(({ id }) => id),
+      ]);
+    },
+  );
 }
 
 /** The `host:port` that the device's file names. */
@@ -99,6 +124,10 @@ export function hostRoutes(hosts: readonly string[]): Cidr[] {
   return cidrsFrom(hosts.map((host) => `${host}/32`));
 }
 
+function selectorsOf(side: readonly Selection[]): string[] {
+  return side.map(({ selector }) => selector);
+}
+
 function devicesIn(side: readonly Selection[]): Set<string> {
   return new Set(side.flatMap(({ networks }) => networks.flatMap(({ device }) => device ?? [])));
 }
@@ -110,19 +139,19 @@ function rankOf(host: string): number {
 }
 
 /** @param otherSides the selections that rules connect with the device */
-function freshFile(source: FileSource, device: Device, otherSides: readonly Selection[]): FreshFile | undefined {
+function freshFile(source: Shared, device: Device, otherSides: readonly Selection[]): FreshFile | undefined {
   const { defaults } = source;
   const gateway = source.gatewayOf(device.peer_id);
   if (gateway === undefined) return undefined;
   const endpoint = endpointOf(device, defaults, gateway);
   const connected = connectedAddresses(device, otherSides);
-  const networks = networksToRoute(source, device, connected);
+  const networks = networksToRoute(source.networksAt(device.peer_id), device, connected);
   const endpoints = endpointAddresses(hostOf(endpoint), gateway, networks);
   const given = cidrsFrom(device.routes ?? defaults.routes ?? []);
   const wanted =
     given.length > 0
       ? given
-      : [...networks.map((one) => summaryOf(one, endpoints)), ...otherSides.flatMap(internetRoutes)];
+      : [...networks.map((one) => source.summaryOf(one, endpoints)), ...otherSides.flatMap(internetRoutes)];
   const isFullTunnel = wanted.some(({ prefix }) => prefix === 0);
   const dns = device.dns ?? defaults.dns ?? [];
   const mtu = device.mtu ?? defaults.mtu ?? DEFAULT_DEVICE_MTU;
@@ -153,19 +182,24 @@ function connectedAddresses({ peer_id, network }: Device, otherSides: readonly S
   return subtract(outermost(addresses.filter(({ family }) => family === 4)), cidrsFrom([network ?? ""]));
 }
 
+/** The range of devices and the cluster's networks, by the addresses that they have for a gateway's devices. */
+function networksAt({ access, range = "" }: FileSource, gateway: PeerId): Cidr[] {
+  const ranges = cidrsFrom([range]);
+  const texts = access.networks
+    .filter(({ isInternet }) => !isInternet)
+    .flatMap(({ cidr, as = cidr, peer_ids }) => (peer_ids.includes(gateway) ? [as, cidr] : as));
+  const isInRange = (network: Cidr) => ranges.some((one) => contains(one, network));
+  return [...ranges, ...cidrsFrom([...new Set(texts)]).filter((network) => !isInRange(network))];
+}
+
 /**
  * Private networks are routed even without a rule, so that a later rule needs no new file. A public network is routed only with
  * a rule, because the device may reach it across the internet.
  */
-function networksToRoute({ access, range = "" }: FileSource, device: Device, connected: readonly Cidr[]): Cidr[] {
-  const others = access.networks.filter(
-    ({ isInternet, cidr, device: owner }) => !isInternet && !(owner === device.name && cidr === device.network),
-  );
-  const texts = others.flatMap(({ cidr, as = cidr, peer_ids }) =>
-    peer_ids.includes(device.peer_id) ? [as, cidr] : as,
-  );
-  const isConnected = (network: Cidr) => connected.some((part) => contains(network, part));
-  return outermost(cidrsFrom([range, ...texts]).filter((network) => !isPublic(network) || isConnected(network)));
+function networksToRoute(all: readonly Cidr[], device: Device, connected: readonly Cidr[]): Cidr[] {
+  const [ownLan] = cidrsFrom([device.network ?? ""]);
+  const others = all.filter((network) => ownLan === undefined || !contains(ownLan, network));
+  return outermost(others.filter((network) => !isPublic(network) || connected.some((part) => contains(network, part))));
 }
 
 /** A rule to the whole internet makes a full tunnel. A rule to a part of it routes exactly that part. */

@@ -65,7 +65,7 @@ function routeReasons(issued: IssuedFile, fresh: FreshFile): FileFinding[] {
     return [reason("routes_surplus", { routes: "0.0.0.0/0" }, "it is still a full tunnel")];
 
   const reasons: FileFinding[] = [];
-  const missing = cidrsText(subtract(intersect(fresh.connected, fresh.routes), routes));
+  const missing = cidrsText(intersect(subtract(fresh.routes, routes), fresh.connected));
   if (missing !== "") reasons.push(reason("routes_missing", { routes: missing }, `it has no route to ${missing}`));
   // A spare private summary is harmless, unless an operator has chosen the routes.
   const spare = subtract(routes, fresh.routes);

@@ -1,11 +1,5 @@
 /** The WireGuard files of devices: their content, their state, and the cluster's defaults for them. */
-import {
-  type DeviceDefaults,
-  type DeviceTunnel,
-  type FileFinding,
-  type FileStatus,
-  valueOfDefaults,
-} from "@arctic/client/schema";
+import { type DeviceDefaults, type DeviceTunnel, type FileStatus, valueOfDefaults } from "@arctic/client/schema";
 import { canonicalJson, type PeerId } from "@arctic/core";
 import {
   DEVICE_DEFAULTS,
@@ -17,6 +11,7 @@ import {
 } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
 import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
+import { memoized } from "../../devices/memoized.ts";
 import { outdatedReasons, revisionOf } from "../../devices/outdated.ts";
 import { fileWarnings } from "../../devices/warnings.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
@@ -68,20 +63,14 @@ export function deviceFilesOf(peer: LocalPeer, range: string | undefined, now: n
   };
   const freshFileOf = freshFilesOf(source);
   const revisionOfFile = memoized(revisionOf);
-  const warningsByFile = new Map<FreshFile, FileFinding[]>();
   // Following a connection computes the plans of its gateways, so do it once for each gateway and resolver.
-  const isCarriedByPath = new Map<string, boolean>();
-
-  const warningsOf = (device: Device, file: FreshFile): FileFinding[] => {
-    const isCarried = (traffic: Traffic): boolean => {
-      const path = `${device.peer_id} ${traffic.destination.value}`;
-      if (!isCarriedByPath.has(path)) isCarriedByPath.set(path, checkTraffic(peer, traffic).is_allowed);
-      return isCarriedByPath.get(path) === true;
-    };
-    const warnings = warningsByFile.get(file) ?? fileWarnings(source, device, file, isCarried);
-    warningsByFile.set(file, warnings);
-    return warnings;
-  };
+  const isCarried = memoized(
+    (_: PeerId, traffic: Traffic) => checkTraffic(peer, traffic).is_allowed,
+    (gateway, { destination }) => `${gateway} ${destination.value}`,
+  );
+  const warningsOf = memoized((file: FreshFile, device: Device) =>
+    fileWarnings(source, device, file, (traffic) => isCarried(device.peer_id, traffic)),
+  );
 
   return {
     tunnelOf: (device) => {
@@ -97,7 +86,7 @@ export function deviceFilesOf(peer: LocalPeer, range: string | undefined, now: n
         state: issued === undefined ? "unrecorded" : reasons.length > 0 ? "outdated" : "current",
         issued_at: issued?.changed_at,
         reasons,
-        warnings: warningsOf(device, file),
+        warnings: warningsOf(file, device),
         revision: `${revisionOfFile(file)}-${device.address}`,
       };
     },
@@ -126,13 +115,5 @@ function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: File
     search_domains: [...file.searchDomains],
     mtu: file.mtu,
     reaches: connections.map(({ to, ports }) => ({ to, ports: ports && [...ports] })),
-  };
-}
-
-function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
-  const valueByKey = new Map<K, V>();
-  return (key) => {
-    if (!valueByKey.has(key)) valueByKey.set(key, compute(key));
-    return valueByKey.get(key) as V;
   };
 }

@@ -1,0 +1,12 @@
+/** Returns a function that computes each result once. `keyOf` says which arguments count as equal; by default it is the first argument. */
+export function memoized<A extends readonly unknown[], R>(
+  compute: (...args: A) => R,
+  keyOf: (...args: A) => unknown = (...args) => args[0],
+): (...args: A) => R {
+  const resultByKey = new Map<unknown, R>();
+  return (...args) => {
+    const key = keyOf(...args);
+    if (!resultByKey.has(key)) resultByKey.set(key, compute(...args));
+    return resultByKey.get(key) as R;
+  };
+}
