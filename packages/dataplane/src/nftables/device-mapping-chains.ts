@@ -2,7 +2,7 @@ import { MAPPED_DEVICE_MARK, markText, REFUSE_ROLE } from "../planning/mark.ts";
 import type { DeviceMapping, Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { allowedHostMatches, outsideOf } from "./exit-chains.ts";
-import { addressIn, type Chain, intervalSet, type NftSet } from "./nft-objects.ts";
+import { addressIn, type Chain, familyOf, intervalSet, type NftSet } from "./nft-objects.ts";
 
 /**
  * Leads this host's devices into its own mapped networks. The host routes a mapped address into the veth. The inner namespace
@@ -56,6 +56,7 @@ export const deviceMappingChains = ({ deviceMapping }: Ruleset): Chain[] =>
 
 function chainsOf({ exitPolicy, masqueraded }: DeviceMapping): Chain[] {
   const refusing = (matches: readonly string[]) => matches.map((match) => `${match} goto refused`);
+  const allowHost = exitPolicy.allowHost.filter(({ cidr }) => familyOf(cidr) === 4);
   return [
     {
       name: "from_device",
@@ -63,7 +64,7 @@ function chainsOf({ exitPolicy, masqueraded }: DeviceMapping): Chain[] {
         // NAT skips such a packet, so the host would send it here again.
         "ct state invalid,untracked drop",
         "ip daddr @forbidden4 goto refused",
-        ...allowedHostMatches(exitPolicy).map((match) => `ip daddr @host4 ${match} goto device_exit`),
+        ...allowedHostMatches({ ...exitPolicy, allowHost }).map((match) => `ip daddr @host4 ${match} goto device_exit`),
         ...refusing(["ip daddr @host4", ...outsideOf("daddr", exitPolicy.allow)]),
         "goto device_exit",
       ],

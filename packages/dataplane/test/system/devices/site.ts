@@ -75,7 +75,10 @@ async function siteIn(world: World<Place>): Promise<Site> {
   const settings = [
     `ARCTIC_DATAPLANE_STATE_DIR=${world.folder}/gateway`,
     `ARCTIC_DATAPLANE_SOCKET=${socketPath}`,
-    "ARCTIC_EXIT_ALLOW_HOST=10.71.3.1/32",
+    // A device has only IPv4, but each setting may name both families.
+    "ARCTIC_EXIT_ALLOW_HOST=10.71.3.1/32,fd71:3::1/128",
+    `ARCTIC_EXIT_ALLOW=${MAPPED},${LAN},${CLOUD},${LAPTOP}/32,fd71:3::/64`,
+    "ARCTIC_EXIT_SOURCES=10.0.0.0/8,fd71::/16",
   ];
   const dataplane = world.start(
     "gateway",
