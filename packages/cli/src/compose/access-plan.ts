@@ -21,7 +21,7 @@ import {
   withoutAbsentDevices,
 } from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
-import { Access, type AccessDifference, accessDifference, networksOfDevice } from "@arctic/core/access";
+import { Access, type AccessDifference, accessDifference, endOfDevice, networksOfDevice } from "@arctic/core/access";
 import { putRule } from "../access/changes.ts";
 import { ruleText } from "../access/view.ts";
 import { applyFailoverStep, type FailoverStep, failoverStepText, planFailovers } from "../devices/compose-failovers.ts";
@@ -158,10 +158,14 @@ export function planAccess(
     ? rules.filter((rule) => otherRules.includes(rule) || [...rule.from, ...rule.to].some((one) => goneNames.has(one)))
     : [];
   const resolved = wantedNetworks.map((network) => networkOf(network, idOf));
-  const after = new Access(
-    [...(isPruning ? [] : otherNetworks), ...ofDevices.networks, ...resolved],
-    [...(isPruning ? [] : otherRules), ...listedRules],
-  );
+  const allRules = [...(isPruning ? [] : otherRules), ...listedRules];
+  const after = new Access([...(isPruning ? [] : otherNetworks), ...ofDevices.networks, ...resolved], allRules);
+  const expired = new Set(allowed.devices.filter((one) => endOfDevice(one) <= Date.now()).map(({ name }) => name));
+  const inForce = () =>
+    new Access(
+      after.networks.filter(({ device = "" }) => !expired.has(device)),
+      allRules,
+    );
   const [conflict] = [...resolved, ...allowed.devices].flatMap(({ name }) => conflictText(name, after));
   const peerNames = new Map(compose.peers.map(({ name }) => [idOf(name), name]));
   const putOf: PutOf = (type, current, wanted) => {
@@ -210,7 +214,9 @@ export function planAccess(
           ...ofDevices.unlisted,
           ...otherRules.map(({ name }) => `rule ${name}`),
         ],
-    ...(steps.length === 0 ? { opens: [], closes: [] } : accessDifference(accessOf(networks, rules, devices), after)),
+    ...(steps.length === 0
+      ? { opens: [], closes: [] }
+      : accessDifference(accessOf(networks, rules, devices), inForce())),
   };
 }
 

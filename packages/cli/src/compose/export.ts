@@ -64,6 +64,9 @@ export function composeFrom(
   return JSON.parse(JSON.stringify(value), (_, text) => (typeof text === "string" ? escapeVariables(text) : text));
 }
 
+/** Of two networks or devices that conflict, the one with the later date gives way. */
+const LAST = "9999-12-31T00:00:00.000Z";
+
 /** Leaves out gateways that are no members, and networks and parts of rules that are not in force. */
 function accessValue(
   observed: Omit<ObservedAccess, "requiresApproval"> | undefined,
@@ -71,16 +74,15 @@ function accessValue(
   leaveOut: (what: string) => void,
 ): ComposeValue {
   const all = observed?.networks ?? [];
-  const usable = (observed?.devices ?? []).filter(({ name, peer_id, is_expired }) => {
-    const isUsable = names.has(peer_id) && !is_expired;
-    if (!isUsable)
-      leaveOut(`the device ${name}, because ${is_expired ? "it has expired" : "its gateway is no member"}`);
-    return isUsable;
+  const usable = (observed?.devices ?? []).filter(({ name, peer_id }) => {
+    if (!names.has(peer_id)) leaveOut(`the device ${name}, because its gateway is no member`);
+    return names.has(peer_id);
   });
   const access = accessOf(
     all.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
     [],
-    usable,
+    // The file keeps an expired device and its rules, unless something in force has taken its name or its addresses.
+    usable.map((device) => (device.is_expired ? { ...device, is_expired: false, changed_at: LAST } : device)),
   );
   const devices = usable.flatMap(
     ({

@@ -4,6 +4,7 @@ import { networkStatements, ruleStatements, type SigningFacts } from "@arctic/cl
 import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arctic/core";
 import {
   type Authored,
+  accessFrom,
   faultsOf,
   findObstacles,
   firstNames,
@@ -88,7 +89,10 @@ export const networkHandlers: Pick<
     const value = valueOfRule(call.body);
     const { policy } = call.peer();
     const before = current(call, "rule", policy.rules);
-    const problem = policy.access.problemOfRule({ name, ...value });
+    const rule = { name, ...value };
+    // A rule may name an expired device, which can be renewed.
+    const problem =
+      policy.access.problemOfRule(rule) && accessFrom(policy.networks, [], policy.devices).problemOfRule(rule);
     if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the rule ${name} ${problem}`);
     const proxy = call.body.proxy === false ? false : undefined;
     const facts = { typed: typedIn(call.peer(), [...value.from, ...value.to]) };

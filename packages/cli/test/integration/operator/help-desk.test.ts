@@ -125,7 +125,14 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
     const { peer_id } = office.cluster.at(0).made;
     const { address, public_key } = laptop;
     const expires_at = ago(1_000);
-    await office.client.putDevice("laptop", { peer_id, public_key, address, network: "10.9.0.0/24", expires_at });
+    await office.client.putDevice("laptop", {
+      peer_id,
+      public_key,
+      address,
+      groups: ["staff"],
+      network: "10.9.0.0/24",
+      expires_at,
+    });
     await office.cluster.settle();
     for (const end of ["laptop", address, "10.9.0.7"])
       for (const ends of [`${end} ${SERVER} tcp/80`, `${SERVER} ${end} tcp/22`])
@@ -133,6 +140,20 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
           expect([code, stdout]).toEqual([1, expect.stringContaining("laptop expired at")]);
           expect(stdout).not.toMatch(/networks add|access allow/);
         }
+  });
+
+  test("an export keeps an expired device and its rules, and restores them", async () => {
+    const file = office.at("export.yaml");
+    await office.founder.ok(`compose export --out ${file}`);
+    expect(await office.founder.run(`compose diff ${file}`)).toEqual({
+      code: 0,
+      stdout: expect.any(String),
+      stderr: "",
+    });
+    await change("access delete hq-to-laptop --yes");
+    expect(await office.founder.ok(`compose apply ${file} --yes`)).not.toMatch(/opens/i);
+    expect((await office.client.allRules()).map(({ name }) => name)).toContain("hq-to-laptop");
+    expect(await office.client.getDevice("laptop")).toMatchObject({ is_expired: true });
   });
 
   test("a gateway that cannot be asked is named", async () => {
