@@ -24,6 +24,9 @@ const PAGES: readonly (readonly [name: string, checked: "output" | "exit codes"]
   ["hosts", "exit codes"],
 ];
 
+/** A page has dozens of commands. If it is cut short, its commands also run on into the next page. */
+const PAGE_LIMIT_MS = 600_000;
+
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {
   let sites: Sites;
   beforeAll(async () => {
@@ -31,7 +34,7 @@ describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () 
   });
   afterAll(() => sites?.destroy());
 
-  test.each(PAGES)("the commands of %s.md run as written: %s", async (name, checked) => {
+  test.each(PAGES)("the commands of %s.md run as written: %s", { timeout: PAGE_LIMIT_MS }, async (name, checked) => {
     const path = new URL(`../../../docs/${name}.md`, import.meta.url);
     const page = readFileSync(path, "utf8");
     const seen = await followPage(sites, page);

@@ -112,7 +112,7 @@ test("an old compose file applies without its revoked keys, and a second run cha
   ]);
   const { code, stderr } = await arctic(`compose apply ${path}`);
   expect(stderr).toMatch(/skipped device sales: its key was revoked.*arctic devices add sales/);
-  expect(stderr).toContain("update device depot at peer-0 (dns: none → 10.0.0.1)\n");
+  expect(stderr).toContain("update device depot at peer-0 (dns: default → 10.0.0.1)\n");
   expect(stderr).toMatch(/create rule web: .*\[grants access]/);
   expect(code).toBe(6);
   expect(await api().allDevices()).toMatchObject([{ name: "depot", public_key: key(3), dns: ["10.0.0.1"] }]);
