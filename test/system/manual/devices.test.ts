@@ -1,5 +1,5 @@
 import jsQR from "jsqr";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "./sites.ts";
@@ -15,6 +15,9 @@ const WEB = "198.51.100.10";
 type Machine = keyof typeof ADDRESSES;
 const MACHINES = Object.keys(ADDRESSES) as Machine[];
 const PATIENT = { timeout: 60_000, interval: 300 };
+
+// Some tests start a dozen programs, which takes minutes on a busy machine.
+vi.setConfig({ testTimeout: 360_000 });
 
 describeUnlessMissing(await missingForWorld(), "devices with stock wg-quick", () => {
   let sites: Sites;
