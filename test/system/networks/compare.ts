@@ -167,9 +167,10 @@ async function playStep(
   const expected = await betweenRouters(plain.probes, [...probes, ...flows], 15);
 
   const oldFlows = runningFlows(history, before);
-  const fates = flows.flatMap((flow, index) => {
+  const fates = flows.flatMap((flow) => {
     const fate = fateOf(flow, before, state, last.outcomes[flow.name], expected[0][flow.name]);
-    return fate === undefined || oldFlows[index]?.destination !== flow.destination ? [] : [{ name: flow.name, fate }];
+    const old = oldFlows.find(({ name }) => name === flow.name);
+    return fate === undefined || old?.destination !== flow.destination ? [] : [{ name: flow.name, fate }];
   });
   const patient = fates.map(({ name }) => name);
   // The flows of the first step begin before there is any network.

@@ -6,14 +6,26 @@ import type { State } from "./model/state.ts";
 import type { Sites } from "./sites.ts";
 
 export interface Tunnels {
-  /** Keeps the private key that a command has printed. */
+  /** Keeps the file that `devices add` has printed. */
   note(line: string, output: string): void;
-  /** Gives each device its present file, if that has changed. A deleted device goes on trying with its last one. */
+  /** Gives each device its file, and a new one only if Arctic calls it outdated. A deleted device goes on trying with its last one. */
   follow(state: State, cluster: Cluster): Promise<void>;
 }
 
+function fileIn(output: string): string {
+  const [file] = /^\[Interface\]$.*?^PersistentKeepalive = \d+/ms.exec(output) ?? [];
+  if (file === undefined) throw new Error("the CLI has printed no complete file");
+  return `${file}\n`;
+}
+
+async function outdatedDevices(cluster: Cluster): Promise<string[]> {
+  const { stdout } = await cluster.run("devices list --json");
+  const devices: { name: string; file_status?: { state: string } }[] = JSON.parse(stdout).devices;
+  return devices.filter(({ file_status }) => file_status?.state === "outdated").map(({ name }) => name);
+}
+
 export function tunnelsOf(sites: Sites): Tunnels {
-  const keys = new Map<string, string>();
+  const files = new Map<string, string>();
   const running = new Map<DeviceName, { readonly file: string; readonly child: Child }>();
   const use = async (device: DeviceName, file: string) => {
     const old = running.get(device);
@@ -33,12 +45,17 @@ export function tunnelsOf(sites: Sites): Tunnels {
   return {
     note: (line, output) => {
       const [, device] = /^devices add (\S+)/.exec(line) ?? [];
-      if (device !== undefined) keys.set(device, /^PrivateKey = .*/m.exec(output)?.[0] ?? "");
+      if (device !== undefined) files.set(device, fileIn(output));
     },
     follow: async (state, cluster) => {
-      for (const { name } of state.devices.filter(isDevice).flatMap(({ device }) => device ?? [])) {
-        const printed: string = JSON.parse((await cluster.run(`devices get ${name} --json`)).stdout).file;
-        const file = printed.replace(/^# PrivateKey.*/m, keys.get(name) ?? "");
+      const names = state.devices.filter(isDevice).flatMap(({ device }) => device?.name ?? []);
+      for (const name of names.length === 0 ? [] : await outdatedDevices(cluster)) {
+        const key = /^PrivateKey = .*/m.exec(files.get(name) ?? "")?.[0] ?? "";
+        const printed = fileIn(await cluster.arctic(`devices update ${name} --new-file`));
+        files.set(name, printed.replace(/^# PrivateKey.*/m, key));
+      }
+      for (const name of names) {
+        const file = files.get(name) ?? "";
         // The phone's owner sends everything into the tunnel, whatever the rules say.
         await use(name, name === "phone" ? file.replace(/^AllowedIPs.*/m, "AllowedIPs = 0.0.0.0/0") : file);
       }

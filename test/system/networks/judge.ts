@@ -101,8 +101,17 @@ function ownerOf({ setup, state }: Situation, address: string): string {
   return owners.length === 0 ? address : `the gateway ${owners.map(({ name }) => name).join(" or ")}`;
 }
 
-/** Two worlds that carry nothing would agree, too. No host configuration bars the main machines of a and b from each other. */
-export function failedControls({ setup, state }: Situation, probes: readonly Probe[], [outcomes]: Expected): string[] {
+/** Two worlds that carry nothing would agree, too. The laptop always reaches the machine beside it. */
+export function failedControls(now: Situation, probes: readonly Probe[], [outcomes]: Expected): string[] {
+  const neighbour = addressIn(now.state.location.prefix, HOST.main);
+  const local = probes.filter(({ to, destination }) => to.type === "local" && destination === neighbour);
+  return [...local, ...controlsBetweenSites(now, probes)].flatMap(({ name }) =>
+    outcomes[name]?.isAnswered === true ? [] : [`${name} fails between the routers`],
+  );
+}
+
+/** No host configuration bars the main machines of a and b from each other. */
+function controlsBetweenSites({ setup, state }: Situation, probes: readonly Probe[]): Probe[] {
   const isOpen = permissionsOf(state).some(
     ({ from, to, ports }) =>
       from.network.name === "a" && to !== "internet" && to.network.name === "b" && ports === "all",
@@ -114,8 +123,7 @@ export function failedControls({ setup, state }: Situation, probes: readonly Pro
       ({ from, to, port }) =>
         from?.name === "a" && to.type === "machine" && to.lan.name === "b" && port !== PORT.barred,
     )
-    .filter(({ kind, source, destination }) => kind !== "stray" && isMain(source) && isMain(destination))
-    .flatMap(({ name }) => (outcomes[name]?.isAnswered === true ? [] : [`${name} fails between the routers`]));
+    .filter(({ kind, source, destination }) => kind !== "stray" && isMain(source) && isMain(destination));
 }
 
 /** `stalls`: it carries nothing more, but may stay open, as it does between routers. */
@@ -198,9 +206,7 @@ function inquiryOf(
   // Rules, and so questions, know a client by its mapped address.
   const known = networkNamed(state, from.name) === undefined ? from.real : prefixOf(setup, state, from);
   if (setup.hasSameAddresses && known === from.real && from.site !== "b" && from.link === "lan0") return undefined;
-  const asked =
-    from.device && "lan" in to ? destination.replace(to.lan.real, prefixOf(setup, state, to.lan)) : destination;
-  const request = { source: known + source.slice(from.real.length), destination: asked, protocol: kind };
+  const request = { source: known + source.slice(from.real.length), destination, protocol: kind };
   return {
     probe,
     verdict,

@@ -20,7 +20,7 @@ import {
   siteOf,
   WEB,
 } from "./model/layout.ts";
-import { activeGateway, gatewaysOf, networkNamed, type State } from "./model/state.ts";
+import { activeGateway, gatewaysOf, internetClients, networkNamed, type State } from "./model/state.ts";
 
 export interface Probe {
   /** A running flow keeps its name when its destination gets another address. */
@@ -46,7 +46,7 @@ export interface Probe {
 type Target =
   | { readonly type: "machine" | "served" | "real-address"; readonly lan: Lan }
   | { readonly type: "gateway"; readonly lan: Lan; readonly gateway: Gateway }
-  | { readonly type: "web" | "public-lan" | "public-address" };
+  | { readonly type: "web" | "public-lan" | "public-address" | "local" };
 
 export interface Outcome {
   /** The machine at which it arrived, and the source that this machine saw. */
@@ -157,32 +157,61 @@ export function newFlows(setup: Setup, state: State): Probe[] {
       ({ real, machine }) => familyOf(real) === 4 && machine !== device.machine,
     );
     const client = clientIn(device, HOST.main);
-    // A device uses the real addresses of its own site.
-    const seen = (server: Server): Server =>
-      "lan" in server.to && server.to.lan.site === device.site
-        ? { ...server, destination: server.destination.replace(server.to.lan.mapped, server.to.lan.real) }
-        : server;
+    // A file of 0.4 routes only the real addresses of the device's own site.
+    const forms = (server: Server): Server[] => {
+      if (!("lan" in server.to) || server.to.lan.site !== device.site) return [server];
+      const { lan } = server.to;
+      const destination = server.destination.replace(lan.mapped, lan.real);
+      return destination === server.destination ? [server] : [server, { ...server, destination }];
+    };
+    const toEachForm = (from: Client, server: Server, traffic: readonly Traffic[]): Probe[] =>
+      forms(server).flatMap((form) => probesOf(from, form, traffic));
     return [
       ...others.flatMap((other) => [
-        ...probesOf(client, seen(machineIn(other)), ALL),
-        ...(isDevice(device)
-          ? []
-          : probesOf(clientIn(device, HOST.outsidePart), seen(machineIn(other)), [udp(PORT.main)])),
-        ...(isDevice(other) ? [] : probesOf(client, seen(machineIn(other, HOST.outsidePart)), [tcp(PORT.main)])),
+        ...toEachForm(client, machineIn(other), ALL),
+        ...(isDevice(device) ? [] : toEachForm(clientIn(device, HOST.outsidePart), machineIn(other), [udp(PORT.main)])),
+        ...(isDevice(other) ? [] : toEachForm(client, machineIn(other, HOST.outsidePart), [tcp(PORT.main)])),
         ...(other.device ? [] : probesOf(clientIn(other, HOST.main), machineIn(device), ALL)),
-        ...(device.name === "laptop" ? gatewaysIn(other) : []).flatMap((one) => probesOf(client, seen(one), BASIC)),
+        ...(device.name === "laptop" ? gatewaysIn(other) : []).flatMap((one) => toEachForm(client, one, BASIC)),
         // The phone claims the address of each other machine.
         ...(device.name === "phone" ? others : [])
           .filter((claimed) => claimed !== other && claimed.site === device.site)
           .flatMap(({ real }) =>
-            probesOf({ place: "phone", source: addressIn(real, HOST.main) }, seen(machineIn(other)), [udp(PORT.main)]),
+            toEachForm({ place: "phone", source: addressIn(real, HOST.main) }, machineIn(other), [udp(PORT.main)]),
           ),
       ]),
       ...working.flatMap((gateway) => probesOf({ place: gateway }, machineIn(device), BASIC)),
       ...publicProbes(client, device),
     ];
   });
-  return [...fromMachines, ...fromGateways, ...forged, ...lent, ...ofDevices];
+  const comparable = ofDevices.filter((probe) => isComparable(setup, state, probe));
+  return [...fromMachines, ...fromGateways, ...forged, ...lent, ...comparable, ...localProbes(setup, state)];
+}
+
+/** What the laptop reaches without a tunnel: the machine and the router beside it, and at home the web. */
+function localProbes({ deviceGateways }: Setup, { location }: State): Probe[] {
+  if (deviceGateways === undefined) return [];
+  const neighbours = [HOST.main, ROUTER].map((number) => addressIn(location.prefix, number));
+  return [...neighbours, ...(location.site === undefined ? [WEB[4]] : [])].flatMap((destination) =>
+    probesOf({ place: "laptop" }, { destination, to: { type: "local" } }, BASIC),
+  );
+}
+
+/**
+ * False if the laptop would send packets with its tunnel's address on the local network, which no program does by itself. That
+ * happens to addresses of the local network, and at a site also to addresses that the laptop's file need not route.
+ */
+function isComparable(setup: Setup, state: State, { place, from, to, destination }: Probe): boolean {
+  const { prefix, site } = state.location;
+  if (place === "laptop") {
+    const isFull = internetClients(state).some(({ network }) => network.name === "laptop");
+    const isRouted = isFull || ("lan" in to && [to.lan.name, "laptop"].every((name) => networkNamed(state, name)));
+    return !destination.startsWith(prefix) && (site === undefined || isRouted);
+  }
+  if (!("lan" in to) || to.lan.name !== "laptop") return true;
+  const gateway = setup.hosts.find(({ name }) => name === place);
+  const clients = gateway === undefined ? [from ?? []].flat() : connectedLans(setup, gateway.name);
+  return clients.every((lan) => prefixOf(setup, state, lan) !== prefix);
 }
 
 const clientIn = (from: Lan, number: number): Client => ({
@@ -255,13 +284,13 @@ export function runningFlows({ seed, setup }: History, state: State): Probe[] {
   const [a, c] = [clientIn(lanNamed(setup, "a"), HOST.main), clientIn(lanNamed(setup, "c"), HOST.main)];
   const ofDevices = (setup.deviceGateways === undefined ? [] : DEVICE_FLOWS).flatMap(([near, far], at) => {
     const [from, lan] = [lanNamed(setup, near), lanNamed(setup, far)];
-    const prefix = lan.site === from.site ? lan.real : prefixOf(setup, state, lan);
+    const prefix = prefixOf(setup, state, lan);
     const server: Server = { destination: addressIn(prefix, HOST.main), to: { type: "machine", lan } };
     return answered(firstPort + 10 + at).map((traffic) => flow(clientIn(from, HOST.main), server, traffic, far));
   });
   return [
     ...between,
-    ...ofDevices,
+    ...ofDevices.filter((probe) => isComparable(setup, state, probe)),
     ...answered(firstPort + 18).map((traffic) => flow(a, web, traffic, "the web")),
     ...answered(firstPort + 19).map((traffic) => flow(seed % 2 === 0 ? a : c, served(setup), traffic, "the service")),
   ];

@@ -35,6 +35,7 @@ import {
   permissionsOf,
   SERVICES,
   type State,
+  visibleCidr,
   visiblePrefix,
 } from "./model/state.ts";
 import { devicesOf, ip, type Sites, shell, withLength } from "./sites.ts";
@@ -43,6 +44,11 @@ const FAMILIES = [4, 6] as const;
 const PUBLIC = { 4: "!= 10.0.0.0/8", 6: "2000::/3" } as const;
 /** Marks the routes and rules that change with the state. */
 const PROTOCOL = "protocol 99";
+/**
+ * The core maps a device's requests to its own gateway's networks, too. The gateway tags them with the DSCP, so that the core returns
+ * them. It then labels their connections, and marks the replies to send them through the core.
+ */
+const FROM_CORE = { dscp: "cs1", label: 5, mark: "0x10000" } as const;
 const FLUSH = FAMILIES.map((family) => `ip -${family} rule flush ${PROTOCOL}`).join("\n");
 
 /** Lays the cables. Returns a function that gives the routers a state. */
@@ -108,6 +114,9 @@ function coreScript(state: State): string {
   const services = state.services.map((name) => SERVICES[name]);
   const rules = [
     ...services.map(({ entry, exit }) => lookUp(10, `from ${cableEnd(entry, 4)} to ${SERVED}`, exit)),
+    ...[...new Set(state.devices.flatMap(({ device }) => device?.gateway ?? []))].map((gateway) =>
+      lookUp(15, `iif to-${gateway} fwmark 1`, gateway),
+    ),
     ...state.networks.flatMap((network) => [
       ...(network.name === "inner" ? [] : gatewaysOf(state, network.site)).map((gateway) =>
         lookUp(20, `to ${addressIn(visiblePrefix(network), OWN_NUMBER[gateway])}`, gateway),
@@ -130,6 +139,7 @@ function coreScript(state: State): string {
     chain("arriving", "filter hook prerouting priority raw", [
       ...(failure === undefined || failure.kind === "cut-off" ? [] : [`iifname "to-${failure.gateway}" drop`]),
       "ip daddr 10.72.0.0/16 accept",
+      `ip dscp ${FROM_CORE.dscp} meta mark set 1`,
       ...mapped.map((network) => `iifname ${links(network)} ${rewrite("saddr", network.real, network.mapped)}`),
     ]),
     chain("leaving", "filter hook postrouting priority 0", [
@@ -156,7 +166,15 @@ function gatewayScript(setup: Setup, state: State, host: Host): string {
       `rule add priority 101 ${selector} table 200 ${PROTOCOL}`,
     ];
   });
-  return [FLUSH, policyRules([...new Set(rules)]), table(gatewayChains(setup, state, host).join("\n"))].join("\n");
+  const toDevices = state.devices.map(
+    (lan) =>
+      `rule add priority 90 to ${realCidrOf(lan)} fwmark ${FROM_CORE.mark}/${FROM_CORE.mark} table 200 ${PROTOCOL}`,
+  );
+  return [
+    FLUSH,
+    policyRules([...new Set(rules), ...toDevices]),
+    table(gatewayChains(setup, state, host).join("\n")),
+  ].join("\n");
 }
 
 function gatewayChains(setup: Setup, state: State, host: Host): string[] {
@@ -196,13 +214,21 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
   const ownToDevices = local.flatMap((permission) => {
     const { network, isPart } = permission.from;
     if (isPart || !connectedLans(setup, host.name).some(({ name }) => name === network.name)) return [];
-    const snat = `snat ip to ${addressIn(network.real, OWN_NUMBER[host.name])}`;
+    const snat = `snat ip to ${addressIn(visiblePrefix(network), OWN_NUMBER[host.name])}`;
     return matches(permission, "0.0.0.0/0").map((match) => `fib saddr type local ${match} ${snat}`);
   });
   // The answers of a LAN with two gateways may go to the other one.
   const hidingDevices = served.filter(
     ({ real, isMasqueraded }) => familyOf(real) === 4 && (isMasqueraded || gatewaysOf(state, site).length > 1),
   );
+  const mappedLans = served.filter(({ real, isMapped }) => isMapped && familyOf(real) === 4);
+  const fromDevices = state.devices.filter(isServed).map((lan) => `iifname "arx-0" ip saddr ${realCidrOf(lan)}`);
+  const toMapped = local.flatMap((one) => {
+    const { from, to } = one;
+    if (from.network.device === undefined || to === "internet" || !to.network.isMapped) return [];
+    return matches(one).map((match) => match.replace(`daddr ${cidrAt(site, to)}`, `daddr ${visibleCidr(to)}`));
+  });
+  const backToCore = `ct direction reply ct label ${FROM_CORE.label} meta mark set meta mark | ${FROM_CORE.mark}`;
   const KNOWN = "ct state established,related accept";
   const accept = (match: string) => `${match} accept`;
   const toPublic = [
@@ -214,11 +240,20 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
   // The other gateway of this site sends its clients through the core, which maps them.
   const arriving = (one: Permission) => [
     ...matches(one),
-    ...(one.from.network.site === site ? matches(one, cidrAt(site === "a" ? "b" : "a", one.from)) : []),
+    ...(one.from.network.site === site ? matches(one, visibleCidr(one.from)) : []),
   ];
   return [
     chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : arriving(one))).map(accept)),
     chain("from_devices", "filter hook prerouting priority raw", ownSourcesOnly(state, host.name)),
+    chain("from_core", "filter hook prerouting priority 10", [
+      ...mappedLans.map(
+        ({ mapped }) =>
+          `iifname ${DEVICES} ct direction original ip daddr ${cidrOf(mapped)} ip dscp set ${FROM_CORE.dscp}`,
+      ),
+      ...fromDevices.map((match) => `${match} ct direction original ct label set ${FROM_CORE.label}`),
+      backToCore,
+    ]),
+    chain("own_to_core", "route hook output priority 10", [backToCore]),
     chain("device_forward", "filter hook forward priority -10", [
       ...[`iifname != ${DEVICES} oifname != ${DEVICES}`, 'iifname "arx-0"', 'oifname "arx-0"'].map(accept),
       "goto device_rules",
@@ -232,12 +267,13 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       `iifname ${DEVICES} ct original ip daddr ${PUBLIC_ADDRESS} drop`,
       ...local
         .filter(({ to }) => to !== "internet")
-        .flatMap((one) => matches(one))
+        .flatMap((one) => [...matches(one), ...matches(one, visibleCidr(one.from)).map((match) => `iif 0 ${match}`)])
         .map(accept),
       "drop",
     ]),
     chain("device_nat", "nat hook postrouting priority srcnat + 10", [
       ...ownToDevices.map((match) => `oifname ${DEVICES} ${match}`),
+      ...hidingDevices.map(({ real }) => `ct label ${FROM_CORE.label} ip daddr ${cidrOf(real)} masquerade`),
       `iifname != ${DEVICES} accept`,
       'oifname "arx-0" accept',
       ...hidingDevices.map(({ real }) => `ip daddr ${cidrOf(real)} masquerade`),
@@ -252,6 +288,10 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
           ["saddr", "daddr"].map((field) => `ct state invalid ${ipOf(real)} ${field} ${cidrOf(real)} drop`),
         ),
       'iifname != "arx-0" accept',
+      // An exit takes a source of its own networks only in a flow that it tracks. The network's other gateway sends such sources.
+      ...served
+        .filter(({ real }) => familyOf(real) === 4)
+        .map(({ real }) => `oifname ${DEVICES} ct state invalid ip saddr ${cidrOf(real)} drop`),
       KNOWN,
       ...exiting
         .flatMap((match) => (site === "b" ? [match] : entering.map((onward) => `${match} ${onward}`)))
@@ -269,6 +309,10 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     ]),
     // The host's own source NAT spares what goes to other sites and to devices, as docs/firewalls.md says.
     chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
+      ...mappedLans.map(
+        ({ real, mapped }) =>
+          `oifname ${DEVICES} iifname { "lan0", "guest0" } ip saddr ${cidrOf(real)} snat ip to ip saddr & 0.0.0.255 | ${mapped}0`,
+      ),
       `oifname ${DEVICES} iifname { "lan0", "guest0" } snat ip to ip saddr`,
       'oifname != "arx-0" accept',
       ...entering.map((match) => `${match} masquerade`),
@@ -292,6 +336,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     ]),
     chain("from_lan", "", [
       ...[...entering.map((match) => `ct state new ${match}`), ...outgoing.flatMap((one) => matches(one))].map(accept),
+      ...toMapped.map(accept),
       "drop",
     ]),
   ];

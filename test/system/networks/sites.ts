@@ -33,6 +33,7 @@ import {
   uplinkOf,
   WEB,
 } from "./model/layout.ts";
+import { HOME, type Location, lookalikeOf, VISITOR } from "./model/locations.ts";
 import { activeGateway, EMPTY, type Failure, type State } from "./model/state.ts";
 
 export type Sites = World<Place>;
@@ -44,12 +45,17 @@ const SETTINGS = `sysctl -qw net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.de
 const PORT_FORWARD = `nft 'add table ip forwards; add chain ip forwards in { type nat hook prerouting priority dstnat; }
   add rule ip forwards in ip daddr ${PUBLIC_ADDRESS} meta l4proto { tcp, udp } th dport ${PORT.other} dnat to 10.71.3.10'`;
 
+/** A site's NAT, as far as a visiting laptop needs it. */
+const VISITOR_NAT = `nft 'add table ip visitors; add chain ip visitors out { type nat hook postrouting priority srcnat; }
+  add rule ip visitors out oifname "wan0" iifname "lan0" udp dport ${DEVICE_PORT} masquerade'`;
+
 export const devicesOf = ({ deviceGateways }: Setup): readonly DeviceName[] => (deviceGateways ? DEVICES : []);
 export const placesOf = (setup: Setup): Place[] => [
   "wire",
   ...setup.hosts.map(({ name }) => name),
   ...MACHINES,
   ...devicesOf(setup),
+  ...(setup.deviceGateways ? ["home" as const] : []),
 ];
 
 export const shell = (sites: Sites, place: Place, ...scripts: string[]): Promise<string> =>
@@ -66,6 +72,7 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
   await Promise.all([
     ...MACHINES.map((machine) => shell(sites, machine, machineScript(setup, machine))),
     ...devicesOf(setup).map((device) => shell(sites, device, deviceScript(setup, device))),
+    ...(setup.deviceGateways ? [shell(sites, "home", FORWARD, homeScript(setup))] : []),
     ...setup.hosts.map(async (host) => {
       await shell(sites, host.name, FORWARD, gatewayScript(setup, host.name));
       await configure(sites, setup, host, false);
@@ -86,7 +93,15 @@ function wireScript(sites: Sites, setup: Setup): string {
     ]),
     ...(["a", "b", "c"] as const).map((site): [Place, string, string] => [`pc-${site}`, "eth0", `lan-${site}`]),
     ...(["a", "b"] as const).map((site): [Place, string, string] => [`guest-${site}`, "eth0", `guests-${site}`]),
-    ...devicesOf(setup).map((device): [Place, string, string] => [device, "wan0", "internet"]),
+    ...devicesOf(setup).flatMap((device): [Place, string, string][] =>
+      device === "laptop"
+        ? [
+            [device, "wan0", HOME.bridge],
+            ["home", "lan0", HOME.bridge],
+            ["home", "wan0", "internet"],
+          ]
+        : [[device, "wan0", "internet"]],
+    ),
     ["pc-b", "eth1", "lan-inner"],
     ["inner", "eth0", "lan-inner"],
   ];
@@ -101,8 +116,9 @@ function wireScript(sites: Sites, setup: Setup): string {
     ...["10.70.0.1/24", "fd70::1/64", WEB[4], WEB[6]].map((address) => `address add ${address} dev internet`),
     `route add ${PUBLIC_ADDRESS} via ${uplinkOf("b")}`,
   ]);
-  // Like a provider, the wire forwards nothing from private addresses.
+  // Like a provider, the wire forwards nothing from private addresses. This chain also sees the frames that the wire bridges.
   return `${links}\nnft 'add table ip provider; add chain ip provider forward { type filter hook forward priority 0; }
+    add rule ip provider forward ip saddr ${PUBLIC_ADDRESS} udp sport ${DEVICE_PORT} accept
     add rule ip provider forward oifname "internet" ip saddr != 10.70.0.0/24 drop'`;
 }
 
@@ -123,8 +139,26 @@ function machineScript(setup: Setup, machine: Place): string {
   return machine === "pc-b" ? `${script}\n${FORWARD}` : script;
 }
 
+/** A NAT router that also stands for the printer beside it. */
+function homeScript(setup: Setup): string {
+  const addresses = [HOME, lookalikeOf(setup)].flatMap(({ prefix }) =>
+    [ROUTER, HOST.main].map((number) => `address add ${withLength(addressIn(prefix, number))} dev lan0`),
+  );
+  const links = ["link set wan0 up", "link set lan0 up", "address add 10.70.0.30/24 dev wan0"];
+  return `${ip([...links, ...addresses, "route add default via 10.70.0.1"])}
+    nft 'add table ip home; add chain ip home out { type nat hook postrouting priority srcnat; }
+      add rule ip home out oifname "wan0" masquerade'`;
+}
+
+const visitorCommands = ({ prefix }: Location): string[] => [
+  "link set wan0 up",
+  `address add ${withLength(addressIn(prefix, VISITOR))} dev wan0 metric 600`,
+  `route add default via ${addressIn(prefix, ROUTER)} dev wan0 metric 600`,
+];
+
 /** A device stands for the machines of its LAN, too. */
 function deviceScript(setup: Setup, device: DeviceName): string {
+  if (device === "laptop") return ip(visitorCommands(HOME));
   const lans = deviceLansOf(setup).filter((lan) => lan.machine === device && !isDevice(lan));
   return ip([
     "link set wan0 up",
@@ -167,12 +201,18 @@ export async function configure(sites: Sites, setup: Setup, host: Host, isReload
   // A daemon reloads its own table, and flushes no other.
   if (isReload && daemon !== undefined) return;
   const forwards = host.name === "b" ? PORT_FORWARD : "";
-  await shell(sites, host.name, variables, isReload ? "nft flush ruleset" : once, withAgent, forwards);
+  const visitors = setup.deviceGateways ? VISITOR_NAT : "";
+  await shell(sites, host.name, variables, isReload ? "nft flush ruleset" : once, withAgent, forwards, visitors);
   if (daemon !== undefined) await sites.start(host.name, "sh", "-ec", `${variables}\n${daemon}`).waitFor(/^ready$/m);
 }
 
-/** Lets gateways fail and return. Like VRRP, it keeps the shared address of site b on the first gateway that works. */
+/** Moves the laptop, and lets gateways fail and return. Like VRRP, it keeps the shared address of site b on the first gateway that works. */
 export async function moveCables(sites: Sites, before: State, after: State): Promise<void> {
+  if (before.location.text !== after.location.text) {
+    await shell(sites, "laptop", "ip -4 address flush dev wan0; ip neighbour flush dev wan0");
+    await shell(sites, "wire", `ip link set laptop.wan0 master ${after.location.bridge}`);
+    await shell(sites, "laptop", ip(visitorCommands(after.location)));
+  }
   if (before.failure !== after.failure) {
     const returning = before.failure === undefined ? [] : portCommands(before.failure, true);
     const failing = after.failure === undefined ? [] : portCommands(after.failure, false);

@@ -1,6 +1,6 @@
 /** The command lines that lead from one state to the next. */
 import { isDeepStrictEqual } from "node:util";
-import { addressIn, cidrOf, HOST, isDevice, SERVED } from "./layout.ts";
+import { addressIn, cidrOf, DEVICE_PORT, HOST, isDevice, PUBLIC_ADDRESS, SERVED } from "./layout.ts";
 import {
   gatewaysOf,
   groupOf,
@@ -67,7 +67,9 @@ function deviceCommands(before: State, after: State, lan: Network): string[] {
   if (networkNamed(before, name) !== undefined)
     return old?.name === behind?.name ? [] : [`devices update ${name} ${network}`];
   const flags = `--peer ${device?.gateway} --address ${addressIn(real, HOST.main)}${groupFlag(lan)}`;
-  return [`devices add ${name} ${flags}${behind === undefined ? "" : ` ${network}`}`];
+  // A branch whose internet goes through b would capture the packets to this address.
+  const endpoint = name === "laptop" && device?.gateway === "b" ? ` --endpoint ${PUBLIC_ADDRESS}:${DEVICE_PORT}` : "";
+  return [`devices add ${name} ${flags}${endpoint}${behind === undefined ? "" : ` ${network}`}`];
 }
 
 const groupFlag = (lan: Network): string => (groupOf(lan) === undefined ? "" : ` --group ${groupOf(lan)}`);

@@ -16,6 +16,7 @@ import {
   partOf,
   type Setup,
 } from "./layout.ts";
+import { HOME, locationsOf } from "./locations.ts";
 import {
   activeGateway,
   BRANCHES,
@@ -89,8 +90,13 @@ export function setupText({ hosts, hasSameAddresses, isLossy, deviceGateways }: 
 export function stepText(before: State, { state, event }: Step): string {
   if (event?.type === "reload") return `${event.gateway} reloads its firewall`;
   if (event?.type === "restart") return `${event.program} on ${event.gateway} gets ${event.signal}, and starts again`;
-  if (before.failure === state.failure) return commandsBetween(before, state).join("; ");
-  return state.failure ? `${state.failure.gateway} is ${state.failure.kind}` : `${before.failure?.gateway} returns`;
+  const failure = state.failure
+    ? `${state.failure.gateway} is ${state.failure.kind}`
+    : `${before.failure?.gateway} returns`;
+  return [
+    ...(before.location.text === state.location.text ? [] : [`the laptop is ${state.location.text}`]),
+    ...(before.failure === state.failure ? commandsBetween(before, state) : [failure]),
+  ].join("; ");
 }
 
 interface Dice {
@@ -137,7 +143,7 @@ function firstState(dice: Dice, setup: Setup): State {
   if (setup.deviceGateways === undefined) return state;
   for (const { name } of deviceLansOf(setup)) if (dice.chance(0.8)) state = withDevice(state, setup, name);
   for (let left = 3; left > 0; left -= 1) state = addDeviceRule(dice, state, setup).state;
-  return state;
+  return moveLaptop(dice, state, setup).state;
 }
 
 /** If only one of two sites with the same addresses is mapped, docs/access.md promises less than routers do. */
@@ -235,6 +241,12 @@ const addOrDeleteDevice: Change = (dice, state, setup) => {
   return addDeviceRule(dice, withDevice(state, setup, name), setup);
 };
 
+/** A site whose gateway has failed has no way to the laptop's gateway, so the laptop then stays away from the sites. */
+const moveLaptop: Change = (dice, state, setup) => {
+  const locations = locationsOf(setup).filter(({ site }) => site === undefined || state.failure === undefined);
+  return { state: { ...state, location: dice.pick(locations) } };
+};
+
 const changeRule: Change = (dice, state) => {
   const chosen = dice.pick(state.rules);
   const changed = (rule: Rule) =>
@@ -283,7 +295,8 @@ const fail: Change = (dice, state) => {
   const gateway = dice.pick<Gateway>([active, active, active, dice.pick(state.order), "c"]);
   const canGiveWay = gateway === active && state.order.length > 1;
   const kind = dice.pick(["unplugged", "unplugged", "crashed", canGiveWay ? "cut-off" : "unplugged"] as const);
-  return { state: { ...state, failure: { gateway, kind } } };
+  const location = state.location.site === undefined ? state.location : HOME;
+  return { state: { ...state, location, failure: { gateway, kind } } };
 };
 
 const recover: Change = (_, state) => ({ state: { ...state, failure: undefined } });
@@ -306,7 +319,14 @@ const restart: Change = (dice, state, setup) => ({
   },
 });
 
-const DEVICE_CHANGES = [addDeviceRule, addDeviceRule, addOrDeleteDevice, addOrDeleteDevice, addOrDeleteDevice];
+const DEVICE_CHANGES = [
+  addDeviceRule,
+  addDeviceRule,
+  addOrDeleteDevice,
+  addOrDeleteDevice,
+  addOrDeleteDevice,
+  ...Array<Change>(6).fill(moveLaptop),
+];
 const CHANGES = [
   ...[addRule, changeRule, changeRule, deleteRule, deleteRule, addOrDeleteNetwork, addOrDeleteNetwork],
   ...[changeNetwork, changeNetwork, changeNetwork, changeInternet, changeOrder, changeServices],

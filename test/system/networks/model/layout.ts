@@ -4,7 +4,8 @@
  *     pc-a, guest-a ── a ──┬── b, b2 ── pc-b ── inner      guest-b is in a second LAN of b and b2, with public addresses
  *              pc-c ── c ──┴── wire                        the wire is the internet, and has a web server
  *
- * The devices `laptop`, `phone` and `kiosk` are on the wire. The set-up names their gateways.
+ * The devices `phone` and `kiosk` are on the wire. The `laptop` begins behind the router `home`, and moves (locations.ts). The
+ * set-up names the gateways of all three.
  */
 import { CONFIGURATIONS, type Configuration } from "../../gateway/configurations.ts";
 
@@ -14,7 +15,7 @@ export type Site = "a" | "b" | "c";
 export const MACHINES = ["pc-a", "guest-a", "pc-b", "guest-b", "inner", "pc-c"] as const;
 export const DEVICES = ["laptop", "phone", "kiosk"] as const;
 export type DeviceName = (typeof DEVICES)[number];
-export type Place = Gateway | (typeof MACHINES)[number] | DeviceName | "wire" | "core";
+export type Place = Gateway | (typeof MACHINES)[number] | DeviceName | "home" | "wire" | "core";
 export type Family = 4 | 6;
 
 /** What stays the same for the life of a cluster. */

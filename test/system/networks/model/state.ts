@@ -11,6 +11,7 @@ import {
   type Site,
   siteOf,
 } from "./layout.ts";
+import { HOME, type Location } from "./locations.ts";
 
 export interface State {
   readonly networks: readonly Network[];
@@ -23,6 +24,8 @@ export interface State {
   readonly rules: readonly Rule[];
   readonly services: readonly ServiceName[];
   readonly failure: Failure | undefined;
+  /** Where the laptop is. */
+  readonly location: Location;
 }
 
 export interface Network extends Lan {
@@ -62,6 +65,7 @@ export const EMPTY: State = {
   rules: [],
   services: [],
   failure: undefined,
+  location: HOME,
 };
 
 /** A network, or its part. */
@@ -144,6 +148,10 @@ export function cidrAt(site: Site, { network, isPart }: Selection): string {
   if (isDevice(network)) return realCidrOf(network);
   return (isPart ? partOf : cidrOf)(network.site === site ? network.real : visiblePrefix(network));
 }
+
+/** The addresses of a selection, as other sites see them. */
+export const visibleCidr = (selection: Selection): string =>
+  cidrAt(selection.network.site === "a" ? "b" : "a", selection);
 
 /** Whether a selection contains an address of its own site. */
 export function hasAddress({ network: { real }, isPart }: Selection, address: string): boolean {
