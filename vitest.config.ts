@@ -10,7 +10,8 @@ const cores = availableParallelism();
 
 /** Tests that mostly wait get more workers than there are cores. Each of them starts several processes, so the number has a limit. */
 const SCHEDULING = {
-  computing: { maxWorkers: cores, sequence: { groupOrder: 0 } },
+  // The duration of a simulation grows with the machine's load, so a short limit would assert a speed.
+  computing: { maxWorkers: cores, sequence: { groupOrder: 0 }, testTimeout: 600_000 },
   waiting: { maxWorkers: Math.min(2 * cores, 12), sequence: { groupOrder: 1 } },
 };
 
