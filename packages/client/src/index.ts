@@ -26,6 +26,7 @@ export {
 export type { Bootstrap, Bootstrapped } from "./schema/bootstrap.ts";
 export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "./schema/cluster.ts";
 export { readBy } from "./schema/common/fields.ts";
+export { PROBLEM_CODES, type ProblemCode } from "./schema/common/problem.ts";
 export type {
   ClusterCredentials,
   CreateCredential,
@@ -53,7 +54,6 @@ export type { Change, ClusterEvent, History } from "./schema/event.ts";
 export type { Fault, Readiness } from "./schema/health.ts";
 export type { LicenseReply } from "./schema/license.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
-export { PROBLEM_CODES, type ProblemCode } from "./schema/problem.ts";
 export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
 export type { Conflict, RevokedKey } from "./schema/revocation.ts";
 export {

@@ -1,4 +1,4 @@
-import type { ProblemCode } from "../schema/problem.ts";
+import type { ProblemCode } from "../schema/common/problem.ts";
 
 /** The codes of the API, and `REPLY_MALFORMED` for a reply that the client cannot use. A newer agent may send other codes. */
 export type ErrorCode = ProblemCode | "REPLY_MALFORMED";

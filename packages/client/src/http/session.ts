@@ -1,11 +1,11 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
+import { problemSchema } from "../schema/common/problem.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
 import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
-import { problemSchema } from "../schema/problem.ts";
 import { STREAM_TTL_SECONDS } from "../signing/sign-token.ts";
 import { type RequestToSign, Signer } from "../signing/signer.ts";
 import { ConnectionPool, type WireReply } from "./connection.ts";

@@ -4,6 +4,8 @@
  */
 import { type Cidr, type IpAddress, isInCidr } from "../encoding/cidr.ts";
 
+export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./device-ipv6.ts";
+
 /** A connection, in the direction from its client to its server. */
 export interface Traffic {
   readonly source: IpAddress;

@@ -1,4 +1,4 @@
-import { deviceIpv6Address } from "@arctic/core/access";
+import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";

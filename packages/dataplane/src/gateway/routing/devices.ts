@@ -1,4 +1,4 @@
-import { DEVICE_IPV6_PREFIX } from "@arctic/core/access";
+import { DEVICE_IPV6_PREFIX } from "@arctic/core/match";
 import { formatCidr, outermost, parseCidr } from "../../addresses/cidr.ts";
 import type { NetworkPlan } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";

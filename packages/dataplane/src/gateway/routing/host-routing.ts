@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { DEVICE_IPV6_PREFIX } from "@arctic/core/access";
+import { DEVICE_IPV6_PREFIX } from "@arctic/core/match";
 import { type Cidr, formatCidr, Prefixes, parseCidr } from "../../addresses/cidr.ts";
 import type {
   DesiredNeighbour,
