@@ -3,7 +3,13 @@ import { parseArgs } from "node:util";
 import { releaseCheckout } from "../test/support/programs.ts";
 import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
-import { bulkContender, bulkRow, connectionContender, connectionRow } from "./dataplane/tcp-contenders.ts";
+import {
+  bulkContender,
+  bulkRow,
+  busyServerContender,
+  connectionContender,
+  connectionRow,
+} from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
 import { numberFlag } from "./support/flags.ts";
@@ -38,13 +44,15 @@ async function lan(open: Open): Promise<Row[]> {
   const both = [ours, release];
   const bulk = await roundsOf(both, bulkContender);
   const connections = await roundsOf(both, connectionContender);
+  const toBusyServer = await roundsOf(both, busyServerContender);
   return [
     bulkRow("LAN: one stream", bulk, ours, release, { atLeast: 0.95 }),
     connectionRow("LAN: new connections", connections, ours, release, 0.95),
+    connectionRow("LAN: new connections to a busy server", toBusyServer, ours, release, 0.95),
     medianRow({
       name: "LAN: new connections that Pegasus carries",
       unit: "%",
-      rounds: connections,
+      rounds: toBusyServer,
       ours: ours.name,
       rival: release.name,
       of: ({ carriedPercent }) => carriedPercent,

@@ -36,13 +36,28 @@ async function iperf({ world }: Testbed): Promise<{ bytes: number; gbps: number 
   return { bytes: end.sum_received.bytes, gbps: end.sum_received.bits_per_second / 1e9 };
 }
 
-/** `carriedPercent` is the share of the bytes that the relay has counted, or NaN if it has no counters. */
-export function connectionContender(testbed: Testbed): Contender<{ perSecond: number; carriedPercent: number }> {
+interface ConnectionRate {
+  readonly perSecond: number;
+  /** The share of the bytes that the relay has counted, or NaN if it has no counters. */
+  readonly carriedPercent: number;
+}
+
+/** Opens connections for two seconds, to a server that has been idle. */
+export function connectionContender(testbed: Testbed): Contender<ConnectionRate> {
+  return contenderOf(testbed, "connections");
+}
+
+/** Opens connections for three seconds, and measures the last two. */
+export function busyServerContender(testbed: Testbed): Contender<ConnectionRate> {
+  return contenderOf(testbed, "busy-connections");
+}
+
+function contenderOf(testbed: Testbed, role: string): Contender<ConnectionRate> {
   return {
     name: testbed.name,
     measure: async () => {
       const before = (await testbed.carried()) ?? Number.NaN;
-      const result = JSON.parse(await traffic(testbed, "connections", "2"));
+      const result = JSON.parse(await traffic(testbed, role, "2"));
       if (result.failed > result.perSecond / 100)
         throw new Error(`${result.failed} connections through ${testbed.name} failed`);
       const carried = ((await testbed.carried()) ?? Number.NaN) - before;

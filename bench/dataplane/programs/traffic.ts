@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /**
  * `echo PORT` sends back all data. `latency HOST PORT COUNT`, `connections HOST PORT SECONDS` and
- * `idle HOST PORT COUNT` measure against it; each prints one JSON line.
+ * `idle HOST PORT COUNT` measure against it; each prints one JSON line. `busy-connections` is like `connections`, but its
+ * rate leaves out a first second, in which the server becomes busy.
  */
 
 const [role = "", host = "", portText = "0", amount = "0"] = process.argv.slice(2);
@@ -25,6 +26,12 @@ switch (role) {
   case "connections":
     print(await connections(Number(amount)));
     break;
+  case "busy-connections": {
+    const warmUp = await connections(1);
+    const { perSecond, failed, bytes } = await connections(Number(amount));
+    print({ perSecond, failed: failed + warmUp.failed, bytes: bytes + warmUp.bytes });
+    break;
+  }
   case "idle":
     await idle(Number(amount));
     break;
