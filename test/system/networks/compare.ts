@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
 import { type Tunnels, tunnelsOf } from "./device-tunnels.ts";
@@ -80,6 +81,8 @@ const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [] };
 const SHOWN_DIFFERENCES = 12;
 const GIVE_WAY_MS = 15_000;
+/** wireguard-go keeps its old source address for 15 s after a move. TCP has backed off meanwhile, and may repeat only after 51 s. */
+const ROAMING_MS = 60_000;
 const FIRST_PAUSE_MS = 800;
 const PAUSE_MS = 150;
 const LEAST_LOOKS = 5;
@@ -178,7 +181,9 @@ async function playStep(
   await act(stage, before, step);
   await arctic.probes("run_flows", flows, patient);
 
-  const endsAt = performance.now() + options.settleLimitMs + (state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0);
+  const giveWayMs = state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0;
+  const roamingMs = isDeepStrictEqual(before.location, state.location) ? 0 : ROAMING_MS;
+  const endsAt = performance.now() + options.settleLimitMs + giveWayMs + roamingMs;
   const seen = await settle(stage, { now, probes, flows, expected, fates, connections: last.connections }, endsAt);
   const differences = [...seen.differences];
   if (differences.length === 0) {

@@ -8,6 +8,7 @@ import ctypes, json, os, selectors, socket, struct, sys, time
 
 NAMESPACES, PORTS = json.loads(sys.argv[1]), json.loads(sys.argv[2])
 TICK_S, RECONNECT_S, STALLED_S, LINGER_S = 0.4, 0.7, 3, 0.2
+MAX_PACKETS_PER_EVENT = 1000
 ESP, IP_PKTINFO, IPV6_TRANSPARENT, CLONE_NEWNET, NETLINK_NETFILTER = 50, 8, 75, 0x40000000, 12
 V4, V6 = socket.AF_INET, socket.AF_INET6
 ICMP, ECHO, ECHO_REPLY = {V4: 1, V6: 58}, {V4: 8, V6: 128}, {V4: 0, V6: 129}
@@ -49,6 +50,20 @@ def note(data, **seen):
             outcomes.setdefault(name, {}).update(seen)
 
 
+def draining(handler):
+    """Handles all packets that wait at a socket. With one packet for each tick, a slow machine would never catch up."""
+    def on_readable(server):
+        for _ in range(MAX_PACKETS_PER_EVENT):
+            try:
+                handler(server)
+            except BlockingIOError:
+                return
+            except OSError:
+                pass  # The answer was refused, which shows in the outcome.
+
+    return on_readable
+
+
 def serve(place, family):
     def on_datagram(server):
         data, ancillary, _, peer = server.recvmsg(2048, 64)
@@ -81,7 +96,7 @@ def serve(place, family):
             note(data[8:], isAnswered=True)
 
     for port in PORTS:
-        for kind, handler in ((socket.SOCK_DGRAM, on_datagram), (socket.SOCK_STREAM, on_connection)):
+        for kind, handler in ((socket.SOCK_DGRAM, draining(on_datagram)), (socket.SOCK_STREAM, on_connection)):
             server = open_socket(place, family, kind)
             if family == V6:
                 server.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
@@ -93,7 +108,7 @@ def serve(place, family):
             selector.register(server, selectors.EVENT_READ, handler)
     for protocol in (ICMP[family], ESP):
         raw_sockets[place, family, protocol] = server = open_socket(place, family, socket.SOCK_RAW, protocol)
-        selector.register(server, selectors.EVENT_READ, on_raw)
+        selector.register(server, selectors.EVENT_READ, draining(on_raw))
 
 
 class Sender:
@@ -203,9 +218,9 @@ def handle_events(timeout_s):
     """Keeps the flows running. Returns whether anything arrived."""
     global next_tick_at
     if time.monotonic() >= next_tick_at:
-        next_tick_at = time.monotonic() + TICK_S
         for flow in flows.values():
             flow.send()
+        next_tick_at = time.monotonic() + TICK_S
     events = selector.select(min(timeout_s, TICK_S))
     for key, _ in events:
         try:
