@@ -15,6 +15,7 @@ import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./n
 import {
   connectedChain,
   connectResultRules,
+  RETURN_TO_PEGASUS,
   serviceLinkRules,
   TAKE_OPEN_CONNECTIONS,
   toConnected,
@@ -244,6 +245,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
           return `${answer} meta mark set ${ip} daddr map @refused${family} delete @refused${family} { ${ip} daddr : ${markText(0)} } accept`;
         }),
         "ct direction reply ct mark @exit_flows goto host_replies",
+        ...(ruleset.isInHostNamespace ? RETURN_TO_PEGASUS : []),
       ],
     },
     ...ANSWER_CHAINS,

@@ -1,4 +1,4 @@
-import { markText, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
+import { markText, OWN_SERVER_MARK, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { FORGET_FAILED_SERVERS } from "./endpoint-chains.ts";
@@ -84,6 +84,15 @@ export const connectResultRules = ({ packetLogGroup }: Capture): string[] =>
           return `ct state untracked meta mark & ${ROLE_MASK} == ${markText(TPROXY_MARK)} ${IS_FIRST_PACKET} update @answered${family} { ${element} } accept`;
         }),
       ];
+
+/**
+ * For the output hook of an exit without an inner namespace. Pegasus connects to the host's own programs from the client's address,
+ * so their replies must return to Pegasus instead of taking the route to the client.
+ */
+export const RETURN_TO_PEGASUS: readonly string[] = [
+  `oifname "lo" ct state new ct mark 0 ${IS_FIRST_PACKET} fib saddr type != local ct mark set ${markText(OWN_SERVER_MARK)}`,
+  `ct direction reply ct mark ${markText(OWN_SERVER_MARK)} meta mark set ${markText(TPROXY_MARK)}`,
+];
 
 /** Captures everything that a service's own interface forwards. */
 export function serviceLinkRules(mark: number, port: number, capture: Capture): string[] {

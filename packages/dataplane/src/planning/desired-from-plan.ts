@@ -199,6 +199,7 @@ function rulesetFrom(
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
     tunnelInterface: config.tunnelInterface,
+    isInHostNamespace: !config.hasInnerNamespace,
     hidesHop: config.hasInnerNamespace && config.cannotRewritePorts !== true,
   };
 }

@@ -30,6 +30,9 @@ export const REFUSED_MARK = serviceMark(MAX_SERVICE_INDEX, 0, TPROXY_MARK);
 /** The connection mark of a flow between a device and a mapped address of its own site. It has no role, and names no peer. */
 export const MAPPED_DEVICE_MARK = serviceMark(MAX_SERVICE_INDEX, 0, 0);
 
+/** The connection mark of a transparent connection to a program of the exit, if the exit has no inner namespace. */
+export const OWN_SERVER_MARK = serviceMark(MAX_SERVICE_INDEX - 1, 0, TPROXY_MARK);
+
 /** Stands for several services until the client's address has decided between them. It names no peer. */
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 

@@ -51,6 +51,8 @@ export interface Ruleset {
   readonly tunnelInterface: string;
   /** Whether the inner namespace leaves a low hop limit unchanged, so that traceroute does not show it. */
   readonly hidesHop: boolean;
+  /** Whether the table is in the host's namespace, where the host's own programs listen. */
+  readonly isInHostNamespace?: boolean;
 }
 
 /** What the inner namespace needs to lead this host's devices into its own mapped networks. */

@@ -7,6 +7,12 @@ import { missingForWorld } from "../support/world.ts";
 /** The rights that the unit and the container of 0.2 give. */
 const WITHOUT_SYS_ADMIN = ["setpriv", "--bounding-set=-sys_admin"];
 
+/** Answers with the client's address. */
+const OWN_SERVER = `require("net").createServer((socket) => socket.end(socket.remoteAddress)).listen(7070, () => console.log("listening"))`;
+const PRINT_ANSWER = `require("net").connect(7070, process.argv[1]).pipe(process.stdout)`;
+
+const transparent = (role: "entry" | "exit") => ({ ...routed(role), fully_transparent: true });
+
 describeUnlessMissing(await missingForWorld(), "data planes that may not create a namespace", () => {
   let pair: Pair;
 
@@ -26,6 +32,19 @@ describeUnlessMissing(await missingForWorld(), "data planes that may not create 
   test("say that they did not test the host's firewall", async () => {
     const { hops } = await pair.client("a").trace({ source: "10.71.1.2", destination: "10.71.3.2", protocol: "icmp" });
     expect(hops.find(({ name }) => name === "entry")).toMatchObject({ status: "unknown" });
+  });
+
+  test.each(["10.71.3.1", "fd71:3::1"])("carry transparent TCP to the exit's own program at %s", async (address) => {
+    await pair.world.inside("b", "ip", address.includes(":") ? "-6" : "-4", "route", "add", "default", "dev", "wan0");
+    const server = pair.world.start("b", process.execPath, "-e", OWN_SERVER);
+    await server.waitFor(/listening/);
+    await pair.process("b").end("SIGTERM");
+    await pair.restart("b", ["--exit-allow-host", address]);
+    await pair.apply([transparent("entry")], [transparent("exit")]);
+    await Promise.all([pair.active("a"), pair.active("b")]);
+    const seenClient = await pair.world.inside("client", process.execPath, "-e", PRINT_ANSWER, address);
+    expect(seenClient).toContain(address.includes(":") ? "fd71:1::2" : "10.71.1.2");
+    await server.end("SIGKILL");
   });
 
   test("leave the host as it was", async () => {
