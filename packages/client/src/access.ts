@@ -181,6 +181,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),
       ),
 
+    listFailovers: () => call("listFailovers"),
     /** The groups of gateways between which devices fail over. Empty if the agent is older than 0.5. */
     allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
     /**
@@ -209,6 +210,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
+    listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
     /** Whether each device is connected. The answering peer asks the gateways. Needs an agent of 0.5. */
     allDeviceStates: (): Promise<DeviceState[]> =>
       allPages(
