@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { isDeepStrictEqual } from "node:util";
 import { withCleanup } from "../../support/cleanup.ts";
 import { addBystanders, bystandersIn, markPackets, type Outcomes, settingsIn } from "./bystanders.ts";
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
@@ -55,6 +54,8 @@ const STEADY_PROBES = Object.values(SERVER).flatMap((address) => [`steady-udp ${
 const FROM_OWN_PORTS = [`tcp-from ${SERVER[4]} 51840`, `udp-from ${SERVER[4]} 61000`];
 const AWAY_MS = 1_000;
 const SETTLE_LIMIT_MS = 40_000;
+const LOOKS_ALONE = 2;
+const CONTROLS = Object.values(SERVER).map((address) => `client tcp ${address} 9000`);
 
 const onBoth =
   (script: string) =>
@@ -217,20 +218,24 @@ async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<s
 /** Probes both builds until they agree. A busy machine may lose a probe, and a repair takes a moment. */
 async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arctic: Outcomes; differences: string[] }> {
   const endsAt = performance.now() + SETTLE_LIMIT_MS;
-  for (;;) {
-    const [plain, arctic] = await Promise.all([outcomesIn(builds[0]), outcomesIn(builds[1])]);
-    const differences = [
-      ...Object.keys(plain)
-        .filter((probe) => !isDeepStrictEqual(plain[probe], arctic[probe]))
-        .map((probe) => `${probe}: ${plain[probe]} by plain routes, but ${arctic[probe]} through Arctic`),
-      // Two builds that carry nothing would agree, too.
-      ...[4, 6].flatMap((family) => {
-        const control = `client tcp ${SERVER[family as 4 | 6]} 9000`;
-        return plain[control]?.startsWith("answered") === true ? [] : [`${control} fails by plain routes`];
-      }),
-    ];
-    if (differences.length === 0 || performance.now() > endsAt) return { arctic, differences };
-  }
+  const plain: Record<string, string> = {};
+  const arctic: Record<string, string> = {};
+  const look = async (only?: readonly string[]): Promise<string[]> => {
+    const seen = await Promise.all(builds.map((build) => outcomesIn(build, only)));
+    Object.assign(plain, seen[0]);
+    Object.assign(arctic, seen[1]);
+    // Two builds that carry nothing would agree, too.
+    const isFailedControl = (probe: string) => CONTROLS.includes(probe) && !plain[probe]?.startsWith("answered");
+    return Object.keys(plain).filter((probe) => plain[probe] !== arctic[probe] || isFailedControl(probe));
+  };
+  let differing = await look();
+  while (differing.length > 0 && performance.now() < endsAt) differing = await look();
+  // All probes run at once, so on a busy machine each look may have some that time out. The last ones get looks of their own.
+  for (let count = 0; differing.length > 0 && count < LOOKS_ALONE; count += 1) differing = await look(differing);
+  const differences = differing.map(
+    (probe) => `${probe}: ${plain[probe]} by plain routes, and ${arctic[probe]} through Arctic`,
+  );
+  return { arctic, differences };
 }
 
 function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Place, string[]>> {
@@ -264,8 +269,11 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
   };
 }
 
-async function outcomesIn({ sites, scenario }: Build): Promise<Outcomes> {
-  const all = Object.entries(probesOf(scenario)).map(async ([place, probes]) => {
+/** @param only the probes to send, each with its place in front. Default: all. */
+async function outcomesIn({ sites, scenario }: Build, only?: readonly string[]): Promise<Outcomes> {
+  const all = Object.entries(probesOf(scenario)).map(async ([place, ofPlace]) => {
+    const probes = ofPlace.filter((probe) => only?.includes(`${place} ${probe}`) ?? true);
+    if (probes.length === 0) return [];
     const seen = JSON.parse(await sites.inside(place as Place, ...PYTHON, PROBES, ...probes)) as Outcomes;
     return Object.entries(seen).map(([probe, outcome]) => [`${place} ${probe}`, withGatewayNames(probe, outcome)]);
   });
