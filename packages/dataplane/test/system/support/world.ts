@@ -229,6 +229,8 @@ async function address(world: World, host: Host, link: string, net: number, numb
   await world.inside(host, "ip", "addr", "add", `fd71:${net}::${number}/64`, "dev", link, "nodad");
 }
 
+const LAST_OUTPUT_MS = 2000;
+
 export function startChild(command: string, args: string[]): Child {
   const child = spawn(command, args, { stdio: ["pipe", "pipe", "pipe"] });
   let text = "";
@@ -249,9 +251,12 @@ export function startChild(command: string, args: string[]): Child {
     waitFor: async (pattern, limitMs = 100_000) => {
       const endsAt = performance.now() + limitMs;
       while (performance.now() < endsAt) {
+        // A process's last output may arrive after its exit. A daemon that it has started may keep the pipes open.
+        const isLastLook = hasEnded();
+        if (isLastLook && text.search(pattern) < 0) await Promise.race([ended, sleep(LAST_OUTPUT_MS)]);
         const found = pattern.exec(text);
         if (found !== null) return found[0];
-        if (hasEnded()) break;
+        if (isLastLook) break;
         await sleep(20);
       }
       throw new Error(
