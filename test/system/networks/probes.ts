@@ -20,6 +20,7 @@ import {
   siteOf,
   WEB,
 } from "./model/layout.ts";
+import { lookalikeOf } from "./model/locations.ts";
 import { activeGateway, gatewaysOf, internetClients, networkNamed, type State } from "./model/state.ts";
 
 export interface Probe {
@@ -199,14 +200,16 @@ function localProbes({ deviceGateways }: Setup, { location }: State): Probe[] {
 
 /**
  * False if the laptop would send packets with its tunnel's address on the local network, which no program does by itself. That
- * happens to addresses of the local network, and at a site also to addresses that the laptop's file need not route.
+ * happens to addresses of the local network, and to addresses that the laptop's file need not route if a site or the home router
+ * would take them.
  */
 function isComparable(setup: Setup, state: State, { place, from, to, destination }: Probe): boolean {
   const { prefix, site } = state.location;
   if (place === "laptop") {
     const isFull = internetClients(state).some(({ network }) => network.name === "laptop");
     const isRouted = isFull || ("lan" in to && [to.lan.name, "laptop"].every((name) => networkNamed(state, name)));
-    return !destination.startsWith(prefix) && (site === undefined || isRouted);
+    const isOutOfReach = site === undefined && !destination.startsWith(lookalikeOf(setup).prefix);
+    return !destination.startsWith(prefix) && (isOutOfReach || isRouted);
   }
   if (!("lan" in to) || to.lan.name !== "laptop") return true;
   const gateway = setup.hosts.find(({ name }) => name === place);
