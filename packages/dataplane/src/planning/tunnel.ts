@@ -29,6 +29,13 @@ const VXLAN_OVERHEAD = 70;
  * minimum of IPv6. WireGuard pads its packets to multiples of 16 bytes, so values in between gain nothing.
  */
 export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
+/**
+ * The MTUs whose probes must arrive unfragmented. The smallest MTU is exempt: on a path that is narrower still, fragments of large
+ * packets are better than sending all packets over TCP.
+ */
+export const UNFRAGMENTED_MTUS: readonly number[] = INNER_MTUS.slice(0, -1);
+/** The nftables set of the endpoints from which a packet of this MTU has recently arrived in fragments. */
+export const fragmentSendersSet = (family: 4 | 6, mtu: number): string => `fragmented${family}_${mtu}`;
 /** The size of the packet that WireGuard gets for a packet inside. */
 export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
 

@@ -1,11 +1,19 @@
 import { createSocket, type Socket } from "node:dgram";
+import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
 import type { Within } from "../linux/namespace.ts";
+import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
-import { PATH_PROBE_PORT } from "../planning/names.ts";
-import { tunnelBytes } from "../planning/tunnel.ts";
+import { NFT_TABLE, PATH_PROBE_PORT } from "../planning/names.ts";
+import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../planning/tunnel.ts";
 import { PathMtu, SMALL } from "./path-mtu.ts";
+import type { WireguardEndpoint } from "./wireguard.ts";
 
-/** Sends probes through the tunnel to each peer, and returns theirs. */
+/**
+ * Sends probes through the tunnel to each peer, and returns theirs. A probe or an answer that arrives in fragments counts as lost.
+ */
+
+/** Returns the peer's UDP endpoint, or undefined if it has none. */
+type EndpointOf = (peerId: string) => WireguardEndpoint | undefined;
 
 const PROBE = 1;
 const ANSWER = 2;
@@ -18,14 +26,17 @@ const sizeOf = (bytes: number): number => (bytes === 1 ? SMALL : bytes - bytesOf
 
 export class PathProbes {
   readonly #within: Within;
+  readonly #endpointOf: EndpointOf;
+  readonly #isInSet = kernelSetLookup();
   #pathByPeer = new Map<string, PathMtu>();
-  #pathByAddress = new Map<string, PathMtu>();
+  #peerIdByAddress = new Map<string, string>();
   /** The peers with a session. WireGuard would queue the probes to the others, in 64 kB each. */
   #reachable: ReadonlySet<string> = new Set();
   #socket: Socket | undefined;
 
   /** @param within enters the namespace of the tunnel's interface. */
-  constructor(within: Within) {
+  constructor(within: Within, endpointOf: EndpointOf) {
+    this.#endpointOf = endpointOf;
     this.#within = within;
   }
 
@@ -42,9 +53,8 @@ export class PathProbes {
 
   /** Follows the plan. */
   setPeers({ peers }: DesiredTunnel): void {
-    const paths = peers.map((peer) => ({ ...peer, path: this.#pathByPeer.get(peer.peerId) ?? new PathMtu() }));
-    this.#pathByPeer = new Map(paths.map(({ peerId, path }) => [peerId, path]));
-    this.#pathByAddress = new Map(paths.map(({ overlayAddress, path }) => [overlayAddress, path]));
+    this.#pathByPeer = new Map(peers.map(({ peerId }) => [peerId, this.#pathByPeer.get(peerId) ?? new PathMtu()]));
+    this.#peerIdByAddress = new Map(peers.map(({ overlayAddress, peerId }) => [overlayAddress, peerId]));
   }
 
   /**
@@ -73,7 +83,7 @@ export class PathProbes {
     this.#socket?.close();
     this.#socket = undefined;
     this.#pathByPeer.clear();
-    this.#pathByAddress.clear();
+    this.#peerIdByAddress.clear();
   }
 
   /** Fails while the tunnel's interface has no address yet. The next call of `advance` tries again. */
@@ -83,16 +93,32 @@ export class PathProbes {
       // Node creates the socket when this has answered.
       lookup: (address, _options, done) => process.nextTick(() => this.#within(() => done(null, address, 6))),
     });
-    socket.on("message", (packet, { address }) => {
-      if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
-      else this.#pathByAddress.get(address)?.receive(sizeOf(packet.length), performance.now());
-    });
+    socket.on("message", (packet, { address }) => this.#receive(packet, address));
     socket.on("error", () => {
       if (this.#socket !== socket) return;
       this.#socket = undefined;
       socket.close();
     });
     return socket.bind(PATH_PROBE_PORT, ownAddress).unref();
+  }
+
+  #receive(packet: Buffer, address: string): void {
+    const peerId = this.#peerIdByAddress.get(address);
+    const size = sizeOf(packet.length);
+    if (peerId === undefined || this.#wasFragmented(peerId, size)) return;
+    if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
+    else this.#pathByPeer.get(peerId)?.receive(size, performance.now());
+  }
+
+  /** Asks the sets that gateway/ruleset/tunnel-fragments.ts fills. */
+  #wasFragmented(peerId: string, size: number): boolean {
+    const endpoint = this.#endpointOf(peerId);
+    if (endpoint === undefined || !UNFRAGMENTED_MTUS.includes(size)) return false;
+    const address = parseSocketAddress(endpoint.address);
+    if (address === undefined) return false;
+    const port = Buffer.alloc(2);
+    port.writeUInt16BE(endpoint.port);
+    return this.#isInSet(NFT_TABLE, fragmentSendersSet(address.family, size), [addressToBytes(address), port]);
   }
 
   #send(packet: Buffer, address: string): void {

@@ -53,7 +53,7 @@ export class TunnelController {
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
-    this.#probes = new PathProbes(options.within);
+    this.#probes = new PathProbes(options.within, (peerId) => this.#directEndpoints.get(peerId));
   }
 
   /** Why the tunnel is not as desired. Undefined if it is. */

@@ -17,6 +17,7 @@ import { lookupsFrom } from "./route-lookups.ts";
 import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps } from "./stun.ts";
+import { tunnelFragmentParts } from "./tunnel-fragments.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 
@@ -51,6 +52,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
     { sets: [], chains: stunSteps(config) },
+    tunnelFragmentParts(config),
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
   ];
   if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.legs, routes, captures));

@@ -22,7 +22,13 @@ interface Stage extends Hook {
 
 /** In the order in which packets meet them. No two stages of a hook have the same priority. */
 export const STAGES = [
-  { name: "prerouting_first", hook: "prerouting", type: "filter", priority: FIRST, steps: ["veth_arrived"] },
+  {
+    name: "prerouting_first",
+    hook: "prerouting",
+    type: "filter",
+    priority: FIRST,
+    steps: ["veth_arrived", "tunnel_fragments"],
+  },
   // These are two stages so that the exceptions of both tables with a return path come before the zone of either.
   {
     name: "prerouting_no_zone",
