@@ -20,6 +20,8 @@ export interface UdpProbe {
   readonly peerId: string;
   /** Whether the peer counts it, and answers with its counts. */
   readonly isCounted?: boolean;
+  /** The request is padded to this length. The response has no padding. */
+  readonly paddedBytes?: number;
 }
 
 export interface Answering {
@@ -83,9 +85,12 @@ export class UdpProbes {
     this.#port = undefined;
   }
 
-  #request({ from, to, peerId, isCounted = false }: UdpProbe, username?: string): string {
+  #request({ from, to, peerId, isCounted = false, paddedBytes }: UdpProbe, username?: string): string {
     const id = prefixFor(peerId) + randomBytes(4).toString("hex");
-    const request = encodeStun({ type: "request", id, isCounted, ...(username === undefined ? {} : { username }) });
+    const request = encodeStun(
+      { type: "request", id, isCounted, ...(username === undefined ? {} : { username }) },
+      paddedBytes,
+    );
     if (from !== undefined) this.#send(request, to, parseAddress(from));
     // The host may have lost the address at which the peer's probes arrived.
     else if (!this.#send(request, to, this.#senderByEndpoint.get(endpointText(to))?.at)) this.#send(request, to);

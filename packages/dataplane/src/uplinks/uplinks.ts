@@ -120,10 +120,10 @@ export class Uplinks {
   }
 
   /** Sends a probe by the best line, unless that is a backup. The peer answers with what it has counted, if it is newer than 0.3. */
-  measure({ to, peerId }: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
-    const from = sourceFor(this.usable[0], to.address);
+  measure(request: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
+    const from = sourceFor(this.usable[0], request.to.address);
     if (this.isBackup() || (from === undefined && this.#names.length > 0)) return;
-    const probe = { to, peerId, isCounted: true, ...(from === undefined ? {} : { from }) };
+    const probe = { ...request, isCounted: true, ...(from === undefined ? {} : { from }) };
     this.#probes.ask(probe, (_, counts) => answered(counts));
   }
 
