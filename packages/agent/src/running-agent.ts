@@ -124,6 +124,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       store,
       transport,
       heartbeatEveryMs: fixed.heartbeatEveryMs,
+      isMetered: fixed.isMetered === true,
       tlsFingerprint,
       apiPort: port,
       defaultAddresses: addresses,

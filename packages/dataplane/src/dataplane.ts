@@ -204,7 +204,7 @@ export class Dataplane {
   async devices(privateKey: string | undefined): Promise<DeviceReport> {
     const isNew = privateKey !== undefined && (await this.#tunnels.devices.setKey(privateKey));
     if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
-    return { ...(await this.#tunnels.devices.report()), can_share: true };
+    return { ...(await this.#tunnels.devices.report()), can_share: true, knows_metered: true };
   }
 
   agentSeen(): void {

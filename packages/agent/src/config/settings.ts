@@ -14,6 +14,8 @@ export interface AgentConfig {
   /** `host:port` to announce. If empty, the agent announces the addresses of the host's interfaces. */
   readonly advertise: readonly string[];
   readonly heartbeatEveryMs: number;
+  /** Whether this site pays for each byte. Default: false. */
+  readonly isMetered?: boolean;
   readonly logFormat: "json" | "text";
   readonly logLevel: LogLevel;
   /** Dial peers on loopback, for several agents on one host. */
@@ -99,6 +101,14 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
     expected: "a number of seconds, 1 to 3600",
     appliesAt: "restart",
     read: readSeconds,
+  },
+  isMetered: {
+    name: "ARCTIC_METERED",
+    fallback: "off",
+    text: "on: this site pays for each byte, so it sends little while idle",
+    expected: "on or off",
+    appliesAt: "restart",
+    read: readBoolean,
   },
   logFormat: {
     name: "LOG_FORMAT",

@@ -12,6 +12,8 @@ export class DeviceSync {
   service: { readonly public_key: string; readonly port: number } | undefined;
   /** Whether the data plane takes a plan with the fields that `planWithoutDevicePath` removes. */
   hasDevicePath = false;
+  /** Whether the data plane takes a plan with `is_metered`. */
+  knowsMetered = false;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
   readonly #heard = new HeardDevices();
@@ -44,6 +46,7 @@ export class DeviceSync {
     this.#offered = undefined;
     this.service = undefined;
     this.hasDevicePath = false;
+    this.knowsMetered = false;
   }
 
   /** Sends the key if the keys have changed, and then returns true. After a failure, the next call tries again. */
@@ -55,6 +58,7 @@ export class DeviceSync {
     this.#offered = keys;
     this.#canShare = report.can_share === true;
     this.hasDevicePath = report.has_device_path === true;
+    this.knowsMetered = report.knows_metered === true;
     this.service =
       report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;
     return true;

@@ -16,7 +16,7 @@ import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
-import { planForOldDataplane, planWithoutDevicePath } from "./plan-from-access.ts";
+import { planForOldDataplane, planWithoutDevicePath, planWithoutMetered } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -196,10 +196,7 @@ export class DataplaneSync {
     const { clock } = this.#options;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const known = this.#options.devices?.hasDevicePath
-        ? this.#options.plan()
-        : planWithoutDevicePath(this.#options.plan());
-      const plan = this.#gateway === "unsupported" ? planForOldDataplane(known) : known;
+      const plan = this.#supportedPlan();
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();
@@ -216,6 +213,15 @@ export class DataplaneSync {
     }
     this.#pollAtMs = clock.elapsedMs() + this.#pollEveryMs - DEBOUNCE_MS;
     this.#scheduleWithin(this.#pollEveryMs);
+  }
+
+  /** The plan without the fields that an older data plane would refuse. */
+  #supportedPlan(): NetworkPlan {
+    const { devices } = this.#options;
+    let plan = this.#options.plan();
+    if (devices?.knowsMetered !== true) plan = planWithoutMetered(plan);
+    if (devices?.hasDevicePath !== true) plan = planWithoutDevicePath(plan);
+    return this.#gateway === "unsupported" ? planForOldDataplane(plan) : plan;
   }
 
   get #pollEveryMs(): number {

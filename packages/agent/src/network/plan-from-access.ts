@@ -68,6 +68,11 @@ export function planWithoutDevicePath({ device_endpoints: _, ...plan }: NetworkP
   return { ...plan, access: { ...plan.access, devices: { ...plan.access.devices, peers } } };
 }
 
+/** The plan without the fields that a data plane refuses unless it reports `knows_metered`. */
+export function planWithoutMetered({ is_metered: _, ...plan }: NetworkPlan): NetworkPlan {
+  return { ...plan, peers: plan.peers.map(({ is_metered: _, ...peer }) => peer) };
+}
+
 /** The plan's part for the devices of this host. `undefined` if it has none. */
 export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
   const { access, devices = [], deviceRange } = policy;

@@ -76,6 +76,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     ...given("device_endpoints", deviceEndpointsIn(source)),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),
+    ...(peerBody(source, source.self)?.is_metered === true ? { is_metered: true } : {}),
   };
 }
 
@@ -223,6 +224,7 @@ function planPeer(source: PlanSource, peer: PeerId, isRelay: boolean): PlanPeer 
     ...given("tunnel", body.tunnel && { public_key: body.tunnel.public_key, port: body.tunnel.port }),
     ...given("agent_endpoints", body.pegasus && agentEndpointsOf(source, peer, body)),
     ...(isRelay ? { is_relay: true } : {}),
+    ...(body.is_metered === true ? { is_metered: true } : {}),
   };
 }
 

@@ -47,6 +47,7 @@ export interface LocalPeerOptions extends NodeOptions {
   readonly log: Log;
   readonly tlsFingerprint: string;
   readonly apiPort: number;
+  readonly isMetered?: boolean;
   /** The addresses to announce unless an operator has set others. */
   readonly defaultAddresses: () => readonly string[];
   /** Resolves a host name to the addresses that this host may dial. Rejects if there are none. */

@@ -37,6 +37,7 @@ export interface OwnRecordOptions {
   readonly log: Log;
   readonly tlsFingerprint: string;
   readonly apiPort: number;
+  readonly isMetered?: boolean;
 }
 
 const EVERY_MS = 2_000;
@@ -105,13 +106,13 @@ export class OwnRecordUpdater {
 
   /** Rewrites the record if it is outdated. */
   update(): void {
-    const { clock, log, tlsFingerprint } = this.#options;
+    const { clock, log, tlsFingerprint, isMetered = false } = this.#options;
     const { node, identity, storageError } = this.#owner;
     const current = this.#owner.bodyOf(identity.peerId);
     const isReady = clock.elapsedMs() >= this.#mayWriteAtMs && storageError === undefined;
     if (!isReady || node.cluster.standing !== "member" || current === undefined) return;
     this.#deleteEndedServices();
-    const details = { addresses: this.addresses(), tlsFingerprint, dataplane: this.#dataplane };
+    const details = { addresses: this.addresses(), tlsFingerprint, isMetered, dataplane: this.#dataplane };
     const next = updatedPeerBody(current, details);
     if (next === undefined) return;
     try {
@@ -141,6 +142,7 @@ export class OwnRecordUpdater {
 export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
+  readonly isMetered?: boolean;
   /** Absent while the data plane is not connected. The record then keeps what it says about it. */
   readonly dataplane: DataplaneDetails | undefined;
 }
@@ -160,6 +162,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     ...current,
     addresses: [...details.addresses],
     tls_fingerprint: details.tlsFingerprint,
+    is_metered: details.isMetered === true ? true : undefined,
     agent_version: AGENT_VERSION,
     features: isOld ? FEATURES : [...FEATURES, "gateway"],
     ...(details.dataplane === undefined

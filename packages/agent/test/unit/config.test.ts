@@ -18,6 +18,7 @@ describe("the configuration", () => {
         dataplaneSocket: "/run/arctic/dataplane.sock",
         advertise: [],
         heartbeatEveryMs: 60_000,
+        isMetered: false,
         logFormat: "json",
         logLevel: "info",
         allowLoopbackPeers: false,

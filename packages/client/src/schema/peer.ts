@@ -40,6 +40,8 @@ const peerSchema = z.object({
   entry: roleClaimSchema.optional(),
   /** Whether it relays traffic between members that cannot reach each other. */
   is_relay: z.boolean(),
+  /** Present if its agent has `ARCTIC_METERED=on`. */
+  is_metered: z.boolean().optional(),
   /** How this host's services reach the peer. Absent while they do not, or if there are none. */
   path: z.enum(["direct", "relayed"]).optional(),
   /** The peer that relays this path. */

@@ -12,6 +12,8 @@ const peerShape = object({
   entry: optional(object({ role: oneOf("server", "fallback", "none"), claimed_at: instant })),
   /** Whether the peer relays traffic between members that cannot reach each other. */
   is_relay: optional(boolean),
+  /** Whether the peer's site pays for each byte. Both ends of its links then send less while they are idle. */
+  is_metered: optional(boolean),
   /** The cluster that the peer belongs to. Peers before version 0.2 do not say it. */
   cluster_id: optional(idOf("clu")),
   /** WireGuard public key (32 bytes, base64url) and UDP port. Absent without a data plane. */

@@ -54,6 +54,8 @@ const planPeer = z.strictObject({
   agent_endpoints: z.array(endpoint).optional(),
   /** Whether it relays for peers that cannot reach each other. */
   is_relay: z.boolean().optional(),
+  /** Present if its site pays for each byte. */
+  is_metered: z.literal(true).optional(),
 });
 
 const planService = z.strictObject({
@@ -143,6 +145,8 @@ export const networkPlanSchema = z.strictObject({
   agent_ports: z.array(port),
   /** Whether this host relays for the peers in the plan. */
   is_relay: z.boolean().optional(),
+  /** Present if this site pays for each byte. */
+  is_metered: z.literal(true).optional(),
 });
 
 export type NetworkPlan = z.infer<typeof networkPlanSchema>;
@@ -150,6 +154,11 @@ export type PlanAccess = z.infer<typeof planAccess>;
 export type PlanPeer = NetworkPlan["peers"][number];
 export type PlanService = NetworkPlan["services"][number];
 export type PlanRoute = PlanService["routes"][number];
+
+/** Whether either end pays for the bytes between this host and the peer. */
+export function isMeteredPath(plan: Pick<NetworkPlan, "is_metered">, peer: Pick<PlanPeer, "is_metered">): boolean {
+  return plan.is_metered === true || peer.is_metered === true;
+}
 
 /** The host owner's restrictions on what exits may reach. They come from the settings, and no plan overrides them. */
 export interface ExitPolicy {
@@ -206,6 +215,8 @@ export const deviceReportSchema = z.object({
   ),
   /** Whether the plan's devices may have `is_shared`. Absent before 0.5. */
   can_share: z.boolean().optional(),
+  /** Whether the plan and its peers may have `is_metered`. An older data plane refuses the field. */
+  knows_metered: z.boolean().optional(),
   /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),
 });

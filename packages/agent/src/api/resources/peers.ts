@@ -242,6 +242,7 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
       : { created_at: body.created_at, agent_version: body.agent_version, tls_fingerprint: body.tls_fingerprint }),
     dashboard: servesDashboard(body),
     is_relay: body?.is_relay === true,
+    ...(body?.is_metered === true && { is_metered: true }),
     has_dataplane: body?.pegasus !== undefined || body?.tunnel !== undefined,
     ...(body === undefined ? {} : { etag: peerEtag(body) }),
   };
