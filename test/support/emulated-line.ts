@@ -1,25 +1,38 @@
 import { fileURLToPath } from "node:url";
+import type { VaryingRate } from "../../examples/quickstart/emulator/varying-rate.ts";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 
-/** A site's line. Down is the direction toward the site. */
+/** A site's uplink. Down is the direction toward the site. */
 export interface Line {
   readonly roundTripMs: number;
   /** In each direction. */
   readonly lossPercent: number;
   readonly downMbit: number;
   readonly upMbit: number;
-  /** The line drops packets that would wait longer. */
+  /** The queue holds the bytes that the rate sends in this time. */
   readonly queueMs: number;
-  /** The line loses its share of packets in fades of this mean length. Without it, or with 0, it loses them at random. */
+  /** The mean length of loss bursts. If it is absent or 0, losses are random. */
   readonly fadeMs?: number;
+  /** If it is absent, the uplink has a constant rate and a queue. */
+  readonly bottleneck?: LineBottleneck;
 }
+
+export type LineBottleneck =
+  /** A token bucket replaces the queue. */
+  | { readonly kind: "policer" }
+  /** The uplink's rates are means. */
+  | ({ readonly kind: "varying" } & VaryingRate)
+  /** Files in Mahimahi's format give the rates. The uplink's rates only size its queues. */
+  | { readonly kind: "trace"; readonly upFile: string; readonly downFile: string };
 
 /** The directions in which a line drops every packet, while its links stay up. */
 export type Cut = "up" | "down" | "both";
 
 export interface EmulatedLine {
   /** From now on, the line differs from its first properties by `changes` alone. */
-  change(changes: Partial<Line> & { readonly cut?: Cut }): void;
+  change(changes: Partial<Omit<Line, "bottleneck">> & { readonly cut?: Cut }): void;
+  /** Restarts a trace or a varying rate, so that each trial meets the same rates. */
+  rewind(): void;
 }
 
 /** A link that a line ends in. */
@@ -46,12 +59,26 @@ export async function emulateLine<H extends string>(
   }
   // With real-time priority: late packets would make the line worse than it should be.
   const argv = ["chrt", "--rr", "10", process.execPath, EMULATOR, "site", "far", ...settingsOf(line)];
-  const emulator = world.start(middle, ...argv);
-  await emulator.waitFor(/ready/);
+  const emulator = world.start(middle, ...argv, ...flagsOf(line.bottleneck));
+  await emulator.waitFor(/^ready$/m);
   return {
     change: ({ cut, ...changes }) =>
       emulator.process.stdin?.write(`${settingsOf({ ...line, ...changes }, cut).join(" ")}\n`),
+    rewind: () => emulator.process.stdin?.write("rewind\n"),
   };
+}
+
+function flagsOf(bottleneck: LineBottleneck | undefined): string[] {
+  switch (bottleneck?.kind) {
+    case undefined:
+      return [];
+    case "policer":
+      return ["--policer"];
+    case "varying":
+      return ["--varying", String(bottleneck.seed), ...(bottleneck.hasOutages ? ["--outages"] : [])];
+    case "trace":
+      return ["--trace", bottleneck.upFile, "--trace", bottleneck.downFile];
+  }
 }
 
 function settingsOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fadeMs = 0 }: Line, cut?: Cut): string[] {

@@ -4,12 +4,11 @@ import type { Call } from "../lines/call.ts";
 import { report } from "./stream.ts";
 
 /**
- * `call.ts HOST PORT SECONDS [CALLS [AFTER_SECONDS]]`: sends what that many phone calls send (G.711 in RTP, RFC 3551) to a UDP echo, and
- * reports a {@link Call}. `call.ts echo PORT` is such an echo.
+ * `call.ts HOST PORT SECONDS [CALLS [AFTER_SECONDS [PACKET_BYTES]]]` sends the packets of that many phone calls (G.711 in RTP,
+ * RFC 3551) to a UDP echo, and reports a {@link Call}. `call.ts echo PORT` is such an echo.
  */
-const [host = "", port = "", seconds = "", calls = "1", after = "0"] = process.argv.slice(2);
+const [host = "", port = "", seconds = "", calls = "1", after = "0", packetBytes = "172"] = process.argv.slice(2);
 
-const PACKET_BYTES = 172;
 const PACKET_EVERY_MS = 20;
 /** An echo that has not arrived this long after the last packet is lost. */
 const LAST_ECHO_MS = 1_500;
@@ -37,7 +36,7 @@ async function call(everyMs: number): Promise<Call> {
   const startedAt = now();
   while (packets.length * everyMs < Number(seconds) * 1000) {
     await sleep(Math.max(0, startedAt + packets.length * everyMs - now()));
-    const bytes = Buffer.alloc(PACKET_BYTES);
+    const bytes = Buffer.alloc(Number(packetBytes));
     bytes.writeUInt32BE(packets.length);
     packets.push({ sent_at: now() });
     socket.send(bytes, Number(port), host);

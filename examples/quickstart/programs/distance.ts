@@ -1,21 +1,36 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, readSync } from "node:fs";
 import koffi from "koffi";
+import type { Bottleneck } from "../emulator/bottlenecks.ts";
+import { type Loss, lossModel } from "../emulator/loss.ts";
+import { parseSettings, readCommandLine, type Settings } from "../emulator/settings.ts";
 
 /**
- * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS [FADE_MS]]`: connects two network interfaces by an
- * emulated long-distance link. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most
- * RATE_MBIT. It drops packets that would wait longer than QUEUE_MS (100). With FADE_MS, it loses the same share in
- * fades of that mean length, and nothing between them. Four or five numbers, given twice, set the direction from right to
- * left apart. A line of such numbers on standard input changes the link.
+ * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS [BURST_MS]] [FLAGS]` connects two network interfaces by an
+ * emulated WAN path. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most RATE_MBIT. Its
+ * queue holds the bytes that RATE_MBIT sends in QUEUE_MS (100). With BURST_MS, losses come in bursts of that mean length. If the
+ * numbers are given twice, the second half applies from right to left.
+ *
+ * - `--policer` replaces the queue by a token bucket of the same size.
+ * - `--varying SEED` lets the rate vary around a mean of RATE_MBIT, as on LTE. `--outages` adds outages of seconds.
+ * - `--trace FILE` takes the rate from a trace in Mahimahi's format. A second `--trace` applies from right to left.
+ *
+ * A line of numbers on standard input changes the path, but not the rates of a trace or of `--varying`. The line `rewind`
+ * restarts those.
  */
 
-const [leftName = "", rightName = "", ...given] = process.argv.slice(2);
-
 /** Constants of <linux/if_packet.h> and <sys/socket.h>. */
-const [AF_PACKET, SOCK_RAW, ETH_P_ALL] = [17, 3, 0x0300];
-const [SOL_SOCKET, SO_SNDBUFFORCE, SO_RCVBUFFORCE] = [1, 32, 33];
-const [SOL_PACKET, PACKET_VNET_HDR, PACKET_QDISC_BYPASS, PACKET_IGNORE_OUTGOING] = [263, 15, 20, 23];
+const AF_PACKET = 17;
+const SOCK_RAW = 3;
+/** In network byte order. */
+const ETH_P_ALL = 0x0300;
+const SOL_SOCKET = 1;
+const SO_SNDBUFFORCE = 32;
+const SO_RCVBUFFORCE = 33;
+const SOL_PACKET = 263;
+const PACKET_VNET_HDR = 15;
+const PACKET_QDISC_BYPASS = 20;
+const PACKET_IGNORE_OUTGOING = 23;
 const MSG_DONTWAIT = 0x40;
 const POLLIN = 1;
 
@@ -37,8 +52,9 @@ const ppoll = library.func("int ppoll(void *fds, unsigned long count, const void
 
 /** One direction: a ring of packets that the kernel writes into and reads from. */
 class Direction {
-  /** Delay, loss, rate, queue and the length of fades. */
-  #settings: readonly number[] = [];
+  #settings: Settings;
+  #loses: Loss;
+  readonly #bottleneck: Bottleneck;
   readonly #from: number;
   readonly #to: number;
   readonly #packets = Buffer.allocUnsafeSlow(SLOTS * SLOT_BYTES);
@@ -49,18 +65,15 @@ class Direction {
   readonly #dueAt = new Float64Array(SLOTS);
   #received = 0;
   #sent = 0;
-  /** When the link has finished the last packet, at its rate. */
-  #busyUntil = 0;
-  /** The current or the next fade, in ms. */
-  #fade = { from: 0, until: 0 };
 
-  constructor(from: number, to: number) {
+  constructor(from: number, to: number, bottleneck: Bottleneck, settings: Settings) {
     this.#from = from;
     this.#to = to;
-    const [packetsAt, partsAt] = [koffi.address(this.#packets), koffi.address(this.#parts)].map(BigInt) as [
-      bigint,
-      bigint,
-    ];
+    this.#bottleneck = bottleneck;
+    this.#settings = settings;
+    this.#loses = lossOf(settings);
+    const packetsAt = BigInt(koffi.address(this.#packets));
+    const partsAt = BigInt(koffi.address(this.#parts));
     for (let slot = 0; slot < SLOTS; slot += 1) {
       this.#parts.writeBigUInt64LE(packetsAt + BigInt(slot * SLOT_BYTES), slot * IOVEC_BYTES);
       this.#setLength(slot, SLOT_BYTES);
@@ -69,9 +82,9 @@ class Direction {
     }
   }
 
-  configure(settings: readonly number[]): void {
+  configure(settings: Settings): void {
     this.#settings = settings;
-    this.#fade = { from: 0, until: performance.now() };
+    this.#loses = lossOf(settings);
   }
 
   /** Receives the packets that have arrived. */
@@ -81,14 +94,11 @@ class Direction {
     if (room === 0) return;
     const count = recvmmsg(this.#from, this.#messagesAt + slot * MMSGHDR_BYTES, room, MSG_DONTWAIT, null);
     const now = performance.now();
-    const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100, fadeMs = 0] = this.#settings;
     for (let at = slot; at < slot + count; at += 1) {
       const bytes = this.#messages.readUInt32LE(at * MMSGHDR_BYTES + 56);
       this.#setLength(at, bytes);
-      const startsAt = Math.max(now, this.#busyUntil);
-      const isLost = this.#loses(now, lossPercent / 100, fadeMs) || startsAt - now > queueMs;
-      if (!isLost) this.#busyUntil = startsAt + ((bytes - VNET_BYTES) * 8) / (rateMbit * 1000);
-      this.#dueAt[at] = isLost ? 0 : this.#busyUntil + delayMs;
+      const leavesAt = this.#loses(now) ? undefined : this.#bottleneck.admit(bytes - VNET_BYTES, now, this.#settings);
+      this.#dueAt[at] = leavesAt === undefined ? 0 : leavesAt + this.#settings.delayMs;
     }
     this.#received += Math.max(0, count);
   }
@@ -111,23 +121,14 @@ class Direction {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Fades and the gaps between them have exponential lengths, as in Gilbert's model of burst errors. */
-  #loses(now: number, share: number, fadeMs: number): boolean {
-    if (fadeMs === 0 || share === 0 || share >= 1) return Math.random() < share;
-    while (this.#fade.until <= now) {
-      const from = this.#fade.until + exponential((fadeMs * (1 - share)) / share);
-      this.#fade = { from, until: from + exponential(fadeMs) };
-    }
-    return now >= this.#fade.from;
-  }
-
   #setLength(slot: number, bytes: number): void {
     this.#parts.writeUInt32LE(bytes, slot * IOVEC_BYTES + 8);
   }
 }
 
 const isWithin = (dueAt: number, now: number): boolean => dueAt > 0 && dueAt <= now;
-const exponential = (mean: number): number => -Math.log(1 - Math.random()) * mean;
+const lossOf = ({ lossPercent, burstMs }: Settings): Loss =>
+  lossModel(lossPercent / 100, burstMs, performance.now(), Math.random);
 
 function open(name: string): number {
   const fd = socket(AF_PACKET, SOCK_RAW, ETH_P_ALL);
@@ -154,7 +155,9 @@ function open(name: string): number {
  * one segment at a time. Returns the name of the pair's other end.
  */
 function segmentPackets(name: string): string {
-  const [bridge, cutter, end] = [`${name}-br`, `${name}-cut`, `${name}-way`];
+  const bridge = `${name}-br`;
+  const cutter = `${name}-cut`;
+  const end = `${name}-way`;
   const lines = [
     `link add ${bridge} type bridge`,
     `link add ${cutter} gso_max_segs 1 type veth peer name ${end}`,
@@ -165,15 +168,34 @@ function segmentPackets(name: string): string {
   return end;
 }
 
-function configure(words: readonly string[]): void {
-  const [numbers, half] = [words.map(Number), words.length / 2];
-  for (const [at, direction] of directions.entries())
-    direction.configure(words.length > 5 ? numbers.slice(at * half, (at + 1) * half) : numbers);
+/** Ends the program with the message of a bad argument, file or command. */
+function orExit<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    process.stderr.write(`${(error as Error).message}\n`);
+    process.exit(2);
+  }
 }
 
-const [left, right] = [open(segmentPackets(leftName)), open(segmentPackets(rightName))];
-const directions = [new Direction(left, right), new Direction(right, left)];
-configure(given);
+/** Executes a line of standard input. */
+function execute(command: string): void {
+  if (command === "rewind") {
+    for (const bottleneck of bottlenecks) bottleneck.rewind?.(performance.now());
+    return;
+  }
+  const changed = orExit(() => parseSettings(command.split(" ")));
+  directions[0].configure(changed[0]);
+  directions[1].configure(changed[1]);
+}
+
+const { interfaces, settings, bottlenecks } = orExit(() => readCommandLine(process.argv.slice(2), performance.now()));
+const left = open(segmentPackets(interfaces[0]));
+const right = open(segmentPackets(interfaces[1]));
+const directions = [
+  new Direction(left, right, bottlenecks[0], settings[0]),
+  new Direction(right, left, bottlenecks[1], settings[1]),
+] as const;
 const polled = Buffer.alloc(24);
 for (const [at, fd] of [left, right, 0].entries()) {
   polled.writeInt32LE(fd, at * 8);
@@ -201,5 +223,5 @@ for (;;) {
     polled.writeInt32LE(-1, 2 * 8);
     continue;
   }
-  for (const text of line.toString("latin1", 0, length).trim().split("\n")) configure(text.split(" "));
+  for (const command of line.toString("latin1", 0, length).trim().split("\n")) execute(command);
 }
