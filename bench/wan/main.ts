@@ -22,7 +22,7 @@ const { values } = parseArgs({
     /** Each download lasts at least this long, and until the calls beside it have sent `packets`. */
     seconds: { type: "string", default: "12" },
     packets: { type: "string", default: "2000" },
-    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. More fill two processors. */
+    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. More would saturate two CPUs. */
     "side-by-side": { type: "string", default: "30" },
     /** Writes the chart to this SVG file. */
     chart: { type: "string" },
@@ -40,7 +40,7 @@ const budgetMbit = numberFlag("side-by-side", values["side-by-side"], 0);
 const results = await withTestbeds((open) => {
   const measure = async (line: WanLine): Promise<LineResult> => {
     const testbed = await attempt(nameOf(line), () => open(wanTestbed(line)));
-    if (testbed === undefined) return { line, byWay: Object.fromEntries(ways.map((way) => [way, {}])) };
+    if (testbed === undefined) return { line, callsMbit: 0, byWay: Object.fromEntries(ways.map((way) => [way, {}])) };
     return measureLine(testbed, line, ways, sizes).finally(testbed.destroy);
   };
   const jobs = lines.map((line) => ({ mbit: line.downMbit, run: () => measure(line) }));

@@ -22,8 +22,9 @@ const CONTENDERS = [
 ] as const;
 
 const TABLES: Readonly<Record<string, readonly Column[]>> = {
-  "One download, in Mbit/s. The last columns have 20 downloads, and a request for 1 kB beside them.": [
+  "One download beside the calls, in Mbit/s. The last columns have 20 downloads, and a request for 1 kB beside them.": [
     ...CONTENDERS.map(([title, way]): Column => [title, way, rate]),
+    ["Arctic, no call", "arctic-alone", rate],
     ["Arctic, 20", "arctic-20", rate],
     ["request, ms", "arctic-20", request],
   ],

@@ -2,11 +2,13 @@ import { limited, type Row, row } from "../support/report.ts";
 import { meanMbitOf, nameOf } from "./lines.ts";
 import type { LineResult, Measured } from "./ways.ts";
 
-/** Judges the figures of one line. A target needs Arctic's way and its rival's. If one of them failed, it is missed. */
+/** Judges the figures of one uplink. A target needs a trial of Arctic and one of its rival, and is missed if either has failed. */
 
 const NONE = Number.NaN;
 const MORE_DELAY_MS = 10;
 const MORE_LOSS_POINTS = 1;
+/** Of the best rival's rate. */
+const LEAST_RATE = { usual: 0.95, ifCallGains: 0.85 } as const;
 const LEAST_SHARE = 0.2;
 /** In round trips. In a deeper queue, every BBR stream gives way to CUBIC. */
 const DEEPEST_FAIR_QUEUE = 3;
@@ -14,21 +16,33 @@ const DEEPEST_FAIR_QUEUE = 3;
 export function targetsOf(result: LineResult): Row[] {
   const { arctic, bbr, "arctic-20": twenty } = result.byWay;
   return [
-    ...downloadTarget(result),
+    ...downloadTargets(result),
     ...callTargets("a call beside one download", arctic, bbr),
     ...callTargets("a call beside 20 downloads", twenty, bbr),
     ...neighbourTargets(result),
   ].map((one) => ({ ...one, name: `${nameOf(result.line)}: ${one.name}` }));
 }
 
-function downloadTarget({ byWay }: LineResult): Row[] {
+function downloadTargets({ byWay, callsMbit }: LineResult): Row[] {
+  const { arctic, "arctic-alone": alone, bbr } = byWay;
   const rivals = (["cubic", "bbr", "kcptun"] as const).flatMap((way) =>
     byWay[way] === undefined ? [] : { way, mbit: byWay[way].mbit ?? NONE },
   );
-  if (byWay.arctic === undefined || rivals.length === 0) return [];
-  const best = Math.max(...rivals.map(({ mbit }) => mbit));
-  const name = rivals.find(({ mbit }) => Object.is(mbit, best))?.way ?? "";
-  return [row("one download", "Mbit/s", byWay.arctic.mbit ?? NONE, name, best, { atLeast: 0.95 })];
+  if (rivals.length === 0) return [];
+  const bestMbit = Math.max(...rivals.map(({ mbit }) => mbit));
+  const best = rivals.find(({ mbit }) => Object.is(mbit, bestMbit))?.way ?? "";
+  const rows: Row[] = [];
+  if (alone !== undefined) {
+    // The rivals run only beside calls. Without the calls, they could at most take over the calls' part of the rate.
+    const target = { atLeast: LEAST_RATE.usual };
+    rows.push(row("one download", "Mbit/s", alone.mbit ?? NONE, `${best} and its calls`, bestMbit + callsMbit, target));
+  }
+  if (arctic !== undefined) {
+    const callGains = (arctic.call?.medianMs ?? NONE) < (bbr?.call?.medianMs ?? NONE);
+    const target = { atLeast: callGains ? LEAST_RATE.ifCallGains : LEAST_RATE.usual };
+    rows.push(row("one download beside a call", "Mbit/s", arctic.mbit ?? NONE, best, bestMbit, target));
+  }
+  return rows;
 }
 
 function callTargets(name: string, ours: Measured | undefined, bbr: Measured | undefined): Row[] {
@@ -44,7 +58,8 @@ function neighbourTargets({ line, byWay }: LineResult): Row[] {
   if (ours === undefined) return [];
   const share = (name: string, mbit = NONE) =>
     row(name, "Mbit/s", mbit, "the line", meanMbitOf(line), { atLeast: LEAST_SHARE });
-  const [left, name] = [share("left to a neighbour", ours.neighbourMbit), "beside a neighbour"];
+  const left = share("left to a neighbour", ours.neighbourMbit);
+  const name = "beside a neighbour";
   if (line.queueMs <= DEEPEST_FAIR_QUEUE * line.roundTripMs) return [left, share(name, ours.mbit)];
   if (bbr === undefined) return [left];
   return [left, row(name, "Mbit/s", ours.mbit ?? NONE, "bbr", bbr.mbit ?? NONE, { atLeast: 0.8 })];

@@ -20,6 +20,8 @@ export type Way = keyof typeof WAYS;
 
 export interface LineResult {
   readonly line: WanLine;
+  /** The part of the rate that the calls take from a download by plain routing. */
+  readonly callsMbit: number;
   /** A way that failed has no figures. One that did not run is absent. */
   readonly byWay: Partial<Record<Way, Measured>>;
 }
@@ -41,6 +43,10 @@ interface Trial {
 /** The calls begin when the download has found its rate. */
 export const CALL_AFTER_S = 2;
 const CALL_PACKETS_PER_S = 50;
+/** With the headers of UDP, IPv4 and Ethernet. */
+const CALL_FRAME_BYTES = 214;
+/** The payload's share of a full-size TCP frame. */
+const TCP_EFFICIENCY = 1_448 / 1_514;
 /** Calls take about 1 % of a line, and at least one runs. */
 const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
@@ -53,6 +59,10 @@ export const WAYS = {
   cubic: (trial) => besideCall(trial, SERVERS.cubic, SERVERS.cubic),
   bbr: tunedBbr,
   kcptun,
+  "arctic-alone": async (trial) => {
+    const [mbit] = await Promise.all([rateOf(trial, SERVERS.arctic), halve(trial)]);
+    return { mbit };
+  },
   "arctic-20": async (trial) => {
     const asked = sleep(CALL_AFTER_S * 1000).then(() =>
       requestMs(trial.testbed.world, SERVERS.arctic, trial.seconds - CALL_AFTER_S, REQUEST_BYTES),
@@ -80,7 +90,8 @@ export async function measureLine(
     await untilQuiet(trial);
     byWay[way] = (await attempt<Measured>(`${nameOf(line)}, ${way}`, () => WAYS[way](trial))) ?? {};
   }
-  return { line, byWay };
+  const callBytes = calls * CALL_PACKETS_PER_S * CALL_FRAME_BYTES * (seconds - CALL_AFTER_S);
+  return { line, callsMbit: (callBytes * TCP_EFFICIENCY * 8) / seconds / 1e6, byWay };
 }
 
 async function besideCall(trial: Trial, server: string, callee: string, streams = 1): Promise<Measured> {
@@ -123,7 +134,8 @@ async function kcptun(trial: Trial): Promise<Measured> {
   const flags = `--mode fast --crypt aes-128 --nocomp --datashard 0 --parityshard 0 --smuxbuf ${32 << 20}`;
   const start = (host: "a" | "b", command: string) =>
     testbed.world.start(host, ...`${command} ${flags} --sndwnd ${window} --rcvwnd ${window}`.split(" "));
-  const [entry, exit] = ["10.72.1.1", `${GATEWAYS.b}:29900`];
+  const entry = "10.72.1.1";
+  const exit = `${GATEWAYS.b}:29900`;
   const ends = [
     start("b", `kcptun-server --listen ${exit} --target ${SERVERS.cubic}:${PORT}`),
     start("a", `kcptun-client --localaddr ${entry}:${PORT} --remoteaddr ${exit}`),
