@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 
-/** Processor time of the benchmark's processes, and of all others. */
+/** CPU time of the benchmark's processes, and of all others. */
 
 /** Seconds of user and system time. */
 export interface Load {
-  /** Processor time of this run's processes by pid. Ended children are missing. */
+  /** CPU time of this run's processes by pid. Ended children are missing. */
   readonly ownByPid: ReadonlyMap<number, number>;
   readonly foreign: number;
   readonly atMs: number;
@@ -26,19 +26,27 @@ export function loadNow(namespaces: ReadonlySet<string>): Load {
   return { ownByPid, foreign, atMs: performance.now() };
 }
 
-/** Load by other programs between two readings, in processors. */
+/** Load by other programs between two readings, in CPUs. */
 export function foreignBetween(before: Load, after: Load): number {
   return Math.max(0, after.foreign - before.foreign) / ((after.atMs - before.atMs) / 1000);
 }
 
-/** Processor seconds of some processes between two readings. */
+/** CPU seconds of some processes between two readings. */
 export function secondsBetween(before: Load, after: Load, pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (after.ownByPid.get(pid) ?? 0) - (before.ownByPid.get(pid) ?? 0), 0);
 }
 
-/** Processor seconds of processes since their start, with those of their ended children. */
+/** CPU seconds of processes since their start, with those of their ended children. */
 export function processorSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (secondsOf(String(pid), true) ?? 0), 0);
+}
+
+/** Returns the running process and all its descendants. */
+export function processTree(pid: number): number[] {
+  const pids = readdirSync("/proc").filter((entry) => /^[0-9]+$/.test(entry));
+  const childrenByParent = Map.groupBy(pids, (child) => Number(/^PPid:\s+(\d+)/m.exec(fileOf(child, "status"))?.[1]));
+  const treeOf = (root: number): number[] => [root, ...(childrenByParent.get(root) ?? []).map(Number).flatMap(treeOf)];
+  return treeOf(pid);
 }
 
 export function namespaceOf(pid: string | number): string {

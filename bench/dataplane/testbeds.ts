@@ -217,7 +217,8 @@ async function certificates(world: World): Promise<void> {
   mkdirSync(world.folder, { recursive: true });
   const run = promisify(execFile);
   for (const name of ["a", "b"]) {
-    const [key, crt] = [`${world.folder}/${name}.key`, `${world.folder}/${name}.crt`];
+    const key = `${world.folder}/${name}.key`;
+    const crt = `${world.folder}/${name}.crt`;
     await run("openssl", [
       ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"],
       ...["-subj", `/CN=${name}`, "-keyout", key, "-out", crt],
@@ -244,10 +245,11 @@ export function namespacesOf(testbed: Testbed): string[] {
   return (["client", "a", "b", "server"] as const).map((host) => namespaceNamed(testbed.world.name(host)));
 }
 
-/** Opens testbeds on demand and destroys them all at the end, also after a signal. */
-export async function withTestbeds<T>(
-  use: (open: <C extends Pick<Testbed, "destroy">>(testbed: Promise<C>) => Promise<C>) => Promise<T>,
-): Promise<T> {
+/** Registers a testbed that is starting, so that it is destroyed at the end. */
+export type Open = <C extends Pick<Testbed, "destroy">>(testbed: Promise<C>) => Promise<C>;
+
+/** Opens testbeds on demand and destroys them all at the end, even after a signal. */
+export async function withTestbeds<T>(use: (open: Open) => Promise<T>): Promise<T> {
   const opening: Promise<Pick<Testbed, "destroy">>[] = [];
   const destroy = async (): Promise<void> => {
     // After a signal, `use` may open more meanwhile.

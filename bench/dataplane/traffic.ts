@@ -14,6 +14,7 @@ export interface Download {
 
 /** Of TCP and of UDP. */
 export const PORT = "9600";
+const UPLOAD_PORT = "9601";
 const TRANSFER = [...NODE, program("transfer")];
 const CALL = [...NODE, fileURLToPath(new URL("../../examples/quickstart/programs/call.ts", import.meta.url))];
 
@@ -38,14 +39,34 @@ export function download<H extends string>(
   return reportOf(world, host, [...wrapper, ...TRANSFER, "bulk", server, PORT, String(seconds), String(streams)]);
 }
 
+/** Sends from the client to the server. Returns the bytes that arrived there. Throws if the connection fails. */
+export async function upload(world: World, server: string, seconds: number): Promise<Download> {
+  const receiver = world.start("server", ...TRANSFER, "receive", "0.0.0.0", UPLOAD_PORT, String(seconds));
+  try {
+    await receiver.waitFor(/listening/);
+    await reportOf(world, "client", [...TRANSFER, "send", server, UPLOAD_PORT, String(seconds)]);
+  } finally {
+    receiver.process.stdin?.end();
+    await receiver.ended;
+  }
+  return JSON.parse(receiver.output().replace("listening\n", ""));
+}
+
 /** The median time in which the client gets that many bytes on an open connection. */
 export async function requestMs(world: World, server: string, seconds: number, bytes: number): Promise<number> {
   return median(await reportOf(world, "client", [...TRANSFER, "ask", server, PORT, String(seconds), String(bytes)]));
 }
 
 /** @param afterS the program waits this long itself, because a busy machine may need a second to start it. */
-export function call(world: World, server: string, seconds: number, calls = 1, afterS = 0): Promise<Call> {
-  return reportOf(world, "client", [...CALL, server, PORT, ...[seconds, calls, afterS].map(String)]);
+export function call(
+  world: World,
+  server: string,
+  seconds: number,
+  calls = 1,
+  afterS = 0,
+  packetBytes = 172,
+): Promise<Call> {
+  return reportOf(world, "client", [...CALL, server, PORT, ...[seconds, calls, afterS, packetBytes].map(String)]);
 }
 
 /** Runs a program that prints one JSON value. Throws if it fails. */
@@ -64,7 +85,8 @@ export function mbitOf({ step_ms, bytes }: Download, fromSecond = 0): number {
 
 /** The longest time in which no byte arrived, from that second on. */
 export function longestPauseMs({ step_ms, bytes }: Download, fromSecond: number): number {
-  let [longest, current] = [0, 0];
+  let longest = 0;
+  let current = 0;
   for (const count of bytes.slice((fromSecond * 1000) / step_ms)) {
     current = count === 0 ? current + step_ms : 0;
     longest = Math.max(longest, current);

@@ -87,7 +87,8 @@ export function readFlags(): Flags {
   };
 }
 
-function releaseIn(checkout: string): string {
+/** Returns the main file of a built checkout's data plane. */
+export function releaseIn(checkout: string): string {
   const main = resolve(checkout, "packages/dataplane/dist/main.js");
   if (!existsSync(main)) refuse(`--against: there is no ${main}. Run "npm run build" in that checkout.`);
   return main;

@@ -21,6 +21,8 @@ export interface Measured {
   readonly upMbit: number;
   /** The load of the whole machine. */
   readonly processors: number;
+  /** The CPU seconds of both data planes. */
+  readonly gatewayCpuS: number;
 }
 
 export interface Timing {
@@ -55,7 +57,8 @@ async function untilQuiet({ crossed }: OfficeTestbed): Promise<void> {
   throw new Error("the line is still busy with the last trial");
 }
 
-async function waitsOf({ world }: OfficeTestbed, work: Work, server: string, { warmUpS, seconds }: Timing) {
+/** Runs one workload. Returns its waits after the warm-up. */
+export async function waitsOf({ world }: OfficeTestbed, work: Work, server: string, { warmUpS, seconds }: Timing) {
   if (work !== "call") {
     const argv = [...OFFICE, "ask", server, OFFICE_PORT, `${warmUpS}`, `${seconds}`, JSON.stringify(WORKS[work])];
     const waitsMs: number[] = await reportOf(world, "client", argv);
@@ -73,10 +76,12 @@ async function downloadMbitOf({ world }: OfficeTestbed, trial: Trial, { warmUpS,
   return mbitOf({ step_ms, bytes: bytes.slice(0, ((warmUpS + seconds) * 1000) / step_ms) }, warmUpS);
 }
 
-async function usageOf({ crossed }: OfficeTestbed, { warmUpS, seconds }: Timing) {
+async function usageOf({ crossed, gatewayCpuS }: OfficeTestbed, { warmUpS, seconds }: Timing) {
   await sleep(warmUpS * 1000);
-  const [before, load] = [crossed(), watchLoad()];
+  const cpuBeforeS = gatewayCpuS();
+  const before = crossed();
+  const load = watchLoad();
   await sleep(seconds * 1000);
   const mbit = (direction: "down" | "up") => ((crossed()[direction] - before[direction]) * 8) / seconds / 1e6;
-  return { downMbit: mbit("down"), upMbit: mbit("up"), processors: load() };
+  return { downMbit: mbit("down"), upMbit: mbit("up"), processors: load(), gatewayCpuS: gatewayCpuS() - cpuBeforeS };
 }

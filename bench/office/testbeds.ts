@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { NODE, program, type withTestbeds } from "../dataplane/testbeds.ts";
+import { NODE, type Open, program } from "../dataplane/testbeds.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { plainTestbed, SERVERS, type WanTestbed, wanTestbed } from "../wan/testbed.ts";
 import { type Batch, type Stage, testbedsOf } from "./batches.ts";
@@ -21,7 +21,7 @@ export const OFFICE_PORT = "9700";
 export const serverOf = (way: Way): string => SERVERS[isPlain(way) ? way : "arctic"];
 
 /** @param release the main file of the data plane of the way `release`. */
-export function openerOf(open: Parameters<Parameters<typeof withTestbeds>[0]>[0], release?: string): Opener {
+export function openerOf(open: Open, release?: string): Opener {
   const start = ({ line, way }: Pick<Case, "line" | "way">): Promise<WanTestbed> => {
     if (isPlain(way)) return plainTestbed(line);
     if (way === "lossless") return wanTestbed({ ...line, lossPercent: 0 });
@@ -30,7 +30,8 @@ export function openerOf(open: Parameters<Parameters<typeof withTestbeds>[0]>[0]
   return (wanted) => attempt(testbedName(wanted), async () => forOffice(await open(start(wanted))));
 }
 
-async function forOffice(testbed: WanTestbed): Promise<OfficeTestbed> {
+/** Starts the server of the requests, and the byte counters. */
+export async function forOffice(testbed: WanTestbed): Promise<OfficeTestbed> {
   const { world } = testbed;
   // /proc shows the counters of a process's namespace. So reading them needs no new process during a trial.
   const counter = async (gateway: "a" | "b") => {

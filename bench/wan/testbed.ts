@@ -2,11 +2,15 @@ import { type Pair, startPair } from "../../packages/dataplane/test/system/suppo
 import { routed } from "../../packages/dataplane/test/system/support/plans.ts";
 import { makeHosts, makeWorld, type World } from "../../packages/dataplane/test/system/support/world.ts";
 import { type EmulatedLine, emulateLine, type Line } from "../../test/support/emulated-line.ts";
+import { processorSeconds, processTree } from "../dataplane/load.ts";
 import { BUILT, type Testbed, testbedOf } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
 
 /** Two data planes at the ends of an emulated line, with plain routes beside their service. */
-export interface WanTestbed extends Testbed, EmulatedLine {}
+export interface WanTestbed extends Testbed, EmulatedLine {
+  /** The CPU seconds that both data planes have used, with their workers and wireguard-go. */
+  gatewayCpuS(): number;
+}
 
 /** The server's addresses: by the service, and by plain routes with each congestion control. */
 export const SERVERS = { arctic: "10.71.3.2", cubic: "10.72.3.2", bbr: "10.73.3.2" } as const;
@@ -16,19 +20,23 @@ export const GATEWAYS = { a: "10.71.2.1", b: "10.71.2.2" } as const;
 /** The largest buffers of a TCP socket, for receiving and for sending: Debian 12's, and those of a tuned host. */
 const BUFFERS = { stock: [6 << 20, 4 << 20], tuned: [64 << 20, 64 << 20] } as const;
 
-export async function wanTestbed(line: Line, main: string = BUILT): Promise<WanTestbed> {
-  const pair = await startPair([], main);
+/** @param flags for both data planes. */
+export async function wanTestbed(line: Line, main: string = BUILT, flags: readonly string[] = []): Promise<WanTestbed> {
+  const pair = await startPair(flags, main);
   // The line stands before the service exists: a connection that has seen a shorter line misleads BBR for a while.
-  return withLine(pair, line, async () => {
+  const testbed = await withLine(pair, line, async () => {
     await pair.apply([routed("entry")], [routed("exit")]);
     await Promise.all([pair.active("a"), pair.active("b")]);
   });
+  const dataplanePids = (["a", "b"] as const).flatMap((host) => pair.process(host).process.pid ?? []);
+  return { ...testbed, gatewayCpuS: () => processorSeconds(dataplanePids.flatMap(processTree)) };
 }
 
 /** The same hosts without data planes. Only the plain routes reach the server. */
 export async function plainTestbed(line: Line): Promise<WanTestbed> {
   const world = await makeWorld();
-  return { ...(await withLine({ world, destroy: world.destroy }, line, async () => {})), name: "plain" };
+  const testbed = await withLine({ world, destroy: world.destroy }, line, async () => {});
+  return { ...testbed, name: "plain", gatewayCpuS: () => 0 };
 }
 
 /** Puts the line between the gateways, and then runs `start`. Destroys the sites if either fails. */
@@ -36,7 +44,7 @@ async function withLine(
   sites: Pick<Pair, "world" | "destroy">,
   line: Line,
   start: () => Promise<void>,
-): Promise<WanTestbed> {
+): Promise<Testbed & EmulatedLine> {
   let outside: World<"line"> | undefined;
   const destroy = async (): Promise<void> => {
     await sites.destroy();
@@ -44,9 +52,9 @@ async function withLine(
   };
   try {
     outside = await makeHosts(["line"]);
-    const { change } = await connect(sites.world, outside, line);
+    const emulated = await connect(sites.world, outside, line);
     await start();
-    return { ...testbedOf("arctic", sites.world, [/pegasus-worker/], async () => undefined), change, destroy };
+    return { ...testbedOf("arctic", sites.world, [/pegasus-worker/], async () => undefined), ...emulated, destroy };
   } catch (error) {
     await destroy();
     throw error;

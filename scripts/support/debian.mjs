@@ -52,6 +52,7 @@ export const benchPackages = {
   "team-scale": ["chromium"],
   wan: [...trafficPackages, "kcptun"],
   office: [...trafficPackages, "samba", "smbclient"],
+  mobile: trafficPackages,
   relay: trafficPackages,
   uplinks: [...trafficPackages, "mptcpize"],
   tempest: [...trafficPackages, "iperf3"],

@@ -1,11 +1,14 @@
+import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Download } from "../traffic.ts";
 
 /**
- * `serve PORT` sends as many bytes as it is asked for, again and again on one connection. `bulk HOST PORT SECONDS STREAMS`
- * prints a {@link Download} of all streams together. `ask HOST PORT SECONDS BYTES` prints the times of requests on one
- * connection, in ms.
+ * - `serve PORT` answers each request on a connection with as many bytes as the request names.
+ * - `bulk HOST PORT SECONDS STREAMS` downloads from that server, and prints a {@link Download} of all streams together.
+ * - `ask HOST PORT SECONDS BYTES` prints the times of requests on one connection, in ms.
+ * - `send HOST PORT SECONDS` uploads as fast as it can.
+ * - `receive HOST PORT SECONDS` takes such an upload, and prints it as a {@link Download} when its standard input ends.
  */
 
 const [role = "", host = "", port = "0", seconds = "0", amount = "0"] = process.argv.slice(2);
@@ -26,6 +29,13 @@ switch (role) {
   case "ask":
     print(await ask(Number(amount)));
     break;
+  case "send":
+    await upload();
+    print({});
+    break;
+  case "receive":
+    print(await receive());
+    break;
 }
 
 async function send(socket: Socket, bytes: number): Promise<void> {
@@ -35,21 +45,46 @@ async function send(socket: Socket, bytes: number): Promise<void> {
 }
 
 async function bulk(streams: number): Promise<Download> {
-  const bytes = new Array<number>(Math.ceil((Number(seconds) * 1000) / STEP_MS)).fill(0);
-  const startedAt = performance.now();
-  const callback = (length: number): boolean => {
-    const step = Math.floor((performance.now() - startedAt) / STEP_MS);
-    if (step < bytes.length) bytes[step] = (bytes[step] ?? 0) + length;
-    return true;
-  };
+  const { download, count } = startCounting();
   const sockets = Array.from({ length: streams }, () => {
-    const socket = connect({ host, port: Number(port), onread: { buffer: PIECE, callback } });
+    const socket = connect({ host, port: Number(port), onread: { buffer: PIECE, callback: count } });
     socket.write(String(Number.MAX_SAFE_INTEGER));
     return socket;
   });
   await sleep(Number(seconds) * 1000);
   for (const socket of sockets) socket.resetAndDestroy();
-  return { step_ms: STEP_MS, bytes };
+  return download;
+}
+
+async function upload(): Promise<void> {
+  const socket = connect({ host, port: Number(port) });
+  void send(socket, Number.MAX_SAFE_INTEGER);
+  await sleep(Number(seconds) * 1000);
+  socket.resetAndDestroy();
+}
+
+/** The time counts from the arrival of the connection. Without a connection, no bytes have arrived. */
+async function receive(): Promise<Download> {
+  let counter = startCounting();
+  createServer((socket) => {
+    counter = startCounting();
+    socket.on("error", () => {});
+    socket.on("data", (piece) => counter.count(piece.length));
+  }).listen(Number(port), host, () => process.stdout.write("listening\n"));
+  await once(process.stdin.resume(), "end");
+  return counter.download;
+}
+
+/** `count` adds bytes to the download's present step. It returns true, so that a socket keeps reading. */
+function startCounting(): { download: Download; count: (length: number) => true } {
+  const bytes = new Array<number>(Math.ceil((Number(seconds) * 1000) / STEP_MS)).fill(0);
+  const startedAt = performance.now();
+  const count = (length: number): true => {
+    const step = Math.floor((performance.now() - startedAt) / STEP_MS);
+    if (step < bytes.length) bytes[step] = (bytes[step] ?? 0) + length;
+    return true;
+  };
+  return { download: { step_ms: STEP_MS, bytes }, count };
 }
 
 /** The first request also opens the connection, and does not count. If no other is answered, the time waited counts. */

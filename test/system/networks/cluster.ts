@@ -30,12 +30,20 @@ const nodeOptions = (): string[] => [
 ];
 const urlOf = (gateway: Gateway): string => `https://${uplinkOf(gateway)}:${AGENT_PORT}`;
 
-/** Its programs end with the sites. */
-export async function formCluster(sites: Sites, setup: Setup): Promise<Cluster> {
+/**
+ * Its programs end with the sites.
+ * @param agentSettings further settings of each gateway's agent, as `NAME=VALUE`.
+ */
+export async function formCluster(
+  sites: Sites,
+  setup: Setup,
+  agentSettings: Partial<Record<Gateway, readonly string[]>> = {},
+): Promise<Cluster> {
   const running = new Map<string, Child>();
   const start = async (gateway: Gateway, program: Program) => {
     const host = setup.hosts.find(({ name }) => name === gateway) as Host;
-    const child = sites.start(gateway, ...commandLineOf(sites, setup, host, program));
+    const settings = program === "arctic-agent" ? (agentSettings[gateway] ?? []) : [];
+    const child = sites.start(gateway, "env", ...settings, ...commandLineOf(sites, setup, host, program));
     running.set(`${gateway} ${program}`, child);
     await child.waitFor(IS_READY[program]);
   };

@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
+import { formCluster } from "../../test/system/networks/cluster.ts";
+import type { Setup } from "../../test/system/networks/model/layout.ts";
+import { placesOf, type Sites, wireUp } from "../../test/system/networks/sites.ts";
+import type { Open } from "../dataplane/testbeds.ts";
+import { limited } from "../support/report.ts";
+import type { Flags } from "./flags.ts";
+import { type PartResult, Runs } from "./runs.ts";
+
+/** The traffic of an idle branch with one peer, in a cluster of real agents. Gateway a is the headquarters, and b the branch. */
+
+const SETUP: Setup = {
+  hosts: (["a", "b"] as const).map((name) => ({ name, configuration: "blank", allowHost: "none", hasNamespace: true })),
+  hasSameAddresses: false,
+  isLossy: false,
+};
+const BRANCH_PC = "10.71.3.10";
+
+const BRANCHES = [
+  { name: "an idle site", agentSettings: [], maxMb: 1_000 },
+  { name: "an idle metered site", agentSettings: ["ARCTIC_METERED=on"], maxMb: 100 },
+] as const;
+
+/** The count starts this long after the last traffic, or after the length of a run if that is shorter. */
+const SETTLE_S = 60;
+const MONTH_S = 30 * 24 * 3600;
+
+/** Forms the clusters. Returns the function that measures them. */
+export async function startIdleSites(open: Open, flags: Flags): Promise<() => Promise<PartResult>> {
+  process.env.ARCTIC_TEST_BUILT = "1";
+  const branches = await Promise.all(
+    BRANCHES.map(async (branch) => ({ ...branch, sites: await startCluster(open, branch.agentSettings) })),
+  );
+  return async () => {
+    const runs = new Runs({ mb: "MB a month" });
+    await sleep(Math.min(SETTLE_S, flags.idleSeconds) * 1000);
+    await Promise.all(
+      branches.map(async ({ name, sites }) => {
+        for (let run = 1; run <= flags.runs; run += 1)
+          await runs.add(name, async () => {
+            const mb = await monthlyMb(sites, flags.idleSeconds);
+            // Silence counts only if the branch is still reachable. An earlier ping would end the idle time.
+            if (run === flags.runs) await pingBranch(sites, 5);
+            return { mb };
+          });
+      }),
+    );
+    const targets = branches.map(({ name, maxMb }) =>
+      limited(`${name}: a month`, "MB", runs.median(name, "mb"), maxMb),
+    );
+    return { targets, tables: [] };
+  };
+}
+
+async function startCluster(open: Open, agentSettings: readonly string[]): Promise<Sites> {
+  const sites = await open(makeHosts(placesOf(SETUP)));
+  await wireUp(sites, SETUP);
+  const cluster = await formCluster(sites, SETUP, { b: agentSettings });
+  await cluster.arctic("networks add 10.71.1.0/24 --peer a");
+  await cluster.arctic("networks add 10.71.3.0/24 --peer b");
+  await cluster.arctic("access allow --from all --to all");
+  await pingBranch(sites, 60);
+  return sites;
+}
+
+async function pingBranch(sites: Sites, withinS: number): Promise<void> {
+  const script = `until ping -nqc 1 -W 1 ${BRANCH_PC}; do sleep 0.2; done`;
+  await sites.inside("pc-a", "timeout", String(withinS), "sh", "-c", script).catch(() => {
+    throw new Error(`the branch has not answered a ping within ${withinS} s`);
+  });
+}
+
+/** Counts the frames on the branch's uplink in both directions, and scales them to a month. */
+async function monthlyMb(sites: Sites, seconds: number): Promise<number> {
+  const countBytes = async (): Promise<number> => {
+    const counters = ["rx_bytes", "tx_bytes"].map((name) => `/sys/class/net/wan0/statistics/${name}`);
+    const text = await sites.inside("b", "cat", ...counters);
+    return text.split("\n").reduce((sum, bytes) => sum + Number(bytes), 0);
+  };
+  const before = await countBytes();
+  await sleep(seconds * 1000);
+  return (((await countBytes()) - before) / 1e6) * (MONTH_S / seconds);
+}

@@ -1,0 +1,97 @@
+import type { Open } from "../dataplane/testbeds.ts";
+import { measure } from "../office/measure.ts";
+import type { OfficeTestbed } from "../office/testbeds.ts";
+import { type Beside, isPlain } from "../office/trials.ts";
+import { limited, type Row, row } from "../support/report.ts";
+import { parseLine } from "../wan/lines.ts";
+import { plainTestbed, wanTestbed } from "../wan/testbed.ts";
+import type { Flags, Way } from "./flags.ts";
+import { type PartResult, quantile, Runs } from "./runs.ts";
+import { openTestbed } from "./testbeds.ts";
+
+/** 40 connections with small requests on a lossy uplink: their waits, and the CPU time that the gateways spend on them. */
+
+const TITLES = {
+  meanMs: "mean, ms",
+  p99Ms: "p99",
+  downloadMbit: "download, Mbit/s",
+  uplinkMbit: "on the uplink, Mbit/s",
+  cpuUs: "CPU per request, µs",
+} as const;
+type Figure = keyof typeof TITLES;
+
+const LINE = parseLine("100,1,50,100");
+const DEFAULT_SECONDS = 8;
+const WARM_UP_S = 5;
+const MAX_WAIT = { ratio: 1.1, addedMs: 3 };
+const MAX_CPU_RATIO = 0.5;
+
+export async function measureRequests(open: Open, flags: Flags): Promise<PartResult> {
+  const { loads = ["none", "download"], seconds = DEFAULT_SECONDS, release } = flags;
+  const ways = flags.ways ?? ["arctic", "bbr", "cubic", ...(release === undefined ? [] : ["release" as const])];
+  const besides = loads.filter((load) => load !== "upload");
+  const start = (way: Way) =>
+    isPlain(way) ? plainTestbed(LINE) : wanTestbed(LINE, way === "release" ? release : undefined);
+  const contenders = await Promise.all(
+    ways.map(async (way) => ({ way, testbed: await openTestbed(open, start(way)) })),
+  );
+  // Waits suffer from other load on the CPU. Only plain routing is light enough to run side by side.
+  const batches = [...Map.groupBy(contenders, ({ way }) => (isPlain(way) ? "plain" : way)).values()];
+  const runs = new Runs(TITLES);
+  for (let run = 0; run < flags.runs; run += 1)
+    for (const beside of besides)
+      for (const batch of batches) {
+        // No target needs the release beside a download.
+        const needed = batch.filter(({ way }) => way !== "release" || beside === "none" || flags.ways !== undefined);
+        await Promise.all(
+          needed.map(({ way, testbed }) =>
+            runs.add(trialName(beside, way), () => measureTrial(testbed, beside, way, seconds)),
+          ),
+        );
+      }
+  await Promise.all(contenders.map(({ testbed }) => testbed.destroy()));
+  return {
+    targets: [...besides.flatMap((beside) => waitTarget(runs, beside)), ...cpuTarget(runs)],
+    tables: runs.table("40 connections with small requests. Beside a download, the CPU time includes the download's."),
+  };
+}
+
+const situationName = (beside: Beside): string => `40 connections ${beside === "none" ? "alone" : "beside a download"}`;
+const trialName = (beside: Beside, way: Way): string => `${situationName(beside)}, ${way}`;
+
+async function measureTrial(
+  testbed: OfficeTestbed,
+  beside: Beside,
+  way: Way,
+  seconds: number,
+): Promise<Record<Figure, number>> {
+  const trial = { line: LINE, work: "desks", beside, way, hasCall: false } as const;
+  const [measured] = await measure(testbed, trial, { warmUpS: WARM_UP_S, seconds });
+  if (measured === undefined) throw new Error("the trial has no figures");
+  const { waitsMs, downloadMbit, downMbit, upMbit, gatewayCpuS } = measured;
+  return {
+    meanMs: waitsMs.reduce((sum, ms) => sum + ms, 0) / waitsMs.length,
+    p99Ms: quantile(waitsMs, 0.99),
+    downloadMbit,
+    uplinkMbit: downMbit + upMbit,
+    cpuUs: isPlain(way) ? Number.NaN : (gatewayCpuS * 1e6) / waitsMs.length,
+  };
+}
+
+function waitTarget(runs: Runs<Figure>, beside: Beside): Row[] {
+  const arctic = trialName(beside, "arctic");
+  const rivals = [trialName(beside, "bbr"), trialName(beside, "cubic")].filter((trial) => runs.has(trial));
+  if (!runs.has(arctic) || rivals.length === 0) return [];
+  const bestMs = Math.min(...rivals.map((trial) => runs.median(trial, "meanMs")));
+  const limitMs = bestMs * MAX_WAIT.ratio + MAX_WAIT.addedMs;
+  return [limited(`${situationName(beside)}: the mean wait`, "ms", runs.median(arctic, "meanMs"), limitMs)];
+}
+
+function cpuTarget(runs: Runs<Figure>): Row[] {
+  const arctic = trialName("none", "arctic");
+  const release = trialName("none", "release");
+  if (!runs.has(arctic) || !runs.has(release)) return [];
+  const name = `${situationName("none")}: CPU per request`;
+  const target = { atMost: MAX_CPU_RATIO };
+  return [row(name, "µs", runs.median(arctic, "cpuUs"), "release", runs.median(release, "cpuUs"), target)];
+}

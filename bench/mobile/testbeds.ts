@@ -1,0 +1,44 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Open } from "../dataplane/testbeds.ts";
+import { forOffice, type OfficeTestbed } from "../office/testbeds.ts";
+import { GATEWAYS, SERVERS, type WanTestbed } from "../wan/testbed.ts";
+
+/** Prepares testbeds for trials on mobile uplinks. */
+
+/** Adds the servers of the workloads to a testbed. The benchmark destroys the testbed at its end, if no part does before. */
+export async function openTestbed(open: Open, starting: Promise<WanTestbed>): Promise<OfficeTestbed> {
+  const testbed = await open(starting);
+  await disableArp(testbed);
+  return forOffice(testbed);
+}
+
+/** A mobile uplink has no ARP. With ARP, the kernel would give up the other gateway's address during an outage. */
+async function disableArp({ world }: WanTestbed): Promise<void> {
+  for (const host of ["a", "b"] as const) {
+    const other = host === "a" ? "b" : "a";
+    const mac = (await world.inside(other, "cat", "/sys/class/net/wan0/address")).trim();
+    await world.inside(host, "ip", "neighbour", "replace", GATEWAYS[other], "lladdr", mac, "dev", "wan0");
+  }
+}
+
+const QUIET = { bytes: 10_000, forMs: 300, tries: 20 };
+
+/** Waits until the last trial's packets have left both queues, and restarts the uplink's rates. */
+export async function drainAndRewind({ world, crossed, rewind }: OfficeTestbed): Promise<void> {
+  const total = () => crossed().down + crossed().up;
+  for (let tries = 0; tries < QUIET.tries; tries += 1) {
+    rewind();
+    // An outage is quiet, too. But the ping returns only after all packets that were queued before it.
+    await world.inside("client", "sh", "-c", `ping -nqc 1 -W 10 ${SERVERS.cubic} || true`);
+    const before = total();
+    await sleep(QUIET.forMs);
+    if (total() - before < QUIET.bytes) return rewind();
+  }
+  throw new Error("the uplink is still busy with the last trial");
+}
+
+/** Like `Promise.all`, but fails only when all programs have ended, so that none disturbs the next trial. */
+export async function allEnded<T extends readonly unknown[] | []>(programs: T) {
+  await Promise.allSettled(programs);
+  return Promise.all(programs);
+}
