@@ -23,7 +23,8 @@ const results = await withTestbeds(async (open) => {
   return finished;
 });
 const targets = results.flatMap((result) => result.targets);
-if (targets.length === 0 && results.every(({ tables }) => tables.length === 0))
-  refuse("These flags leave nothing to measure.");
-const summary = `${targets.filter(({ ok }) => ok).length} of ${targets.length} targets are met.`;
-report(targets, [...results.flatMap(({ tables }) => tables), summary, tableOf(targets)].join("\n\n"));
+const sections = results.flatMap(({ tables }) => tables);
+if (targets.length > 0)
+  sections.push(`${targets.filter(({ ok }) => ok).length} of ${targets.length} targets are met.`, tableOf(targets));
+if (sections.length === 0) refuse("These flags leave nothing to measure.");
+report(targets, sections.join("\n\n"));
