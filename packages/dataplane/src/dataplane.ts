@@ -13,6 +13,7 @@ import { PegasusControl, type PegasusControlOptions } from "./pegasus-control.ts
 import { addressesByService } from "./planning/host-links.ts";
 import { usesDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
+import { BulkYield } from "./qos/bulk-yield.ts";
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
 import { observeKernel } from "./reconcile/observed.ts";
 import { type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
@@ -57,6 +58,7 @@ export class Dataplane {
   readonly #twins: TwinWatch;
   readonly #stored: StoredPlan;
   /** The plan in force. */
+  readonly #bulkYield: BulkYield;
   #plan = EMPTY_PLAN;
   readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
@@ -91,6 +93,7 @@ export class Dataplane {
     });
     const { uplinks } = options;
     this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within: inner?.within ?? HERE, tunnel });
+    this.#bulkYield = new BulkYield(inner?.within ?? HERE, (peers) => this.pegasus.running?.yieldToward?.(peers));
     this.observer = new Observer(options);
     this.modules = new KernelModules(options.runner);
     this.#leases = new LeasedAddresses({
@@ -151,7 +154,10 @@ export class Dataplane {
       this.#options.onKernelReady?.();
       await this.pegasus.start({
         onExits: () => void this.#applyAgain("exits"),
-        onLinks: (samples) => this.lossRepair?.noteLinks(samples),
+        onLinks: (samples) => {
+          this.lossRepair?.noteLinks(samples);
+          this.#bulkYield.noteLinks(samples);
+        },
         onFormerWorkerEnded: () => void this.#tick(),
       });
     };
@@ -239,6 +245,7 @@ export class Dataplane {
     // The interface still needs its address while the client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
     const report = await this.#applyKernel(plan, startPegasus);
+    this.#bulkYield.follow(plan);
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
     this.#tunnels.schedulePoll();
     const observation = await this.#observationOf(report);

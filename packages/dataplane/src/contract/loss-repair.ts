@@ -27,5 +27,7 @@ export const linkSampleSchema = z.object({
   baseMs: z.number().min(0),
   /** Whether it had more to send than the path took. */
   isBacklogged: z.boolean(),
+  /** Whether it carried data of an interactive flow. */
+  isInteractive: z.boolean().optional(),
 });
 export type LinkSample = z.infer<typeof linkSampleSchema>;

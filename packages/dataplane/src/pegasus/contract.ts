@@ -168,6 +168,8 @@ export interface Pegasus {
   takeUse(): readonly LimitedUse[];
   /** Changes the rate limit of a service, in bits per second, until the next plan. */
   setRate(service: ServiceEnd, bitsPerSecond: number): void;
+  /** For the next few seconds, bulk data toward the peers with these certificates keeps the path's queue short. */
+  yieldToward?(fingerprints: readonly string[]): void;
   /**
    * Ends the control of the workers. They continue for half a minute. If the next data plane starts within this time,
    * it takes the new flows, and the open ones end by themselves. If open flows may not outlive this data plane, it does

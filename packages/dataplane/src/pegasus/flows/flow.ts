@@ -84,6 +84,8 @@ const BULK_BYTES_PER_MS = 100;
 const SHORT_MESSAGE_BYTES = 4 * 1024;
 /** A burst ends if the flow has had nothing to send for half a round trip, or for this long: its sender has waited for a request. */
 const PAUSE_MS = 30;
+/** The small writes of a flow that was bulk within this time belong to its transfer. */
+const AFTER_BULK_MS = 5000;
 
 /** A flow on a mux. The mux calls the methods that are not in {@link Flow}. */
 export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
@@ -111,6 +113,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Size of the current burst. */
   #burstBytes = 0;
   #burstAt = 0;
+  #bulkAt = Number.NEGATIVE_INFINITY;
   /** Offset up to which the handler has received all data. */
   #receivedBytes = 0;
   /** Offset at which the other side ended its direction. */
@@ -171,6 +174,11 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Whether the flow may use a message channel. Its first bytes must stay behind its OPEN or ACCEPT. */
   get hasShortMessage(): boolean {
     return this.#isKnownToPeer && this.#sentBytes > 0 && this.#burstBytes + this.#queuedBytes <= SHORT_MESSAGE_BYTES;
+  }
+
+  /** Whether the data that the flow has sent last is likely to have somebody waiting for it. */
+  get isInteractive(): boolean {
+    return this.#sentBytes > 0 && this.#burstAt - this.#bulkAt > AFTER_BULK_MS;
   }
 
   get sentBytes(): number {
@@ -273,6 +281,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const now = this.#mux.nowMs();
     this.#burstBytes = Math.max(0, this.#burstBytes - (now - this.#burstAt) * BULK_BYTES_PER_MS) + most;
     this.#burstAt = now;
+    if (this.isBulk) this.#bulkAt = now;
   }
 
   finSent(): void {

@@ -23,6 +23,8 @@ export interface PeerLink extends ByteSink {
   readonly writeBytes: number;
   /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
+  /** Called after a write with data of an interactive flow. */
+  noteInteractive?(): void;
   write(bytes: Buffer, written?: () => void): void;
   /** Ends this side's direction after the written bytes. */
   end(): void;
@@ -87,6 +89,10 @@ export class Lane implements MuxChannel {
 
   write(pieces: readonly Buffer[], bytes: number): void {
     this.channel.write(pieces, bytes);
+  }
+
+  noteInteractive(): void {
+    (this.carrier ?? this).link?.noteInteractive?.();
   }
 
   /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */

@@ -23,6 +23,8 @@ export interface MuxChannel {
   readonly writeBytes: number;
   /** Copies the pieces and sends them in order. `bytes` is their total length. */
   write(pieces: readonly Buffer[], bytes: number): void;
+  /** Called after a write with data of an interactive flow. */
+  noteInteractive?(): void;
 }
 
 export interface SchedulerOptions {
@@ -208,6 +210,7 @@ export class Scheduler {
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
     for (const flow of served) {
+      if (flow.isInteractive) channel.noteInteractive?.();
       flow.notifyWritable();
       if (flow.waitsIn !== undefined && flow.waitsIn !== flows) this.wake(flow);
     }

@@ -30,6 +30,9 @@ export const linkKeepAliveMs = 5000;
 /** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
 export const linkUserTimeoutMs = 8000;
 export const adaptLinkEveryMs = 10;
+/** Bulk data yields to interactive traffic for this long after the parent has asked for it. */
+export const yieldForMs = 3000;
+export const pollFlightEveryMs = 4;
 export const idleLinksMs = 60_000;
 export const closingLinksPollMs = 500;
 

@@ -20,6 +20,7 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
+import type { FlightSample } from "./flight-meter.ts";
 import { fdOf } from "./node-internals.ts";
 import type { PathModel, PathSample } from "./rate-limit.ts";
 
@@ -180,14 +181,12 @@ const BBR_INFO_BYTES = 20;
 const BBR_UNIT_GAIN = 256;
 
 /** The kernel's measurements of a connection. */
-export interface PathMeasure extends PathSample {
+export interface PathMeasure extends PathSample, FlightSample {
   /** The rate at which the kernel sends now. */
   readonly bytesPerMs: number;
   /** Whether the other side has acknowledged everything. */
   readonly isIdle: boolean;
-  readonly leastRoundTripMs: number;
   readonly unsentBytes: number;
-  readonly segmentBytes: number;
   /** The time since the last data was sent, and the retransmission timeout. */
   readonly silentMs: number;
   readonly timeoutMs: number;
@@ -203,6 +202,7 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   if (fd === undefined) return undefined;
   infoLength.writeUInt32LE(info.length);
   if (libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, infoLength) !== 0) return undefined;
+  const notOnPath = info.readUInt32LE(SACKED_AT) + info.readUInt32LE(LOST_AT) - info.readUInt32LE(RETRANSMITTING_AT);
   return {
     roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
@@ -212,6 +212,10 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
     leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
     unsentBytes: info.readUInt32LE(NOTSENT_AT),
     segmentBytes: info.readUInt32LE(MSS_AT),
+    inFlightBytes: (info.readUInt32LE(UNACKED_AT) - notOnPath) * info.readUInt32LE(MSS_AT),
+    sentBytes: info.readUIntLE(BYTES_SENT_AT, 6) - info.readUIntLE(BYTES_RESENT_AT, 6),
+    acknowledgedBytes: info.readUIntLE(BYTES_ACKED_AT, 6),
+    deliveredSegments: info.readUInt32LE(DELIVERED_AT),
     silentMs: info.readUInt32LE(LAST_SENT_AT),
     timeoutMs: info.readUInt32LE(RTO_AT) / 1000,
     receivedOutOfOrder: info.readUInt32LE(OUT_OF_ORDER_AT),
@@ -228,15 +232,21 @@ const infoLength = Buffer.alloc(4);
 const RTO_AT = 8;
 const MSS_AT = 16;
 const UNACKED_AT = 24;
+const SACKED_AT = 28;
 const LOST_AT = 32;
+const RETRANSMITTING_AT = 36;
 const LAST_SENT_AT = 44;
 const RTT_AT = 68;
 const RESENT_AT = 100;
 const PACING_AT = 104;
+const BYTES_ACKED_AT = 120;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
 const DELIVERY_AT = 160;
+const DELIVERED_AT = 192;
+const BYTES_SENT_AT = 200;
+const BYTES_RESENT_AT = 208;
 const OUT_OF_ORDER_AT = 224;
 
 const AF_INET = 2;

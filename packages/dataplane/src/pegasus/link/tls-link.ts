@@ -6,6 +6,7 @@ import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { LinkHandlers } from "../peers/network.ts";
 import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
+import { FlightGate } from "./flight-gate.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { RateLimit } from "./rate-limit.ts";
 import {
@@ -42,6 +43,11 @@ export function takeLinkSamples(): LinkSample[] {
   return [...busyLinks].flatMap((link) => link.takeSample() ?? []);
 }
 
+/** Makes the busy bulk links to the peers with these certificates keep the path's queue short, for the next few seconds. */
+export function yieldToward(fingerprints: readonly string[]): void {
+  for (const link of busyLinks) if (fingerprints.includes(link.fingerprint)) link.yieldToInteractive();
+}
+
 export interface LinkOptions extends LinkHandlers {
   readonly socket: TLSSocket;
   /** Of the certificate that the other side proved. */
@@ -63,13 +69,14 @@ export class TlsLink implements PeerLink {
   #writeBytes = MIN_UNSENT_BYTES / 2;
   #adaptedAt = 0;
   readonly #rateLimit = new RateLimit();
+  readonly #gate = new FlightGate(() => measurePath(this.#socket));
   /** Runs while the rate is limited. */
   #limitTimer: NodeJS.Timeout | undefined;
   /** Present if the link carries small flows. */
   #bursts: BurstAllowance | undefined;
   #leastRoundTripMs = 0;
   /** Since the last sample: the bytes written, and whether some had to wait. And the kernel's count of retransmissions then. */
-  #sampled = { bytes: 0, isBacklogged: false, resent: 0 };
+  #sampled = { bytes: 0, isBacklogged: false, isInteractive: false, resent: 0 };
   #isClosed = false;
 
   /** Takes over an authenticated socket that nothing has read from yet. */
@@ -103,17 +110,17 @@ export class TlsLink implements PeerLink {
 
   /** The most bytes to write now. What waits in the kernel delays all flows that come after it. */
   get writeBytes(): number {
-    return this.#writeBytes;
+    return Math.min(this.#writeBytes, this.#gate.roomBytes);
   }
 
-  /** Calls `written` when the kernel has accepted the bytes, which must not change before. */
+  /** Calls `written` when the link takes the next write. The bytes must not change before. */
   write(bytes: Buffer, written: () => void = () => {}): void {
     if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt();
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
     const write = (): boolean =>
       this.#socket.write(bytes, (error) => {
-        if (!error) written();
+        if (!error) this.#gate.pass(written);
       });
     const path = this.#bursts && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
     if (path && this.#bursts?.take(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
@@ -125,19 +132,32 @@ export class TlsLink implements PeerLink {
     setPriority(this.#socket, SMALL_FLOWS_PRIORITY);
   }
 
+  noteInteractive(): void {
+    this.#sampled.isInteractive = true;
+  }
+
+  yieldToInteractive(): void {
+    if (this.#bursts === undefined) this.#gate.activate();
+  }
+
   /** Undefined if the kernel knows nothing of the path. */
   takeSample(): LinkSample | undefined {
     const path = this.localAddress === "127.0.0.1" ? undefined : measurePath(this.#socket);
     if (path?.isIdle !== false) busyLinks.delete(this);
     if (path === undefined || this.remoteAddress === undefined) return undefined;
-    const { bytes, isBacklogged, resent } = this.#sampled;
-    this.#sampled = { bytes: 0, isBacklogged: false, resent: path.segments.resent };
+    const { bytes, isBacklogged, isInteractive, resent } = this.#sampled;
+    this.#sampled = { bytes: 0, isBacklogged: false, isInteractive: false, resent: path.segments.resent };
     return {
-      ...{ fingerprint: this.fingerprint, address: this.remoteAddress.replace(/%.*/, ""), bytes },
-      ...{ roundTripMs: path.roundTripMs, baseMs: path.leastRoundTripMs, segmentBytes: path.segmentBytes },
+      fingerprint: this.fingerprint,
+      address: this.remoteAddress.replace(/%.*/, ""),
+      bytes,
+      roundTripMs: path.roundTripMs,
+      baseMs: path.leastRoundTripMs,
+      segmentBytes: path.segmentBytes,
       carriesSmallFlows: this.#bursts !== undefined,
       resent: Math.max(0, path.segments.resent - resent),
-      isBacklogged: isBacklogged || path.unsentBytes > 0,
+      isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#gate.isHolding,
+      isInteractive,
     };
   }
 

@@ -66,6 +66,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     counters: async () => ({ ...(await pool.counters()), flowsAtMost: flows }),
     takeUse: () => pool.takeUse(),
     setRate: (service, bitsPerSecond) => pool.setRate(service, bitsPerSecond),
+    yieldToward: (fingerprints) => pool.yieldToward(fingerprints),
     leave: async (drainMs) => (options.drainLimitMs === 0 ? pool.stop(drainMs) : pool.leave()),
     probe: (peerId, request, limitMs) => pool.probe(peerId, request, limitMs),
     stop: (drainMs) => pool.stop(drainMs),

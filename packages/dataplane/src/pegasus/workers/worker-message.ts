@@ -39,6 +39,7 @@ export type ToWorker =
       readonly limitMs: number;
     }
   | { readonly type: "rates"; readonly rates: readonly ServiceRate[] }
+  | { readonly type: "yield"; readonly fingerprints: readonly string[] }
   | { readonly type: "stop"; readonly drainMs: number };
 
 /** The rate at which a worker may send a service's bytes into its links. */

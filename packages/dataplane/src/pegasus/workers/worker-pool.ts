@@ -103,6 +103,10 @@ export class WorkerPool {
     this.#limits.setRate(service, bitsPerSecond);
   }
 
+  yieldToward(fingerprints: readonly string[]): void {
+    for (const worker of this.#running()) worker.yieldToward(fingerprints);
+  }
+
   /** @throws Error with the reason if no worker can take flows */
   async counters(): Promise<PegasusCounters> {
     if (this.#slots.every(({ fault }) => fault !== undefined))

@@ -158,6 +158,10 @@ export class WorkerProcess {
     this.#send({ type: "rates", rates });
   }
 
+  yieldToward(fingerprints: readonly string[]): void {
+    this.#send({ type: "yield", fingerprints });
+  }
+
   notifyFormerWorkersEnded(): void {
     this.#send({ type: "former_workers_ended" });
   }

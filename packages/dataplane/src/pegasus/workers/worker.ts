@@ -12,7 +12,7 @@ import { buffers } from "../flows/buffer-pool.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
 import { checkTransparent } from "../link/socket.ts";
-import { takeLinkSamples } from "../link/tls-link.ts";
+import { takeLinkSamples, yieldToward } from "../link/tls-link.ts";
 import { DataPath } from "./data-path.ts";
 import { Successors, type ToFormerWorker } from "./successor.ts";
 import { HOST_NAMESPACE_FD, PACKET_LOG_FD, SUCCESSOR_FD } from "./worker-command.ts";
@@ -124,6 +124,9 @@ function receive(message: ToWorker): void {
       return;
     case "rates":
       path?.setRates(message.rates);
+      return;
+    case "yield":
+      yieldToward(message.fingerprints);
       return;
     case "count":
       send({ type: "counts", request: message.request, ...(path && { counts: path.counts(message.withLinks) }) });

@@ -1,5 +1,6 @@
 /** What the multiplexer does only in the current link protocol: START, the pool of credit, HOLD and message channels. */
 import { describe, expect, test } from "vitest";
+import type { MuxFlow } from "../../../../src/pegasus/flows/flow.ts";
 import {
   encodeDataHeader,
   encodeReturn,
@@ -130,4 +131,15 @@ describe("message channels", () => {
   test("carry no bursts over 4 KiB", () => {
     expect(new Set(channelsOf(5000).flat())).toEqual(new Set([0]));
   });
+});
+
+test("short messages count as interactive, but the end of a transfer does not", () => {
+  const pair = createPair({ channels: 2 });
+  const shell = pair.open().exit.flow as MuxFlow;
+  const download = pair.open().exit.flow as MuxFlow;
+  download.write(filled(200_000));
+  pair.run();
+  for (const flow of [shell, download]) flow.write(filled(100));
+  pair.run();
+  expect({ shell: shell.isInteractive, download: download.isInteractive }).toEqual({ shell: true, download: false });
 });

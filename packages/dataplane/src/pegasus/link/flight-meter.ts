@@ -1,0 +1,106 @@
+/** Derives a link's round trip, delivery rate and stalls from the kernel's counters, which are polled every few milliseconds. Pure. */
+
+/** The kernel's counters of a connection. */
+export interface FlightSample {
+  /** The smoothed round trip, and the least one. */
+  readonly roundTripMs: number;
+  readonly leastRoundTripMs: number;
+  readonly segmentBytes: number;
+  /** The bytes that are on the path: sent, and neither acknowledged nor lost. */
+  readonly inFlightBytes: number;
+  /** Positions in the stream. */
+  readonly sentBytes: number;
+  readonly acknowledgedBytes: number;
+  /** The segments that have arrived, also behind a lost one. The counter has 32 bits. */
+  readonly deliveredSegments: number;
+}
+
+export interface FlightReading {
+  readonly roundTripMs: number;
+  /** Since the previous sample. */
+  readonly deliveredBytes: number;
+  /** The mean of the last few round trips. Undefined until the samples span that time. */
+  readonly bytesPerMs: number | undefined;
+  /** The longest recent time by which the path paused for more than a round trip. It fades within seconds. */
+  readonly stallMs: number;
+}
+
+const RATE_SPAN = { roundTrips: 3, leastMs: 75 } as const;
+/** A longer stall is an outage, which no queue could bridge. */
+const LONGEST_STALL_MS = 300;
+const STALL_FADES_MS = 3000;
+
+interface Mark {
+  readonly atMs: number;
+  readonly value: number;
+}
+
+export class FlightMeter {
+  /** The positions that are not acknowledged yet, with the times at which they had been sent. */
+  readonly #sent: Mark[] = [];
+  /** The recent counts of delivered segments. */
+  #delivered: Mark[] = [];
+  #previous: Mark | undefined;
+  #latestRoundTripMs = Number.POSITIVE_INFINITY;
+  #progressAtMs: number | undefined;
+  #stallMs = 0;
+  #previousRoundTripMs = Number.POSITIVE_INFINITY;
+
+  /** @param floorMs the round trip without this link's own queue. */
+  read(sample: FlightSample, floorMs: number, nowMs: number): FlightReading {
+    const present = { atMs: nowMs, value: sample.deliveredSegments };
+    const previous = this.#previous ?? present;
+    this.#previous = present;
+    const deliveredBytes = segmentsBetween(previous, present) * sample.segmentBytes;
+
+    this.#stallMs *= Math.exp((previous.atMs - nowMs) / STALL_FADES_MS);
+    if (deliveredBytes > 0) {
+      const stallMs = nowMs - (this.#progressAtMs ?? nowMs) - this.#previousRoundTripMs;
+      this.#stallMs = Math.max(this.#stallMs, Math.min(LONGEST_STALL_MS, stallMs));
+    }
+    if (deliveredBytes > 0 || sample.inFlightBytes === 0) this.#progressAtMs = nowMs;
+    // The link has had nothing to send, so the time until its next delivery is not a stall.
+    if (sample.sentBytes <= sample.acknowledgedBytes) this.#progressAtMs = undefined;
+
+    const roundTripMs = this.#measureRoundTrip(sample, nowMs);
+    this.#previousRoundTripMs = roundTripMs;
+    const segmentsPerMs = this.#measureRate(present, floorMs);
+    return {
+      roundTripMs,
+      deliveredBytes,
+      bytesPerMs: segmentsPerMs === undefined ? undefined : segmentsPerMs * sample.segmentBytes,
+      stallMs: this.#stallMs,
+    };
+  }
+
+  /** Leaves the past out of the rate, because the link has sent less than it could. */
+  restartRate(): void {
+    this.#delivered = [];
+  }
+
+  /**
+   * The kernel's smoothed round trip lags by seconds if few packets flow. The time until a position is acknowledged does not lag,
+   * but a lost packet lengthens it. So the lower of the two counts.
+   */
+  #measureRoundTrip({ sentBytes, acknowledgedBytes, roundTripMs }: FlightSample, nowMs: number): number {
+    while (this.#sent[0] !== undefined && this.#sent[0].value <= acknowledgedBytes) {
+      this.#latestRoundTripMs = nowMs - this.#sent[0].atMs;
+      this.#sent.shift();
+    }
+    if (sentBytes > (this.#sent.at(-1)?.value ?? acknowledgedBytes)) this.#sent.push({ atMs: nowMs, value: sentBytes });
+    return Math.min(roundTripMs, this.#latestRoundTripMs);
+  }
+
+  #measureRate(present: Mark, floorMs: number): number | undefined {
+    const spanMs = Math.max(RATE_SPAN.leastMs, RATE_SPAN.roundTrips * floorMs);
+    const isOld = (mark: Mark | undefined): mark is Mark => mark !== undefined && present.atMs - mark.atMs >= spanMs;
+    this.#delivered.push(present);
+    while (isOld(this.#delivered[1])) this.#delivered.shift();
+    const [first] = this.#delivered;
+    return isOld(first) ? segmentsBetween(first, present) / (present.atMs - first.atMs) : undefined;
+  }
+}
+
+function segmentsBetween(earlier: Mark, later: Mark): number {
+  return (later.value - earlier.value) >>> 0;
+}
