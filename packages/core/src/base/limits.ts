@@ -96,6 +96,17 @@ export const comparedEveryMs = 500;
 export const pingEveryMs = 3 * SECOND_MS;
 /** How often it pings one that another member should notice first. */
 export const backupPingEveryMs = 15 * SECOND_MS;
+/** Of two peers that watch each other, one leaves the pings to the other. It still pings this often, to measure the round trip. */
+export const yieldedPingEveryMs = 30 * SECOND_MS;
+/** How late the other peer's ping may be, beyond a round trip, before the peer that yields sends its own. */
+export const yieldSlackMs = 150;
+/** The silence before a ping on a metered link: to a watched peer, and to any other, so that NATs keep the connection. */
+export const meteredPingAfterMs = 100 * SECOND_MS;
+export const meteredKeepaliveAfterMs = 4 * MINUTE_MS;
+/** The least timeout of such a ping. A mobile modem takes a second or two to wake up. */
+export const meteredPingTimeoutMs = 2 * SECOND_MS;
+/** The shortest time between regular heartbeats on a metered link. */
+export const meteredHeartbeatEveryMs = 15 * MINUTE_MS;
 /** An unanswered ping is repeated after this time. The failure detector gives up after `pingTries` pings. */
 export const pingTimeoutMs = 500;
 export const pingTries = 4;

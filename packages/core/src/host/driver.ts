@@ -46,6 +46,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   call: false,
   answer: false,
   sync: false,
+  probe: false,
   wake: false,
   opened: false,
   dial_failed: false,

@@ -12,7 +12,8 @@ import type { LinkLifecycle } from "./connections/link-lifecycle.ts";
 import type { LinkId } from "./contract/input.ts";
 import type { Gossip } from "./dissemination/gossip.ts";
 import type { Heartbeats } from "./dissemination/heartbeats.ts";
-import { type NodeState, touchesTrust } from "./state/state.ts";
+import type { FailureDetector } from "./failure-detection/failure-detector.ts";
+import { declaresMetered, type NodeState, touchesTrust } from "./state/state.ts";
 
 interface Parts {
   readonly links: LinkLifecycle;
@@ -20,6 +21,7 @@ interface Parts {
   readonly dialer: Dialer;
   readonly heartbeats: Heartbeats;
   readonly gossip: Gossip;
+  readonly failureDetector: FailureDetector;
 }
 
 interface Applied {
@@ -61,6 +63,8 @@ export class AfterApply {
       this.#endPeers();
       this.#parts.activeView.membersChanged();
     }
+    if (records.some(declaresMetered)) this.#parts.activeView.reachabilityChanged();
+    if (records.length > 0) this.#parts.failureDetector.recordsChanged();
     for (const { owner } of records) if (isId("peer", owner)) this.#parts.dialer.changed(owner);
     this.#notify();
     if (!this.#state.isTakingPart())

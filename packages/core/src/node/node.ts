@@ -128,6 +128,7 @@ export class Node implements ClusterNode {
       dialer: this.#dialer,
       heartbeats: this.#heartbeats,
       gossip: this.#gossip,
+      failureDetector: this.#failureDetector,
     });
     new Maintenance(state, this.#apply, this.#own, () => {
       for (const link of state.links.inUse()) this.#antiEntropy.retry(link);
@@ -181,6 +182,9 @@ export class Node implements ClusterNode {
         this.#dialer.changedAll();
         this.#heartbeats.sendAll();
         for (const { peer } of this.#state.links.inUse()) this.#failureDetector.probe(peer);
+        return {};
+      case "probe":
+        this.#failureDetector.probe(input.peer);
         return {};
       case "wake":
         return {};
@@ -290,6 +294,7 @@ export class Node implements ClusterNode {
         this.#receiver.receive(link, message.records);
         return undefined;
       case "ping":
+        this.#failureDetector.handlePing(link);
         this.#heartbeats.handlePing(link, message);
         return undefined;
       case "pong":

@@ -1,6 +1,7 @@
 import * as LIMITS from "../../base/limits.ts";
 import { rejectionOf } from "../../base/rejection.ts";
 import { type Neighbours, neighboursOf, nextDrawAt } from "../../gossip/overlay.ts";
+import type { PeerId } from "../../identity/id.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { LinkLifecycle } from "./link-lifecycle.ts";
@@ -57,11 +58,20 @@ export class ActiveView {
   #choose(): void {
     const { self, now, deadPeers, timers } = this.#state;
     const alive = this.#state.members().filter((peer) => !deadPeers.has(peer));
-    this.#neighbours = neighboursOf(self, alive, now.wall);
+    this.#neighbours = this.#withUnmeteredWatch(neighboursOf(self, alive, now.wall), alive);
     // The wall clock may be set meanwhile.
     const untilNextMs = Math.min(nextDrawAt(alive.length, now.wall) - now.wall, LIMITS.neighboursCheckedEveryMs);
     timers.set(TIMER, untilNextMs, () => this.#choose());
     this.#onChange();
+  }
+
+  /** A metered member pings seldom. So the other members also watch each other as if the metered ones were absent. */
+  #withUnmeteredWatch(neighbours: Neighbours, alive: readonly PeerId[]): Neighbours {
+    const { self, now } = this.#state;
+    const unmetered = alive.filter((peer) => !this.#state.isMetered(peer));
+    if (unmetered.length === alive.length || !unmetered.includes(self)) return neighbours;
+    const pingEveryMs = new Map([...neighbours.pingEveryMs, ...neighboursOf(self, unmetered, now.wall).pingEveryMs]);
+    return { ...neighbours, pingEveryMs };
   }
 }
 

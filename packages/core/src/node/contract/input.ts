@@ -70,6 +70,8 @@ export type Input =
   | { readonly type: "leave" }
   /** Sends heartbeats, asks the linked peers for their hashes, and retries dials now. */
   | { readonly type: "sync" }
+  /** The host has a reason to doubt that a linked peer is alive. The node pings it now. */
+  | { readonly type: "probe"; readonly peer: PeerId }
   /** The monotonic clock reached `wakeAt`. */
   | { readonly type: "wake" };
 

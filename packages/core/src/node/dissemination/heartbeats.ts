@@ -58,7 +58,8 @@ export class Heartbeats {
       ...(link.remoteHost === undefined ? {} : { observed_host: link.remoteHost }),
       hashes: sent.hashes,
     });
-    const delayMs = this.#state.heartbeatEveryMs * (0.9 + 0.2 * this.#state.random());
+    const leastMs = this.#state.isMeteredLink(link) ? LIMITS.meteredHeartbeatEveryMs : 0;
+    const delayMs = Math.max(leastMs, this.#state.heartbeatEveryMs) * (0.9 + 0.2 * this.#state.random());
     timers.set(`${link.id} heartbeat`, delayMs, () => this.#sendRegular(link));
   }
 

@@ -3,8 +3,10 @@ import { rejectionOf } from "../../base/rejection.ts";
 import type { Millis } from "../../base/time.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
+import { DIGEST_GROUPS } from "../../registry/kind.ts";
 import type { ActiveView } from "../connections/active-view.ts";
 import type { LinkLifecycle } from "../connections/link-lifecycle.ts";
+import type { RegistryHashes } from "../contract/view.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { ReachabilityReports } from "./reachability-reports.ts";
@@ -24,11 +26,17 @@ interface Health {
   answerMs: number;
   /** The ping that is not answered yet. */
   ping: Ping | undefined;
+  /** When the other side last answered a ping, and when it last sent one. */
+  answeredAt: Millis;
+  pingedAt: Millis;
+  /** This peer's hashes at its last ping. */
+  askedWith: RegistryHashes | undefined;
 }
 
 /**
  * Pings linked peers: a few of them often (SWIM's probes), all others only if nothing arrives from them, and at once if
  * another member suspects a peer. Closes a link after four unanswered pings, and never deletes anything for it.
+ * If two peers watch each other, the pings of one serve both. A metered link is pinged only after a long silence.
  */
 export class FailureDetector {
   readonly #state: NodeState;
@@ -41,6 +49,9 @@ export class FailureDetector {
       rttMs: undefined,
       answerMs: link.handshakeMs,
       ping: undefined,
+      answeredAt: Number.NEGATIVE_INFINITY,
+      pingedAt: Number.NEGATIVE_INFINITY,
+      askedWith: undefined,
     }),
   );
 
@@ -80,10 +91,21 @@ export class FailureDetector {
     }
   }
 
-  /** Pings a linked peer now, because another member suspects it. */
+  /** Asks for the hashes on metered links soon. Otherwise the status would show a difference until the next rare ping. */
+  recordsChanged(): void {
+    for (const link of this.#state.links.inUse())
+      if (this.#state.isMeteredLink(link) && this.#health.of(link).ping === undefined)
+        this.#checkWithin(link, LIMITS.pingEveryMs);
+  }
+
+  /** Pings a linked peer now, because another member or the host suspects it. */
   probe(peer: PeerId): void {
     const link = this.#state.links.to(peer);
     if (link !== undefined && this.#health.of(link).ping === undefined) this.#ping(link);
+  }
+
+  handlePing(link: Link): void {
+    this.#health.of(link).pingedAt = this.#state.now.monotonic;
   }
 
   handlePong(link: Link, { nonce }: MessageOf<"pong">): void {
@@ -96,7 +118,9 @@ export class FailureDetector {
     // Measured from the last repetition, because earlier ones may be lost (Karn and Partridge, 1987).
     health.answerMs = now - ping.lastAt;
     health.ping = undefined;
-    this.#checkAfter(link, this.#pingEveryMs(link) ?? this.#silenceMs());
+    health.answeredAt = now;
+    const usualMs = this.#pingEveryMs(link) ?? this.#silenceMs();
+    this.#checkAfter(link, this.#state.isMeteredLink(link) ? LIMITS.pingEveryMs : usualMs);
   }
 
   /** `undefined` if this peer does not watch the other. It stands in for a member that has lost it, which may be its only watcher. */
@@ -116,14 +140,32 @@ export class FailureDetector {
   /** Pings the peer, or ends its link if it is silent. */
   #check(link: Link, lateMs: number): void {
     const { heardAt, ping, rttMs } = this.#health.of(link);
-    const quietMs = this.#state.now.monotonic - heardAt;
-    const isWatched = this.#pingEveryMs(link) !== undefined || rttMs === undefined;
+    const waitMs = ping === undefined && rttMs !== undefined ? this.#nextPingAt(link) - this.#state.now.monotonic : 0;
     // If this node runs late, replies may still be queued.
     const isSilent = ping !== undefined && ping.tries >= LIMITS.pingTries && heardAt <= ping.lastAt;
     if (isSilent && lateMs <= LIMITS.pingTimeoutMs) this.#end(link);
-    else if (ping === undefined && !isWatched && quietMs < this.#silenceMs())
-      this.#checkAfter(link, this.#silenceMs() - quietMs);
+    else if (waitMs > 0) this.#checkAfter(link, waitMs);
     else this.#ping(link);
+  }
+
+  /** When a link whose last ping was answered needs the next one. Any past instant means now. */
+  #nextPingAt(link: Link): Millis {
+    const { self, registry, now } = this.#state;
+    const { heardAt, pingedAt, answeredAt, askedWith, rttMs = 0 } = this.#health.of(link);
+    const everyMs = this.#pingEveryMs(link);
+    // Without this order, both sides would ping at the same moment.
+    const yields = self > link.peer;
+    const isSame = (hashes: RegistryHashes | undefined): boolean =>
+      DIGEST_GROUPS.every((group) => hashes?.[group] === registry.hashes[group]);
+    if (this.#state.isMeteredLink(link)) {
+      if (!isSame(link.heartbeat?.hashes) && !isSame(askedWith)) return now.monotonic;
+      const silenceMs = everyMs === undefined ? LIMITS.meteredKeepaliveAfterMs : LIMITS.meteredPingAfterMs;
+      return heardAt + silenceMs + (yields ? LIMITS.pingEveryMs : 0);
+    }
+    if (everyMs === undefined) return heardAt + this.#silenceMs();
+    // Only an answer brings the other side's hashes.
+    if (!yields || !isSame(link.heartbeat?.hashes)) return now.monotonic;
+    return Math.min(pingedAt + everyMs + rttMs + LIMITS.yieldSlackMs, answeredAt + LIMITS.yieldedPingEveryMs);
   }
 
   #end(link: Link): void {
@@ -139,8 +181,12 @@ export class FailureDetector {
       health.ping = { nonce: this.#state.randomText(), firstAt: now, lastAt: now, tries: 1 };
     else Object.assign(health.ping, { lastAt: now, tries: health.ping.tries + 1 });
     this.#state.outbox.send(link.id, { type: "ping", nonce: health.ping.nonce });
+    const isMetered = this.#state.isMeteredLink(link);
+    if (isMetered) health.askedWith = this.#state.registry.hashes;
+    const mayBeAsleep = isMetered && now - health.heardAt >= LIMITS.meteredPingAfterMs;
+    const leastMs = mayBeAsleep ? LIMITS.meteredPingTimeoutMs : LIMITS.pingTimeoutMs;
     // A slow peer gets more time.
-    this.#checkAfter(link, Math.max(LIMITS.pingTimeoutMs, 4 * Math.min(health.answerMs, LIMITS.slowestAnswerMs)));
+    this.#checkAfter(link, Math.max(leastMs, 4 * Math.min(health.answerMs, LIMITS.slowestAnswerMs)));
   }
 
   /** After this long without a message a peer is pinged. Two heartbeats may be lost. */

@@ -230,6 +230,17 @@ export class NodeState {
     this.#authority = undefined;
   }
 
+  /** True if the peer's record says that its site pays for each byte. */
+  isMetered(peer: PeerId): boolean {
+    const record = this.registry.get("peer", peer, peer);
+    return record !== undefined && declaresMetered(record);
+  }
+
+  /** True if either end of the link is metered. */
+  isMeteredLink({ peer }: Link): boolean {
+    return this.isMetered(this.self) || this.isMetered(peer);
+  }
+
   /** True if the key was verified to be this owner's, and accepted. */
   isKeyOf(owner: OwnerId, publicKey: string): boolean {
     return this.keyByOwner.get(owner) === publicKey;
@@ -256,6 +267,11 @@ export class NodeState {
 function firstTimeOf({ stored, startedAt }: NodeOptions): Millis {
   const latest = stored.records.reduce((version, record) => Math.max(version, record.version), 0);
   return latest === 0 ? startedAt.wall : Math.min(startedAt.wall, versionAt(latest));
+}
+
+/** True for the record of a metered peer. */
+export function declaresMetered(record: SignedRecord): boolean {
+  return record.kind === "peer" && !isTombstone(record) && record.body.is_metered === true;
 }
 
 /** True for records that affect who is a member or who may decide. */
