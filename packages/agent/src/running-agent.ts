@@ -32,6 +32,7 @@ import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
 import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
+import { watchMeteredPeers } from "./peer/metered-peers.ts";
 import { historyPath, ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
@@ -142,6 +143,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
     reportStates(peer, dependencies, tickets);
+    watchMeteredPeers(peer, clock);
     peer.start();
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
   };

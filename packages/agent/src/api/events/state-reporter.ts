@@ -4,6 +4,7 @@ import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { hasMeteredPath } from "../../peer/metered-peers.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
 import { entryOf } from "../../problems/catalog.ts";
@@ -28,8 +29,9 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
       const report = ticketReport(peer, tickets, clock.now());
       return held === undefined && report.tickets.length === 0 ? undefined : report;
     });
+  const downSinceByPeer = new Map<PeerId, number>();
   keepRecord(peer, clock, STATE_REPORT, (held) => {
-    const report = currentReport(peer);
+    const report = currentReport(peer, peersWithoutAgent(peer, downSinceByPeer, clock.now()));
     const { newest, problems, faults = [], networks = {}, without_agent } = report;
     const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(
       ({ length }) => length === 0,
@@ -97,23 +99,37 @@ function keepRecord(
   return schedule;
 }
 
-function currentReport(peer: LocalPeer): StateReport {
+function currentReport(peer: LocalPeer, withoutAgent: readonly PeerId[]): StateReport {
   const stateById = new Map<string, EndState>();
   for (const record of liveServices(peer)) {
     const { local_role, state, reason } = liveState(peer, record);
     if (local_role !== "none") stateById.set(record.id, { state, reason });
   }
+  const faults = ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note" && !entryOf(code).isOfCluster);
+  const site = { faults, networks: ownNetworkStates(peer) };
+  return stateReportOf(stateById, withoutAgent, ownProblems(peer), site);
+}
+
+/**
+ * The peers that are down, although their data planes still answer.
+ * @param downSinceByPeer since when each metered peer is down, by the wall clock. This function updates it.
+ */
+function peersWithoutAgent(peer: LocalPeer, downSinceByPeer: Map<PeerId, number>, now: number): PeerId[] {
   const probedAtByPeer = new Map<PeerId, string>();
   for (const { service_id, peer_id } of peer.dataplane.planned) {
     const { state, probed_at } = peer.dataplane.observationOf(service_id) ?? {};
     if (state === "active" && probed_at !== undefined) probedAtByPeer.set(peer_id as PeerId, probed_at);
   }
-  const withoutAgent = [...probedAtByPeer].filter(([id, probedAt]) => {
+  const known = new Map(downSinceByPeer);
+  downSinceByPeer.clear();
+  const outlived: PeerId[] = [];
+  for (const [id, probedAt] of probedAtByPeer) {
     const view = peer.node.peers.get(id);
-    if (view?.lastSeenAt === undefined || !isDown(view)) return false;
-    return (msFromRfc3339(probedAt) ?? 0) > view.lastSeenAt + OUTLIVED_MS;
-  });
-  const faults = ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note" && !entryOf(code).isOfCluster);
-  const site = { faults, networks: ownNetworkStates(peer) };
-  return stateReportOf(stateById, withoutAgent.map(([id]) => id).sort(), ownProblems(peer), site);
+    if (view?.lastSeenAt === undefined || !isDown(view)) continue;
+    // The agent of a metered peer may have run for minutes after its last message.
+    if (hasMeteredPath(peer, id)) downSinceByPeer.set(id, known.get(id) ?? now);
+    const goneAt = downSinceByPeer.get(id) ?? view.lastSeenAt;
+    if ((msFromRfc3339(probedAt) ?? 0) > goneAt + OUTLIVED_MS) outlived.push(id);
+  }
+  return outlived.sort();
 }
