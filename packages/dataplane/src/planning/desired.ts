@@ -89,6 +89,8 @@ export interface DesiredTunnelPeer {
   /** The peer's alternative endpoints. */
   readonly alternatives?: readonly { readonly address: string; readonly port: number }[];
   readonly overlayAddress: string;
+  /** Present if the path is metered: `here` if this site pays for it, otherwise `there`. */
+  readonly metered?: "here" | "there";
 }
 
 export type DesiredLink = DesiredVxlan | DesiredMacvlan | DesiredVeth | DesiredGivenLink;

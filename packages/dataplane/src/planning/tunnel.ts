@@ -59,13 +59,18 @@ export function tunnelledPeers(
   const faults: ServiceFault[] = [];
   for (const peerId of [...new Set(live.map((service) => service.peer_id))].sort()) {
     const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), hostInfo, config, peerIdByVni);
-    if (typeof found !== "string") peers.push(found);
+    if (typeof found !== "string") peers.push({ ...found, ...meteredEnd(plan, peersById.get(peerId)) });
     else {
       const own = live.filter((service) => service.peer_id === peerId);
       faults.push(...own.map((service) => ({ serviceId: service.service_id, part: "tunnel" as const, reason: found })));
     }
   }
   return { peers, faults };
+}
+
+function meteredEnd(plan: NetworkPlan, peer: PlanPeer | undefined): Pick<DesiredTunnelPeer, "metered"> {
+  if (plan.is_metered === true) return { metered: "here" };
+  return peer?.is_metered === true ? { metered: "there" } : {};
 }
 
 export interface TunnelParts {

@@ -13,7 +13,8 @@ import {
  * direct path, and WireGuard moves there by itself.
  *
  * If many peers do not answer, they take turns. A peer that waits for its turn is absent: WireGuard accepts its handshake, and sends
- * it nothing but traffic. A handshake, traffic or a link gives it a turn at once.
+ * it nothing but traffic. A handshake, traffic or a link gives it a turn at once. A silent peer on a metered path is also absent
+ * for a minute between its turns.
  */
 
 interface Search {
@@ -28,6 +29,11 @@ interface Search {
   /** Whether this search may try all endpoints, although many peers do not answer. */
   hasTurn: boolean;
   activity: Activity | undefined;
+  isMetered: boolean;
+  /** How often all endpoints have failed since the peer last answered. */
+  failedRounds: number;
+  /** An absent peer gets no turn before this time, unless it shows a sign of life. */
+  restsUntil: number;
 }
 
 interface Activity {
@@ -40,7 +46,12 @@ interface Activity {
 
 /** The number of searches that run all the time. */
 export const MAX_SEARCHES = 16;
-const DIRECT_MS = 1_000;
+/**
+ * The time for a handshake at a direct endpoint, by the number of failed rounds. A loaded mobile path has round trips of seconds.
+ * More time would not help, because WireGuard replaces its handshake after five seconds.
+ */
+const DIRECT_MS = [1_000, 2_500, 5_000] as const;
+const METERED_REST_MS = 60_000;
 /** The links may still have to be dialled. */
 const OVER_LINKS_MS = 6_000;
 const SEARCH_MS = 25_000;
@@ -71,6 +82,8 @@ export class EndpointSearch {
         this.#searchByPeer.set(peer.peerId, begin(endpoints, now, known));
         this.#absent.delete(peer.peerId);
       } else if (now - known.begunAt > SEARCH_MS && this.#absent.size === 0) known.begunAt = now;
+      const search = this.#searchByPeer.get(peer.peerId);
+      if (search !== undefined) search.isMetered = peer.metered !== undefined;
     }
   }
 
@@ -119,12 +132,15 @@ export class EndpointSearch {
     const unanswered = [...this.#searchByPeer.values()].filter(({ isSettled }) => !isSettled).length;
     for (const [peerId, search] of due) {
       search.at = (search.at + 1) % search.endpoints.length;
-      if (unanswered <= MAX_SEARCHES || (search.hasTurn && search.at > 0)) continue;
-      Object.assign(search, { at: 0, hasTurn: false });
+      if (search.at === 0) search.failedRounds += 1;
+      const rests = search.isMetered && search.at === 0 && search.failedRounds > DIRECT_MS.length;
+      if (!rests && (unanswered <= MAX_SEARCHES || (search.hasTurn && search.at > 0))) continue;
+      Object.assign(search, { at: 0, hasTurn: false, restsUntil: rests ? now + METERED_REST_MS : 0 });
       this.#absent.add(peerId);
     }
     const free = Math.max(0, MAX_SEARCHES - (unanswered - this.#absent.size));
-    for (const peerId of [...this.#absent].slice(0, free)) this.#resume(peerId, now, Number.NEGATIVE_INFINITY);
+    const rested = [...this.#absent].filter((peerId) => now >= (this.#searchByPeer.get(peerId)?.restsUntil ?? 0));
+    for (const peerId of rested.slice(0, free)) this.#resume(peerId, now, Number.NEGATIVE_INFINITY);
     return moved;
   }
 
@@ -150,21 +166,40 @@ function evaluate(
   const wasSettled = search.isSettled;
   search.isSettled = isAnswering(search, status, now);
   if (wasSettled && !search.isSettled) Object.assign(search, { begunAt: now, hasTurn: false });
-  if (search.isSettled) return "stay";
+  if (search.isSettled) {
+    search.failedRounds = 0;
+    return "stay";
+  }
   const chosen = search.endpoints[search.at];
   const endpoint = chosen && endpointText(chosen);
-  if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : DIRECT_MS)) return "stay";
+  if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : directMs(search, status))) return "stay";
   Object.assign(search, { chosenAt: now, activity: undefined });
   // If WireGuard has left the chosen endpoint for another, the other endpoint is the silent one.
   return wasSettled && status?.endpoint !== endpoint ? "again" : "next";
+}
+
+/** If the peer has sent a handshake message, the path works and is only slow. */
+function directMs({ failedRounds }: Search, status: WireguardPeerStatus | undefined): number {
+  const isShakingHands = status !== undefined && status.handshakeAt === undefined && status.bytesIn > 0;
+  return (isShakingHands ? undefined : DIRECT_MS[failedRounds]) ?? Math.max(...DIRECT_MS);
 }
 
 function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Search | undefined): Search {
   const current = known?.endpoints[known.at];
   // A peer that answers keeps its endpoint.
   const at = known?.isSettled === true && current !== undefined ? endpoints.findIndex(isSame(current)) : -1;
-  const state = { at: Math.max(0, at), isSettled: at >= 0, hasTurn: known !== undefined };
-  return { endpoints, chosenAt: now, begunAt: now, activity: undefined, ...state };
+  return {
+    endpoints,
+    at: Math.max(0, at),
+    chosenAt: now,
+    begunAt: now,
+    isSettled: at >= 0,
+    hasTurn: known !== undefined,
+    activity: undefined,
+    isMetered: false,
+    failedRounds: 0,
+    restsUntil: 0,
+  };
 }
 
 const isSame = (a: WireguardEndpoint) => (b: WireguardEndpoint) => endpointText(a) === endpointText(b);
@@ -178,7 +213,9 @@ function inOrder({ endpoint, alternatives = [] }: DesiredTunnelPeer): WireguardE
 
 /** Whether a session exists and data that was sent over it is answered. */
 function isAnswering(search: Search, status: WireguardPeerStatus | undefined, now: number): boolean {
-  if (status?.handshakeAt === undefined || now - status.handshakeAt >= HANDSHAKE_FRESH_MS) return false;
+  if (status?.handshakeAt === undefined) return false;
+  // WireGuard renews a session only when it has something to send, which is rare on an idle metered path.
+  if (!search.isMetered && now - status.handshakeAt >= HANDSHAKE_FRESH_MS) return false;
   const { bytesIn, bytesOut } = status;
   const before = search.activity;
   const hasReceived = before === undefined || bytesIn !== before.bytesIn;

@@ -1,12 +1,35 @@
 import { INNER_MTUS } from "../planning/tunnel.ts";
+import type { WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Finds the largest packet that passes the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer returns each probe.
- * A small probe shows whether the path works at all. Pure: the caller sends the probes and tells the time.
+ * A small probe shows whether the path works at all. The large ones cost ten times as much, so they follow the traffic that needs
+ * them. Pure: the caller sends the probes and tells the time.
  */
 
+/** The intervals between the probes of a path without traffic, in milliseconds. */
+export interface IdlePace {
+  readonly smallMs: number;
+  readonly largeMs: number;
+}
+
 const ANSWER_MS = 1_000;
+/** While traffic flows. */
 const PROBE_EVERY_MS = 15_000;
+const HOUR_MS = 3_600_000;
+
+export const IDLE_PACES = {
+  /** `largeMs` is the PMTU_RAISE_TIMER of RFC 8899. */
+  usual: { smallMs: PROBE_EVERY_MS, largeMs: 600_000 },
+  metered: { smallMs: 105_000, largeMs: 12 * HOUR_MS },
+  /** The links have their own keepalives. */
+  meteredOverLinks: { smallMs: 900_000, largeMs: 12 * HOUR_MS },
+} as const satisfies Record<string, IdlePace>;
+
+/** Less traffic than this cannot contain a packet that the MTU decides about. */
+const LARGE_BYTES = Math.min(...INNER_MTUS);
+/** After this many rounds without any answer, the rounds have large probes. The endpoint search counts the unanswered bytes. */
+const LARGE_AFTER_SILENCES = 2;
 /** After this many rounds in which only smaller probes came back, the MTU is lowered. */
 const MAX_LOSSES = 3;
 /** After this many rounds without any answer, the path counts as dead, and the rounds slow down. */
@@ -26,8 +49,15 @@ export class PathMtu {
   mtu: number = INNER_MTUS[0];
   /** When to call {@link advance}. */
   dueAt = 0;
+  #pace: IdlePace = IDLE_PACES.usual;
   #answeredAt: number | undefined;
-  #isProbing = false;
+  /** What the round in progress tests. */
+  #testing: "nothing" | "liveness" | "mtu" = "nothing";
+  /** When a round last had an answer, and when a test of the MTU last ended. */
+  #checkedAt = Number.NEGATIVE_INFINITY;
+  #measuredAt = Number.NEGATIVE_INFINITY;
+  /** When the next test of the MTU is due. It begins with a round. */
+  #measureAt = 0;
   /** The largest probe of this round that has come back, and the largest since the first loss. */
   #back: number | undefined;
   #bestBack = SMALL;
@@ -47,29 +77,60 @@ export class PathMtu {
     if (INNER_MTUS.some((mtu) => mtu === size)) this.mtu = Math.max(this.mtu, size);
   }
 
-  /** Makes the next round due at once, and leaves the present one unevaluated. */
+  /** Makes a test of the MTU due at once, and leaves the present round unevaluated. */
   restart(): void {
-    this.#isProbing = false;
+    this.#testing = "nothing";
+    this.#measureAt = 0;
     this.dueAt = 0;
+  }
+
+  /** A faster pace applies at once, a slower one after the next round. */
+  setPace(pace: IdlePace): void {
+    this.#pace = pace;
+    this.#probeBy(this.#checkedAt + pace.smallMs);
+  }
+
+  /** Takes the number of bytes that users have sent through the tunnel within the last few seconds. */
+  noteTraffic(bytes: number): void {
+    if (bytes > 0) this.#probeBy(this.#checkedAt + PROBE_EVERY_MS);
+    if (bytes < LARGE_BYTES) return;
+    this.#measureAt = Math.min(this.#measureAt, this.#measuredAt + PROBE_EVERY_MS);
+    this.#probeBy(this.#measureAt);
   }
 
   /** Evaluates the last round, and begins the next one if it is due. */
   advance(now: number): Round {
     if (now < this.dueAt) return { sizes: [], isNarrow: false };
-    const isNarrow = this.#isProbing && this.#evaluate(now);
+    const isNarrow = this.#testing !== "nothing" && this.#evaluate(now);
     if (now < this.dueAt) return { sizes: [], isNarrow };
-    this.#isProbing = true;
+    this.#testing = now >= this.#measureAt ? "mtu" : "liveness";
     this.#back = undefined;
     this.dueAt = now + ANSWER_MS;
-    return { sizes: [SMALL, ...INNER_MTUS.filter((mtu) => mtu >= this.mtu || this.#losses > 0)], isNarrow };
+    const hasLarge = this.#testing === "mtu" || this.#silences >= LARGE_AFTER_SILENCES;
+    const large = hasLarge ? INNER_MTUS.filter((mtu) => mtu >= this.mtu || this.#losses > 0) : [];
+    return { sizes: [SMALL, ...large], isNarrow };
+  }
+
+  /** Brings the next round forward, unless a round is in progress or the path is silent. */
+  #probeBy(at: number): void {
+    if (this.#testing === "nothing" && this.#silences === 0) this.dueAt = Math.min(this.dueAt, at);
   }
 
   /** Returns whether the path is too narrow for any MTU. */
   #evaluate(now: number): boolean {
-    this.#isProbing = false;
+    const tested = this.#testing;
+    this.#testing = "nothing";
     if (this.#back === undefined) {
       this.#silences += 1;
-      if (this.#silences >= MAX_SILENCES) this.dueAt = now + SILENT_EVERY_MS;
+      if (this.#silences < MAX_SILENCES) return false;
+      this.dueAt = now + SILENT_EVERY_MS;
+      // The path that returns may be another one.
+      this.#measureAt = now;
+      return false;
+    }
+    this.#checkedAt = now;
+    if (tested === "liveness") {
+      this.dueAt = now + this.#pace.smallMs;
       return false;
     }
     this.#bestBack = Math.max(this.#bestBack, this.#back);
@@ -80,7 +141,38 @@ export class PathMtu {
     if (isLost) this.mtu = Math.max(this.#bestBack, Math.min(...INNER_MTUS));
     this.#losses = 0;
     this.#bestBack = SMALL;
-    this.dueAt = now + PROBE_EVERY_MS;
+    this.#measuredAt = now;
+    this.#measureAt = now + this.#pace.largeMs;
+    this.dueAt = now + this.#pace.smallMs;
     return isNarrow;
+  }
+}
+
+/** WireGuard pads a packet to a multiple of 16 bytes, and adds 32. */
+const wireBytes = (packetBytes: number): number => Math.ceil(packetBytes / 16) * 16 + 32;
+/** A persistent keepalive, and the one that confirms a handshake or answers data. */
+const KEEPALIVES_BYTES = 2 * wireBytes(0);
+const HANDSHAKE_BYTES = 148;
+
+type Counted = Pick<WireguardPeerStatus, "bytesOut" | "handshakeAt">;
+
+/** Tells the users' bytes from the tunnel's own in WireGuard's counter for one peer. */
+export class UserTraffic {
+  #last: Counted | undefined;
+  #ownBytes = 0;
+
+  /** Notes that the data plane has sent an IP packet of this size through the tunnel. */
+  noteOwn(packetBytes: number): void {
+    this.#ownBytes += wireBytes(packetBytes);
+  }
+
+  /** Returns about how many bytes users have sent since the last call, which should be at most a few seconds ago. */
+  take(status: Counted): number {
+    const last = this.#last ?? status;
+    const overhead =
+      this.#ownBytes + KEEPALIVES_BYTES + (status.handshakeAt === last.handshakeAt ? 0 : HANDSHAKE_BYTES);
+    this.#last = status;
+    this.#ownBytes = 0;
+    return Math.max(0, status.bytesOut - last.bytesOut - overhead);
   }
 }

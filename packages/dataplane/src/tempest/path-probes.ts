@@ -2,11 +2,11 @@ import { createSocket, type Socket } from "node:dgram";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
 import type { Within } from "../linux/namespace.ts";
 import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";
-import type { DesiredTunnel } from "../planning/desired.ts";
+import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { NFT_TABLE, PATH_PROBE_PORT } from "../planning/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../planning/tunnel.ts";
-import { PathMtu, SMALL } from "./path-mtu.ts";
-import type { WireguardEndpoint } from "./wireguard.ts";
+import { IDLE_PACES, type IdlePace, PathMtu, SMALL, UserTraffic } from "./path-mtu.ts";
+import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Sends probes through the tunnel to each peer, and returns theirs. A probe or an answer that arrives in fragments counts as lost.
@@ -30,8 +30,11 @@ export class PathProbes {
   readonly #isInSet = kernelSetLookup();
   #pathByPeer = new Map<string, PathMtu>();
   #peerIdByAddress = new Map<string, string>();
+  #trafficByAddress = new Map<string, UserTraffic>();
   /** The peers with a session. WireGuard would queue the probes to the others, in 64 kB each. */
   #reachable: ReadonlySet<string> = new Set();
+  /** The peers whose packets the links carried at the last call of `advance`. */
+  readonly #overLinks = new Set<string>();
   #socket: Socket | undefined;
 
   /** @param within enters the namespace of the tunnel's interface. */
@@ -55,17 +58,31 @@ export class PathProbes {
   setPeers({ peers }: DesiredTunnel): void {
     this.#pathByPeer = new Map(peers.map(({ peerId }) => [peerId, this.#pathByPeer.get(peerId) ?? new PathMtu()]));
     this.#peerIdByAddress = new Map(peers.map(({ overlayAddress, peerId }) => [overlayAddress, peerId]));
+    const known = this.#trafficByAddress;
+    this.#trafficByAddress = new Map(peers.map(({ overlayAddress: to }) => [to, known.get(to) ?? new UserTraffic()]));
   }
 
   /**
    * Evaluates the paths and sends the next probes.
-   * @param reachable the peers with a session. The first probes of a session are due at once.
+   * @param statusOf returns WireGuard's status of a peer. The first probes of a session are due at once.
    * @param now a monotonic time.
    * @returns the peers whose paths have turned out to be too narrow.
    */
-  advance({ overlayAddress, peers }: DesiredTunnel, reachable: ReadonlySet<string>, now: number): string[] {
+  advance(
+    { overlayAddress, peers }: DesiredTunnel,
+    statusOf: (peerId: string) => WireguardPeerStatus | undefined,
+    now: number,
+  ): string[] {
     this.#socket ??= this.#open(overlayAddress);
-    for (const peerId of reachable) if (!this.#reachable.has(peerId)) this.#pathByPeer.get(peerId)?.restart();
+    const reachable = new Set<string>();
+    for (const peer of peers) {
+      const status = statusOf(peer.peerId);
+      if (status?.handshakeAt === undefined) this.#pathByPeer.get(peer.peerId)?.setPace(IDLE_PACES.usual);
+      else {
+        reachable.add(peer.peerId);
+        this.#follow(peer, status);
+      }
+    }
     this.#reachable = reachable;
     return peers.flatMap(({ peerId, overlayAddress: address }) => {
       const { sizes = [], isNarrow = false } = this.#pathByPeer.get(peerId)?.advance(now) ?? {};
@@ -84,6 +101,18 @@ export class PathProbes {
     this.#socket = undefined;
     this.#pathByPeer.clear();
     this.#peerIdByAddress.clear();
+    this.#trafficByAddress.clear();
+  }
+
+  /** Adapts the probes of a peer with a session to its path and its traffic. */
+  #follow(peer: DesiredTunnelPeer, status: WireguardPeerStatus): void {
+    const path = this.#pathByPeer.get(peer.peerId);
+    const wasOverLinks = this.#overLinks.delete(peer.peerId);
+    if (isOverLinks(status.endpoint)) this.#overLinks.add(peer.peerId);
+    const isNewPath = !this.#reachable.has(peer.peerId) || wasOverLinks !== isOverLinks(status.endpoint);
+    if (isNewPath) path?.restart();
+    path?.setPace(paceFor(peer, status));
+    path?.noteTraffic(this.#trafficByAddress.get(peer.overlayAddress)?.take(status) ?? 0);
   }
 
   /** Fails while the tunnel's interface has no address yet. The next call of `advance` tries again. */
@@ -122,6 +151,12 @@ export class PathProbes {
   }
 
   #send(packet: Buffer, address: string): void {
+    this.#trafficByAddress.get(address)?.noteOwn(HEADER_BYTES + packet.length);
     this.#socket?.send(packet, PATH_PROBE_PORT, address, () => {});
   }
+}
+
+function paceFor({ metered }: DesiredTunnelPeer, { endpoint }: WireguardPeerStatus): IdlePace {
+  if (metered === undefined) return IDLE_PACES.usual;
+  return isOverLinks(endpoint) ? IDLE_PACES.meteredOverLinks : IDLE_PACES.metered;
 }

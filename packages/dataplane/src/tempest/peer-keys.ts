@@ -30,6 +30,9 @@ const TRY_MS = { first: 250, most: 60_000 } as const;
 /** Two handshakes that cross both fail. So of two hosts that try at once, the one with the higher key waits longer. */
 const YIELDING_FACTOR = 2;
 
+/** A peer at the endpoint that the search has chosen. */
+export type LocatedPeer = DesiredTunnelPeer & { readonly keepaliveS?: number };
+
 /** This host's key, and when it began to use it. */
 export interface OwnKey {
   readonly publicKey: string;
@@ -69,15 +72,21 @@ export class PeerKeys {
   }
 
   /** Returns the peers of a plan for WireGuard. Forgets all others. */
-  wireguardPeers(peers: readonly DesiredTunnelPeer[], now: number, absent?: ReadonlySet<string>): WireguardPeer[] {
+  wireguardPeers(peers: readonly LocatedPeer[], now: number, absent?: ReadonlySet<string>): WireguardPeer[] {
     const named = new Set(peers.map(({ peerId }) => peerId));
     for (const peerId of [...this.#keysByPeer.keys()]) if (!named.has(peerId)) this.#keysByPeer.delete(peerId);
     return peers.flatMap((peer): WireguardPeer[] => {
       const key = keyOf(peer.publicKey, this.#keysByPeer.get(peer.peerId), now);
       this.#keysByPeer.set(peer.peerId, key);
-      const { endpoint, overlayAddress } = peer;
-      const presence = absent?.has(peer.peerId) === true ? { isAbsent: true } : {};
-      const carrying = { type: "carrying", publicKey: key.carrying, endpoint, overlayAddress, ...presence } as const;
+      const { endpoint, overlayAddress, keepaliveS } = peer;
+      const carrying: WireguardPeer = {
+        type: "carrying",
+        publicKey: key.carrying,
+        endpoint,
+        overlayAddress,
+        ...(absent?.has(peer.peerId) === true ? { isAbsent: true } : {}),
+        ...(keepaliveS === undefined ? {} : { keepaliveS }),
+      };
       const other = otherOf(key);
       return other === undefined ? [carrying] : [carrying, { type: "standby", publicKey: other }];
     });

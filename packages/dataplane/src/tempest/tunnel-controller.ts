@@ -3,13 +3,20 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
-import type { DesiredTunnel } from "../planning/desired.ts";
+import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes } from "./path-probes.ts";
-import { type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
+import { type LocatedPeer, type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
 import { SteadyClock } from "./steady-clock.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
-import { directEndpoint, type Wireguard, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
+import {
+  directEndpoint,
+  isOverLinks,
+  METERED_KEEPALIVE_S,
+  type Wireguard,
+  type WireguardEndpoint,
+  type WireguardPeerStatus,
+} from "./wireguard.ts";
 
 export interface TunnelControllerOptions {
   /** Undefined when the host has no WireGuard. */
@@ -50,6 +57,8 @@ export class TunnelController {
   #ownKey: OwnKey | undefined;
   /** The peers that are absent in WireGuard's present configuration. */
   #absent: ReadonlySet<string> = NONE;
+  /** The metered peers that have a session over the links. No NAT has a UDP mapping for them, so they need no keepalives. */
+  #withoutKeepalive: ReadonlySet<string> = NONE;
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
@@ -137,9 +146,9 @@ export class TunnelController {
     const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
     // A key that is being tried has no session, but that does not mean that the peer's endpoint has failed.
     const statusOf = (peerId: string) => peerKeys.statusOf(peerId, status);
-    const reachable = tunnel.peers.flatMap(({ peerId }) => (statusOf(peerId)?.handshakeAt === undefined ? [] : peerId));
-    const narrow = new Set(this.#probes.advance(tunnel, new Set(reachable), performance.now()));
+    const narrow = new Set(this.#probes.advance(tunnel, statusOf, performance.now()));
     const moved = this.#endpoints.advance(statusOf, narrow, now);
+    const haveKeepalivesChanged = this.#chooseKeepalives(tunnel, statusOf, moved);
     // The peer may have roamed away from the endpoint that the search chose. Its other key has to start on the path that works.
     const staying = changed.filter((peerId) => !moved.has(peerId));
     const lastEndpoints = new Map(
@@ -150,7 +159,7 @@ export class TunnelController {
     if (renewed.size > 0) await this.#configure(wireguard, tunnel, lastEndpoints, renewed);
     const hasResumed = [...this.#absent].some((peerId) => !this.#endpoints.absent.has(peerId));
     const hasRotated = this.#ownKey?.publicKey !== this.#options.tunnelKey().publicKey;
-    if (changed.length + moved.size > 0 || hasResumed || hasRotated)
+    if (changed.length + moved.size > 0 || hasResumed || hasRotated || haveKeepalivesChanged)
       await this.#configure(wireguard, tunnel, lastEndpoints);
   }
 
@@ -166,6 +175,28 @@ export class TunnelController {
         return status === undefined ? [] : [[publicKey, { ...status, probeAgeMs, mtu }] as const];
       }),
     );
+  }
+
+  /** Returns whether the choice has changed. */
+  #chooseKeepalives(
+    { peers }: DesiredTunnel,
+    statusOf: (peerId: string) => WireguardPeerStatus | undefined,
+    moved: ReadonlySet<string>,
+  ): boolean {
+    const before = this.#withoutKeepalive;
+    const needsNone = ({ peerId, metered }: DesiredTunnelPeer): boolean => {
+      if (metered === undefined || moved.has(peerId)) return false;
+      const status = statusOf(peerId);
+      return status?.handshakeAt !== undefined && isOverLinks(status.endpoint);
+    };
+    this.#withoutKeepalive = new Set(peers.filter(needsNone).map(({ peerId }) => peerId));
+    return !isDeepStrictEqual(before, this.#withoutKeepalive);
+  }
+
+  #located(peer: DesiredTunnelPeer): LocatedPeer {
+    const located = { ...peer, endpoint: this.#endpoints.endpointOf(peer) };
+    if (this.#withoutKeepalive.has(peer.peerId)) return { ...located, keepaliveS: 0 };
+    return peer.metered === "here" ? { ...located, keepaliveS: METERED_KEEPALIVE_S } : located;
   }
 
   #noteEndpoints(status: ReadonlyMap<string, WireguardPeerStatus>): void {
@@ -193,7 +224,7 @@ export class TunnelController {
     const { privateKey, publicKey } = tunnelKey();
     const now = this.#clock.now();
     this.#peerKeys ??= new PeerKeys((await state.recall(PEER_KEYS_FILE, peerKeysSchema)) ?? {});
-    const located = tunnel.peers.map((peer) => ({ ...peer, endpoint: this.#endpoints.endpointOf(peer) }));
+    const located = tunnel.peers.map((peer) => this.#located(peer));
     this.#absent = new Set(this.#endpoints.absent);
     const all = this.#peerKeys.wireguardPeers(located, now, this.#absent);
     const omitted = new Set([...without].map((peerId) => this.#peerKeys?.carrying(peerId)));

@@ -111,9 +111,8 @@ function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string
 
 /** The keepalive interval for a peer in seconds, or 0. */
 function keepaliveOf(peer: WireguardPeer): number {
-  const isCalled =
-    peer.type === "carrying" ? !peer.isAbsent : peer.type === "roaming" && peer.lastEndpoint !== undefined;
-  return isCalled ? KEEPALIVE_S : 0;
+  if (peer.type === "carrying") return peer.isAbsent ? 0 : (peer.keepaliveS ?? KEEPALIVE_S);
+  return peer.type === "roaming" && peer.lastEndpoint !== undefined ? KEEPALIVE_S : 0;
 }
 
 /** The addresses that a peer may use. Without any, it gets no traffic. */

@@ -46,6 +46,8 @@ export type WireguardPeer =
       readonly overlayAddress: string;
       /** WireGuard sends an absent peer no keepalives, and so no handshakes without traffic. */
       readonly isAbsent?: boolean;
+      /** The interval between keepalives, or 0 for none. Default: {@link KEEPALIVE_S}. */
+      readonly keepaliveS?: number;
     }
   /** A device. It dials in from wherever it is. */
   | {
@@ -71,6 +73,13 @@ export interface WireguardPeerStatus {
 
 /** WireGuard contacts each peer at this interval, so that the latest handshake shows whether the path works. */
 export const KEEPALIVE_S = 25;
+
+/**
+ * A received packet restarts WireGuard's keepalive timer, so the end with the shorter interval sends all keepalives. That has to be
+ * the metered site, because some NATs keep a mapping only for outgoing packets (RFC 4787, section 4.3). The peer may
+ * answer data ten seconds late, and the sum has to stay below the 30 s for which NATs keep a mapping.
+ */
+export const METERED_KEEPALIVE_S = 18;
 
 /** WireGuard renews handshakes every two minutes. An older one means that the peer is unreachable. */
 export const HANDSHAKE_FRESH_MS = 180_000;

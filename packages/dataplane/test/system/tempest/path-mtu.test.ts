@@ -32,11 +32,12 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's MTU", () => {
 
   test("follows a path that silently drops large packets, and its recovery", async () => {
     await pair.world.inside("b", "nft", NARROW);
-    await expect.poll(mtu, { timeout: 40_000 }).toBeLessThan(1350);
+    // Large probes follow large traffic.
+    await expect.poll(() => ping(1350).then(mtu), { timeout: 40_000 }).toBeLessThan(1350);
     const lowered = await mtu();
     await expect.poll(() => ping(1350)).toContain(`(mtu = ${lowered})`);
     expect(await ping(lowered)).toContain("1 received");
     await pair.world.inside("b", "nft", "delete table inet narrow");
-    await expect.poll(() => ping(1350), { timeout: 40_000 }).toContain("1 received");
+    await expect.poll(() => ping(lowered).then(() => ping(1350)), { timeout: 40_000 }).toContain("1 received");
   });
 });

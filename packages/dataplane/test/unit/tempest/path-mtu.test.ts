@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { PathMtu } from "../../../src/tempest/path-mtu.ts";
 
-/** Runs the probes over a path that returns the packets which `passes` names. Returns whether it was found too narrow. */
+/** Runs the probes over a busy path that returns the packets which `passes` names. Returns whether it was found too narrow. */
 function run(path: PathMtu, fromS: number, toS: number, passes: (size: number, second: number) => boolean): boolean {
   let wasNarrow = false;
   for (let second = fromS; second < toS; second += 1) {
+    path.noteTraffic(100_000);
     const { sizes, isNarrow } = path.advance(second * 1000);
     wasNarrow ||= isNarrow;
     for (const size of sizes) if (passes(size, second)) path.receive(size, second * 1000);

@@ -1,0 +1,131 @@
+import { describe, expect, test } from "vitest";
+import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
+import { EndpointSearch } from "../../../src/tempest/endpoint-search.ts";
+import { IDLE_PACES, type IdlePace, PathMtu, SMALL, UserTraffic } from "../../../src/tempest/path-mtu.ts";
+import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
+
+describe("the probes of a tunnel", () => {
+  function pathWith(pace: IdlePace) {
+    const path = new PathMtu();
+    const wire = { largest: 1500, roundTripS: 0, userBytes: 0, wasNarrow: false };
+    const answers: { readonly size: number; readonly second: number }[] = [];
+    let second = 0;
+    /** Returns how many small and large probes were sent. */
+    const run = (seconds: number, isDone = () => false) => {
+      const sent = { small: 0, large: 0, seconds: 0 };
+      for (; sent.seconds < seconds && !isDone(); sent.seconds += 1, second += 1) {
+        path.setPace(pace);
+        path.noteTraffic(wire.userBytes);
+        const { sizes, isNarrow } = path.advance(second * 1000);
+        wire.wasNarrow ||= isNarrow;
+        for (const size of sizes) {
+          sent[size === SMALL ? "small" : "large"] += 1;
+          if (size <= wire.largest) answers.push({ size, second: second + wire.roundTripS });
+        }
+        while (answers[0]?.second === second) path.receive(answers.shift()?.size ?? SMALL, second * 1000);
+      }
+      return sent;
+    };
+    run(10);
+    return { path, wire, run };
+  }
+
+  test.each([
+    ["usual", 240, 6],
+    ["metered", 35, 0],
+    ["meteredOverLinks", 4, 0],
+  ] as const)("at the %s pace are at most %i small and %i large ones in an idle hour", (name, small, large) => {
+    const sent = pathWith(IDLE_PACES[name]).run(3600);
+    expect(sent.small).toBeGreaterThan(0);
+    expect(sent.small).toBeLessThanOrEqual(small);
+    expect(sent.large).toBeLessThanOrEqual(large);
+  });
+
+  test.each([0, 30, 60, 96])("find a dead metered path within two minutes, %i s into the interval", (offsetS) => {
+    const { path, wire, run } = pathWith(IDLE_PACES.metered);
+    run(offsetS);
+    wire.largest = -1;
+    expect(run(600, () => path.answeredAt === undefined).seconds).toBeLessThan(120);
+  });
+
+  test("return to the usual pace with small packets, but stay small", () => {
+    const { path, wire, run } = pathWith(IDLE_PACES.metered);
+    wire.userBytes = 600;
+    expect(run(300).large).toBe(0);
+    wire.largest = -1;
+    expect(run(600, () => path.answeredAt === undefined).seconds).toBeLessThanOrEqual(21);
+  });
+
+  test("find a lower MTU within seconds of the first large packets", () => {
+    const { path, wire, run } = pathWith(IDLE_PACES.metered);
+    wire.largest = 1310;
+    run(50);
+    wire.userBytes = 1400;
+    run(4);
+    expect(path.mtu).toBe(1306);
+  });
+
+  test.each([1, 2, 3, 4])("keep the MTU of a path with a round trip of %i s", (roundTripS) => {
+    const { path, wire, run } = pathWith(IDLE_PACES.usual);
+    wire.roundTripS = roundTripS;
+    run(3600, () => path.mtu !== 1350);
+    expect([path.mtu, wire.wasNarrow]).toEqual([1350, false]);
+  });
+
+  test("and WireGuard's own messages do not count as the users' traffic", () => {
+    const traffic = new UserTraffic();
+    expect(traffic.take({ bytesOut: 5000, handshakeAt: 1 })).toBe(0);
+    traffic.noteOwn(49);
+    traffic.noteOwn(1420);
+    const bytesOut = 5000 + 96 + 1452 + 148 + 32;
+    expect(traffic.take({ bytesOut, handshakeAt: 2 })).toBe(0);
+    expect(traffic.take({ bytesOut: bytesOut + 144, handshakeAt: 2 })).toBeGreaterThan(0);
+    expect(traffic.take({ bytesOut: 0, handshakeAt: 3 })).toBe(0);
+  });
+});
+
+describe("the search for an endpoint", () => {
+  const PEER: DesiredTunnelPeer = {
+    peerId: "peer",
+    publicKey: "",
+    overlayAddress: "",
+    endpoint: { address: "192.0.2.1", port: 1 },
+    alternatives: [{ address: "127.0.0.1", port: 2 }],
+  };
+
+  /** Only the direct endpoint answers, after a round trip. WireGuard forgets a handshake when the search moves. */
+  function searchFor(peer: DesiredTunnelPeer, roundTripMs: number, limitMs: number) {
+    const search = new EndpointSearch();
+    search.setPeers([peer], 0);
+    const result = { handshakeAt: undefined as number | undefined, movesAfter: 0, absentMs: 0 };
+    let chosenAt = 0;
+    for (let now = 0; now < limitMs; now += 200) {
+      const isAbsent = search.absent.has(peer.peerId);
+      if (isAbsent) result.absentMs += 200;
+      if (isAbsent) chosenAt = now;
+      else if (search.endpointOf(peer).port === 1 && now - chosenAt >= roundTripMs) result.handshakeAt ??= now;
+      const { handshakeAt } = result;
+      const status: WireguardPeerStatus = { handshakeAt, bytesIn: handshakeAt ? 92 : 0, bytesOut: isAbsent ? 0 : 148 };
+      if (search.advance(() => status, new Set(), now).size === 0) continue;
+      chosenAt = now;
+      if (handshakeAt !== undefined) result.movesAfter += 1;
+    }
+    return result;
+  }
+
+  test.each([200, 1400, 2400, 4600])("finds a direct path with a round trip of %i ms", (roundTripMs) => {
+    expect(searchFor(PEER, roundTripMs, 60_000).handshakeAt).toBeLessThan(25_000);
+  });
+
+  test("stays with an idle metered peer whose session is not renewed", () => {
+    expect(searchFor({ ...PEER, metered: "there" }, 200, 3_600_000).movesAfter).toBe(0);
+    expect(searchFor(PEER, 200, 3_600_000).movesAfter).toBeGreaterThan(0);
+  });
+
+  test("mostly pauses for a silent peer on a metered path, and not for another", () => {
+    const { absentMs } = searchFor({ ...PEER, metered: "here" }, Number.POSITIVE_INFINITY, 3_600_000);
+    expect(absentMs / 3_600_000).toBeGreaterThan(0.8);
+    expect(absentMs / 3_600_000).toBeLessThan(0.9);
+    expect(searchFor(PEER, Number.POSITIVE_INFINITY, 3_600_000).absentMs).toBe(0);
+  });
+});
