@@ -23,6 +23,7 @@ import { TwinWatch } from "./reconcile/twin-watch.ts";
 import { LossRepair } from "./repair/loss-repair.ts";
 import { noObservation } from "./report/observation.ts";
 import { Observer } from "./report/observer.ts";
+import { RestingPeers } from "./report/resting-peers.ts";
 import { type FoundWireguard, findWireguard } from "./tempest/find-wireguard.ts";
 import { Tunnels } from "./tunnels.ts";
 
@@ -60,6 +61,7 @@ export class Dataplane {
   /** The plan in force. */
   readonly #bulkYield: BulkYield;
   #plan = EMPTY_PLAN;
+  readonly #resting = new RestingPeers();
   readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
@@ -291,6 +293,11 @@ export class Dataplane {
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
     const observation = this.observer.observe(this.#plan, kernel, await this.pegasus.report());
+    if (this.#resting.update(this.#plan, observation.services, performance.now())) {
+      this.pegasus.exits.restingIds = this.#resting.ids;
+      this.#options.uplinks?.setResting(this.#resting.ids);
+      await this.#applyPegasus(this.#plan);
+    }
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 
@@ -328,7 +335,10 @@ export class Dataplane {
     if (this.#stored.plan === undefined) return;
     await this.#stored.retry();
     this.#reconciler.forgetObserved();
-    const { restored } = await this.#applyKernel(this.#plan);
+    const report = await this.#applyKernel(this.#plan);
+    // Usually the agent's polls show that traffic has begun, but the agent may be down.
+    if (this.#resting.ids.size > 0) await this.#observationOf(report);
+    const { restored } = report;
     if (restored.length === 0) return;
     const reason = "these were missing in the kernel: another program removed them, or a link came up";
     this.#options.log.warn({ reason, count: restored.length, first: restored.slice(0, 3) }, "kernel_restored");

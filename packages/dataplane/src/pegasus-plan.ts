@@ -1,7 +1,7 @@
 import type { ExitReports } from "./contract/exit-report.ts";
 import type { Site } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
-import type { NetworkPlan } from "./contract/plan.ts";
+import { isMeteredPath, type NetworkPlan } from "./contract/plan.ts";
 import type { PegasusPeer, PegasusPlan } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
@@ -12,6 +12,8 @@ export interface ExitStates {
   reports: ExitReports;
   /** This host's own exit services whose networks it cannot reach. */
   lostServiceIds: ReadonlySet<string>;
+  /** The peers on metered paths without traffic. */
+  restingIds?: ReadonlySet<string>;
   /** Until the host was read, every address may be in one of its LANs. */
   site: Site;
 }
@@ -45,6 +47,8 @@ export function pegasusPlanFrom(
               port: peer.pegasus.port,
               tlsFingerprint: peer.pegasus.tls_fingerprint,
               ...(peer.is_relay === true ? { isRelay: true } : {}),
+              ...(isMeteredPath(plan, peer) ? { isMetered: true } : {}),
+              ...(exits.restingIds?.has(peer.peer_id) === true ? { isResting: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
               ...(peer.agent_endpoints === undefined ? {} : { sharedPorts: peer.agent_endpoints }),
               ...allocatedTo(peer.peer_id, allocations),

@@ -25,12 +25,23 @@ export interface PegasusPeer {
   readonly tlsFingerprint: string;
   /** Whether the peer relays for hosts that cannot reach each other. */
   readonly isRelay?: boolean;
+  /** Whether either end pays for the bytes between the two hosts. */
+  readonly isMetered?: boolean;
+  /** Whether the path is metered, and users have not sent anything over it lately. */
+  readonly isResting?: boolean;
   /** Its number in the marks of packets. */
   readonly index?: number;
   /** The loopback port to which the tunnel sends this peer's packets if UDP does not reach it. */
   readonly packetPort?: number;
   /** The UDP port of its tunnel. */
   readonly tunnelPort?: number;
+}
+
+/** News about the links to a peer, which one worker passes to the other workers of its host. */
+export interface LinkAlert {
+  readonly fingerprint: string;
+  /** `link_wanted`: the peer has used a reverse link for a session that another worker serves. */
+  readonly cause: "link_failed" | "link_wanted";
 }
 
 /** At an exit, `isOut` says that this host cannot reach the leg's networks. */

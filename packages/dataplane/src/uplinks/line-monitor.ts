@@ -2,7 +2,8 @@ import { LineHealth, type Probe, type Round } from "./line-health.ts";
 
 /**
  * Decides which probes to send on which uplink. A few targets that answer measure the lines. All others are tried now and then,
- * to learn which lines reach them. Pure: the caller sends the probes and tells the time.
+ * to learn which lines reach them. A resting target, which is metered and has no traffic, measures the lines only if no other target
+ * can, and then slowly. Pure: the caller sends the probes and tells the time.
  */
 
 /** The intervals between the probes on one line, in milliseconds. */
@@ -14,10 +15,18 @@ export interface Pace {
   readonly standbyMs: number;
   /** How often each target is tried. */
   readonly exploreMs: number;
+  /** While only resting targets answer. A resting target is also tried this much less often. */
+  readonly restingMs: number;
 }
 
-export const UDP_PACE: Pace = { fastMs: 20, idleMs: 500, standbyMs: 20_000, exploreMs: 10_000 };
-export const TCP_PACE: Pace = { fastMs: 200, idleMs: 2_000, standbyMs: 180_000, exploreMs: 300_000 };
+export const UDP_PACE: Pace = { fastMs: 20, idleMs: 500, standbyMs: 20_000, exploreMs: 10_000, restingMs: 90_000 };
+export const TCP_PACE: Pace = {
+  fastMs: 200,
+  idleMs: 2_000,
+  standbyMs: 180_000,
+  exploreMs: 300_000,
+  restingMs: 300_000,
+};
 
 export interface MonitoredLine {
   readonly name: string;
@@ -52,6 +61,7 @@ export class LineMonitor {
   #probedAtByTarget = new Map<string, number>();
   /** The targets that measure the lines, and when they were chosen. */
   #chosen: { readonly targets: readonly string[]; readonly at: number } | undefined;
+  #resting: ReadonlySet<string> = new Set();
   #exploredAt = Number.NEGATIVE_INFINITY;
   #rounds = 0;
 
@@ -76,6 +86,11 @@ export class LineMonitor {
     this.#chosen = undefined;
   }
 
+  setResting(targets: ReadonlySet<string>): void {
+    this.#resting = targets;
+    this.#chosen = undefined;
+  }
+
   healthOf(name: string): LineHealth | undefined {
     return this.#lineByName.get(name)?.health;
   }
@@ -97,9 +112,12 @@ export class LineMonitor {
   advance(now: number, isBusy: boolean): Probe[] {
     const { fastMs, idleMs } = this.#pace;
     const lines = [...this.#lineByName.values()];
-    for (const { health } of lines) health.judge(now, isBusy ? SILENCE_MS.busy : SILENCE_MS.idle);
+    const rests = this.#rests(now);
+    const isFast = isBusy && !rests;
+    for (const { health } of lines) health.judge(now, isFast ? SILENCE_MS.busy : SILENCE_MS.idle);
     const inUse = lines.filter(({ isStandby }) => !isStandby);
-    const interval = (line: Line): number => this.#intervalMs(line, lines, now, isBusy);
+    const interval = (line: Line): number =>
+      this.#intervalMs(line, lines, now, rests ? "resting" : isFast ? "busy" : "idle");
     const isDue = (line: Line): boolean => now - line.probedAt >= interval(line) - fastMs / 2;
     // Each line is judged by the others, so those in use take part in each round.
     const due = lines.some(isDue) ? lines.filter((line) => !line.isStandby || isDue(line)) : [];
@@ -111,9 +129,11 @@ export class LineMonitor {
     return [...probes, ...this.#round(this.#unexploredTarget(now), inUse, now)];
   }
 
-  #intervalMs(line: Line, lines: readonly Line[], now: number, isBusy: boolean): number {
-    const { fastMs, idleMs, standbyMs } = this.#pace;
-    if (!line.isStandby && isBusy) return fastMs;
+  #intervalMs(line: Line, lines: readonly Line[], now: number, mode: "busy" | "idle" | "resting"): number {
+    const { fastMs, restingMs } = this.#pace;
+    const idleMs = mode === "resting" ? restingMs : this.#pace.idleMs;
+    const standbyMs = Math.max(idleMs, this.#pace.standbyMs);
+    if (!line.isStandby && mode === "busy") return fastMs;
     if (line.isStandby && line.tokens < 1) return standbyMs;
     if (line.health.state === "unknown" && line.isStandby && lines.some(isAnswering)) return idleMs;
     const wakeAfter = line.tokens > EXTRA.maxTokens / 2 ? WAKE_AFTER_OVERDUE.rich : WAKE_AFTER_OVERDUE.poor;
@@ -138,19 +158,37 @@ export class LineMonitor {
     return lines.map(({ health }) => health.send(target, round, now));
   }
 
+  /** Whether only resting targets can measure the lines. */
+  #rests(now: number): boolean {
+    if (this.#resting.size === 0) return false;
+    const chosen = this.#chosenTargets(now);
+    return (chosen.length > 0 ? chosen : [...this.#probedAtByTarget.keys()]).every((one) => this.#resting.has(one));
+  }
+
   /** Takes turns among the targets that answer, or among all if none does. */
   #nextTarget(now: number): string | undefined {
-    if (this.#chosen === undefined || now - this.#chosen.at >= 5 * this.#pace.fastMs)
-      this.#chosen = { targets: this.#answeringTargets(now), at: now };
-    const { targets } = this.#chosen;
+    const targets = this.#chosenTargets(now);
     this.#rounds += 1;
-    return targets.length === 0 ? this.#oldestTarget()?.[0] : targets[this.#rounds % targets.length];
+    return targets.length === 0 ? this.#mostOverdueTarget()?.[0] : targets[this.#rounds % targets.length];
+  }
+
+  #chosenTargets(now: number): readonly string[] {
+    if (this.#chosen === undefined || now - this.#chosen.at >= 5 * this.#pace.fastMs) {
+      const all = [...this.#probedAtByTarget.keys()];
+      const awake = this.#answeringAmong(
+        all.filter((target) => !this.#resting.has(target)),
+        now,
+      );
+      const targets = awake.length > 0 || this.#resting.size === 0 ? awake : this.#answeringAmong(all, now);
+      this.#chosen = { targets, at: now };
+    }
+    return this.#chosen.targets;
   }
 
   /** Some for each line. Those that most lines reach come first, so that the lines are compared on the same ways. */
-  #answeringTargets(now: number): string[] {
+  #answeringAmong(targets: readonly string[], now: number): string[] {
     const lines = [...this.#lineByName.values()];
-    const ranked = [...this.#probedAtByTarget.keys()]
+    const ranked = targets
       .map((target) => ({ target, by: lines.filter(({ health }) => health.reaches(target, now)) }))
       // A standby line learns late that a target has died.
       .filter(({ by }) => by.some(({ isStandby, health }) => !isStandby || health.alarm === undefined))
@@ -160,17 +198,21 @@ export class LineMonitor {
   }
 
   #unexploredTarget(now: number): string | undefined {
-    const { fastMs, exploreMs } = this.#pace;
-    if (now - this.#exploredAt < 2 * fastMs) return undefined;
+    if (now - this.#exploredAt < 2 * this.#pace.fastMs) return undefined;
     this.#exploredAt = now;
-    const [target, probedAt = now] = this.#oldestTarget() ?? [];
-    return now - probedAt >= exploreMs ? target : undefined;
+    const [target, dueAt = Number.POSITIVE_INFINITY] = this.#mostOverdueTarget() ?? [];
+    return now >= dueAt ? target : undefined;
   }
 
-  #oldestTarget(): readonly [target: string, probedAt: number] | undefined {
-    let oldest: readonly [string, number] | undefined;
-    for (const entry of this.#probedAtByTarget) if (oldest === undefined || entry[1] < oldest[1]) oldest = entry;
-    return oldest;
+  /** The target whose turn to be tried comes first. */
+  #mostOverdueTarget(): readonly [target: string, dueAt: number] | undefined {
+    const { exploreMs, restingMs } = this.#pace;
+    let first: readonly [string, number] | undefined;
+    for (const [target, probedAt] of this.#probedAtByTarget) {
+      const dueAt = probedAt + exploreMs + (this.#resting.has(target) ? restingMs : 0);
+      if (first === undefined || dueAt < first[1]) first = [target, dueAt];
+    }
+    return first;
   }
 }
 

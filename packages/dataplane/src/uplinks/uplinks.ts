@@ -66,6 +66,8 @@ export class Uplinks {
   #invitedAt = 0;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
+  #isMetered = false;
+  #restingIds: ReadonlySet<string> = new Set();
   #countTunnel: (from: WireguardEndpoint) => number = () => 0;
 
   constructor(options: UplinksOptions) {
@@ -75,7 +77,8 @@ export class Uplinks {
     // Peers must not keep an idle backup busy.
     this.#probes = new UdpProbes({
       answersAt: (address) => !this.#standby.some(({ addresses }) => addresses.includes(address)),
-      countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() }),
+      // An older peer knows nothing of metered sites, but sends no duplicates to a backup.
+      countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() || this.#isMetered }),
     });
     this.#table = new QuickTable(options, UPLINKS_TABLE, STEERING_HOOK);
     this.#traffic = new LinkTraffic(this.#names, options.within);
@@ -102,6 +105,7 @@ export class Uplinks {
   follow(plan: NetworkPlan, hostInfo: HostInfo): void {
     if (this.#isStopped) return;
     this.#probes.follow(plan);
+    this.#isMetered = plan.is_metered === true;
     if (this.#names.length === 0) return;
     this.#known = { plan, hostInfo };
     this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, this.#names, hostInfo)]));
@@ -110,6 +114,12 @@ export class Uplinks {
     this.#endpoints = undefined;
     this.#surveyedAt = Number.NEGATIVE_INFINITY;
     this.#schedule(0);
+  }
+
+  /** Takes the ids of the peers on metered paths without traffic. */
+  setResting(peerIds: ReadonlySet<string>): void {
+    this.#restingIds = peerIds;
+    this.#markResting();
   }
 
   /** Whether the address is one of a backup. Without an address: whether a backup carries the traffic. */
@@ -210,10 +220,23 @@ export class Uplinks {
       this.#endpoints = endpoints;
       this.#udpTargets = udpTargets(this.#known.plan, endpoints, this.#names, this.#known.hostInfo);
       this.#selector.udp.setTargets([...this.#udpTargets.keys()]);
+      this.#markResting();
     }
     this.#traffic.sample(now);
     this.#table.repair();
     if (now - this.#invitedAt >= INVITE_EVERY_MS) this.#invite(now);
+  }
+
+  #markResting(): void {
+    const peers = this.#known?.plan.peers ?? [];
+    const restsByAddress = new Map(
+      peers.flatMap(({ peer_id, addresses }) => addresses.map((one) => [one, this.#restingIds.has(peer_id)] as const)),
+    );
+    const udp = [...this.#udpTargets].filter(([, { peerId }]) => this.#restingIds.has(peerId));
+    // The other members of the cluster never have traffic with this host.
+    const tcp = [...this.#tcpTargets].filter(([, { address }]) => restsByAddress.get(address) ?? this.#isMetered);
+    this.#selector.udp.setResting(new Set(udp.map(([key]) => key)));
+    this.#selector.tcp.setResting(new Set(tcp.map(([key]) => key)));
   }
 
   /** Undefined if the line has no route there. The probe would then leave by another line. */
@@ -251,7 +274,8 @@ export class Uplinks {
     this.#invitedAt = now;
     const standby = this.#standby;
     const lines = [...this.#lineByName.values()].filter((line) => !standby.includes(line));
-    for (const key of this.#udpTargets.keys()) {
+    for (const [key, { peerId }] of this.#udpTargets) {
+      if (this.#restingIds.has(peerId)) continue;
       const reaches = ({ name }: HostLine) => this.#selector.udp.healthOf(name)?.reaches(key, now);
       const way = this.#udpProbe(lines.find(reaches)?.name ?? "", key);
       if (way === undefined) continue;

@@ -67,5 +67,5 @@ const sameAs = (flow: Flow): Omit<Flow, "write"> => ({
   consume: (bytes) => flow.consume(bytes),
   farEndpoint: () => flow.farEndpoint(),
   reportEndpoint: (report) => flow.reportEndpoint(report),
-  checkPath: (nowMs, withinMs) => flow.checkPath(nowMs, withinMs),
+  checkPath: (nowMs, withinMs, idleMs) => flow.checkPath(nowMs, withinMs, idleMs),
 });

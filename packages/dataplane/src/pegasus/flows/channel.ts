@@ -32,6 +32,8 @@ export const MAX_UNACKNOWLEDGED_BYTES = 64 * 1024 * 1024;
 /** The same while the worker is short of memory. It must exceed the bytes that are acknowledged at once. */
 const MAX_UNACKNOWLEDGED_SHORT_BYTES = 1024 * 1024;
 const ACK_EVERY_BYTES = 512 * 1024;
+/** Such as a PING or a keepalive of the tunnel. */
+const FEW_BYTES = 512;
 
 interface Sent extends PooledBuffer {
   /** Position in the stream after its last byte. */
@@ -175,7 +177,17 @@ export class Channel {
     if (this.#isClosed) return;
     if (this.#received - this.#ackSentFor >= ACK_EVERY_BYTES) this.#sendAck();
     // Do not answer each ACK with another one: the two sides would never stop.
-    else if (isAckDue) this.#cancelAck ??= this.#options.clock.after(this.#ackDelayMs, () => this.#sendAck());
+    else if (isAckDue) this.#cancelAck ??= this.#acknowledgeLater(this.#ackDelayMs);
+  }
+
+  /** Returns a function that cancels it. @param ageMs the age of the oldest unacknowledged frame at the end of this delay. */
+  #acknowledgeLater(ageMs: number): () => void {
+    return this.#options.clock.after(this.#ackDelayMs, () => {
+      const mayWait = this.#ackDelayMs === TIMERS.ackDelayMs && this.#received - this.#ackSentFor < FEW_BYTES;
+      if (mayWait && ageMs < TIMERS.fewBytesAckDelayMs)
+        this.#cancelAck = this.#acknowledgeLater(ageMs + this.#ackDelayMs);
+      else this.#sendAck();
+    });
   }
 
   #keep(pieces: readonly Buffer[], length: number): void {

@@ -32,8 +32,11 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   farEndpoint(): EndpointReport;
   /** Tells the other gateway about this side's client or server. Before version 5 of the protocol, it does nothing. */
   reportEndpoint(report: EndpointReport): void;
-  /** Returns false while the other gateway is silent. Asks it for a sign of life if the last one is older than `withinMs`. */
-  checkPath(nowMs: number, withinMs: number): boolean;
+  /**
+   * Returns false while the other gateway is silent. Asks it for a sign of life if the last one is older than `withinMs`.
+   * @param idleMs how long this flow has had no traffic.
+   */
+  checkPath(nowMs: number, withinMs: number, idleMs: number): boolean;
 }
 
 export interface FlowHandler {
@@ -59,7 +62,7 @@ export interface FlowMux {
   credit(flow: MuxFlow, outOfOrderBytes: number): void;
   reset(flow: MuxFlow, code: ResetCode): void;
   report(flow: MuxFlow, report: EndpointReport): void;
-  checkPath(nowMs: number, withinMs: number): boolean;
+  checkPath: Flow["checkPath"];
   /** Adds to the mux's count of queued bytes. Negative if bytes left the queue. */
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
@@ -249,8 +252,8 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     if (!this.#isReset && !this.isOver) this.#mux.report(this, report);
   }
 
-  checkPath(nowMs: number, withinMs: number): boolean {
-    return this.#mux.checkPath(nowMs, withinMs);
+  checkPath(nowMs: number, withinMs: number, idleMs: number): boolean {
+    return this.#mux.checkPath(nowMs, withinMs, idleMs);
   }
 
   #sendCredit(): void {

@@ -302,7 +302,7 @@ export class Mux {
       report: (flow, report) => {
         if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
       },
-      checkPath: (nowMs, withinMs) => this.#options.checkPath?.(nowMs, withinMs) ?? true,
+      checkPath: (nowMs, withinMs, idleMs) => this.#options.checkPath?.(nowMs, withinMs, idleMs) ?? true,
       queued: (bytes) => {
         this.#queuedBytes += bytes;
         this.#options.memory.addQueued(bytes);

@@ -20,6 +20,8 @@ export interface SessionOptions
   readonly clock: Clock;
   /** Whether the session will stay open for long, so that it pays to warm its links up. */
   readonly isKept?: boolean;
+  /** Whether either end pays for each byte. The session then sends no padding, and no PINGs for idle flows. */
+  readonly isMetered?: () => boolean;
   /** Called if many flows send short messages over a lossy path, with the number of message channels that they need. */
   readonly onCrowded?: (channels: number) => void;
   /** @param lost the connections that were open, and have been reset on this side. */
@@ -61,7 +63,7 @@ export class Session {
       defer: options.clock.defer,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
-      checkPath: (nowMs, withinMs) => this.#checkPath(nowMs, withinMs),
+      checkPath: (nowMs, withinMs, idleMs) => this.#checkPath(nowMs, withinMs, idleMs),
       onStuck: () => this.close("the other side does not read its control frames"),
       onPong: (serviceIds) => {
         this.#lostServiceIds = serviceIds;
@@ -158,8 +160,9 @@ export class Session {
   }
 
   /** Any bytes answer the PING. The channel sends it again over the next link, so one is enough. */
-  #checkPath(nowMs: number, withinMs: number): boolean {
+  #checkPath(nowMs: number, withinMs: number, idleMs: number): boolean {
     if (this.#pingedAt > this.#receivedAt) return nowMs - this.#pingedAt < TIMERS.silenceMs + 3 * this.#roundTripMs;
+    if (this.isUp && idleMs >= TIMERS.meteredIdleMs && this.#options.isMetered?.() === true) return true;
     if (nowMs - this.#receivedAt >= (this.isUp ? withinMs : TIMERS.silenceMs)) {
       this.#pingedAt = nowMs;
       this.mux.ping();
@@ -290,7 +293,7 @@ export class Session {
       onFrame: (frame) => this.mux.receive(frame),
       onReady: () => {
         this.mux.resume(lane);
-        if (this.#options.isKept === true) lane.warmUp();
+        if (this.#options.isKept === true && this.#options.isMetered?.() !== true) lane.warmUp();
       },
       onWaiting: () => this.#watchSoon(),
     });

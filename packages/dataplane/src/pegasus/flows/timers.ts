@@ -5,6 +5,8 @@
 export const sessionResumeMs = 10 * 60_000;
 /** A channel acknowledges small amounts after this delay, so that an idle sender can free its copies. */
 export const ackDelayMs = 3000;
+/** A few bytes wait this long, because their acknowledgement would cost more than they did. */
+export const fewBytesAckDelayMs = 30_000;
 export const delayedWriteMs = 2;
 export const measureRoundTripEveryMs = 200;
 export const returnCreditEveryMs = 2000;
@@ -27,6 +29,17 @@ export const prefaceReplyMs = 4000;
 /** How long a worker waits for its parent's help with a socket. The link then gets the host's usual buffers. */
 export const linkSocketWaitMs = 1000;
 export const linkKeepAliveMs = 5000;
+/** The shortest and the longest silence before a keepalive on a link that only has to keep its mapping in NATs. */
+export const natKeepAliveMs = 15_000;
+export const natKeepAliveLongestMs = 240_000;
+/** The same at the end that was dialled. It only has to notice some day that the link is gone. */
+export const acceptedKeepAliveMs = 900_000;
+/** On a metered path: the silence before the first keepalive of the watched link, and the time between unanswered ones. */
+export const meteredKeepAliveMs = 95_000;
+export const keepAliveRetryMs = 1000;
+export const slowKeepAliveRetryMs = 4000;
+/** A link that has written nothing for this long leaves its timeout to the keepalives. */
+export const linkRestMs = 2000;
 /** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
 export const linkUserTimeoutMs = 8000;
 export const adaptLinkEveryMs = 10;
@@ -47,12 +60,17 @@ export const redialLongestMs = 10_000;
 export const redialUrgentMs = 1000;
 /** How soon a sleeping link is dialled when a flow waits for it. */
 export const redialWakeMs = 100;
+export const meteredRedialLongestMs = 45_000;
 export const dialBetterLinkEveryMs = 20_000;
+/** On a metered path, that interval grows up to this one. */
+export const meteredBetterLinkLongestMs = 30 * 60_000;
 /** A reverse dial waits this long, because the peer's own dial usually succeeds sooner. */
 export const reverseDialFirstMs = 300;
 export const reverseDialLongestMs = 30_000;
 /** A peer that returns and cannot dial waits at most this long, if the retry budget allows. */
 export const reverseRetryLongestMs = 4000;
+/** The longest time between the reverse links that look for the peer's further workers. */
+export const reverseOfferLongestMs = 1000;
 /** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
 export const reverseRestMs = 60 * 60_000;
 
@@ -70,6 +88,7 @@ export const stunAnswerMs = 3000;
 export const punchAskEveryMs = 100;
 export const punchOfferFirstMs = 5000;
 export const punchOfferLongestMs = 60_000;
+export const meteredPunchOfferLongestMs = 60 * 60_000;
 export const punchRenewEveryMs = 1000;
 export const punchProvenMs = 5000;
 /** Limits a peer's requests to punch, so that it cannot make this host flood the addresses that it names. */
@@ -83,6 +102,8 @@ export const exitSilentMs = 700;
 export const exitSteadyMs = 3000;
 /** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
 export const exitDownGraceMs = 10_000;
+/** A resting exit is asked this often which of its networks it reaches. */
+export const restingExitPingEveryMs = 110_000;
 /** How long a recovered exit may take to answer a PING. */
 export const exitPingMs = 1000;
 
@@ -113,6 +134,8 @@ export const endpointRoundMs = 1000;
 /** The shortest and the longest time between the checks of an idle connection. Rounds run a little late. */
 export const endpointProbeMs = 2900;
 export const endpointProbeLongestMs = 60_000;
+/** On a metered path, a connection that has been idle for this long leaves the checks of the path to the links' keepalives. */
+export const meteredIdleMs = 5000;
 /** An endpoint or a path is silent if it has not answered for this time and three round trips. */
 export const silenceMs = 1800;
 export const halfOpenBatchMs = 100;

@@ -1,7 +1,8 @@
 import type { TLSSocket } from "node:tls";
-import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
+import { fdOf } from "./node-internals.ts";
+import { SocketKeepalive } from "./socket-keepalive.ts";
 import { TlsLink } from "./tls-link.ts";
 
 /** The TLS handshake of a link: its settings, and what it proves. */
@@ -30,12 +31,14 @@ export function authenticatedSocketOf(socket: TLSSocket, where: string): Authent
   if (kind === undefined || certificate === undefined) return undefined;
   const fingerprint = fingerprintOf(certificate.raw);
   socket.on("error", () => {});
+  const keepalive = fdOf(socket) === undefined ? undefined : new SocketKeepalive(socket);
   return {
     kind,
+    keepalive,
     fingerprint,
     where,
-    open: (handlers) => new TlsLink({ ...handlers, socket, fingerprint }),
-    hold: (onClosed) => void socket.setKeepAlive(true, TIMERS.linkKeepAliveMs).once("close", onClosed),
+    open: (handlers) => new TlsLink({ ...handlers, socket, fingerprint, keepalive }),
+    hold: (onClosed) => void socket.once("close", onClosed),
     close: () => void socket.destroy(),
   };
 }

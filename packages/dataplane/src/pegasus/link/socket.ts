@@ -21,6 +21,7 @@ import {
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import type { FlightSample } from "./flight-meter.ts";
+import type { KeepalivePace } from "../peers/network.ts";
 import { fdOf } from "./node-internals.ts";
 import type { PathModel, PathSample } from "./rate-limit.ts";
 
@@ -124,15 +125,28 @@ function addressFrom(family: number): IpAddress | undefined {
 }
 
 /** Selects BBR, sets how long data may stay unacknowledged, and enlarges the receive buffer. */
-export function tuneLinkSocket(socket: net.Socket, userTimeoutMs: number): void {
+export function tuneLinkSocket(socket: net.Socket): void {
   const fd = fdOf(socket);
   if (fd === undefined) return;
   useBbr(fd);
-  setLinkOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, userTimeoutMs);
   // BBR mistakes a small receive window at the start for a slow path. Linux makes the buffer fit SO_RCVLOWAT, and still
   // enlarges it later, which it would not do after SO_RCVBUF.
   setLinkOption(fd, SOL_SOCKET, SO_RCVLOWAT, RECEIVE_BUFFER_BYTES);
   setLinkOption(fd, SOL_SOCKET, SO_RCVLOWAT, 1);
+}
+
+/** TCP ends the connection if sent data is not acknowledged within this time. 0 restores the kernel's default. */
+export function setUserTimeout(socket: net.Socket, timeoutMs: number): void {
+  const fd = fdOf(socket);
+  if (fd !== undefined) setLinkOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, timeoutMs);
+}
+
+export function setKeepalivePace(socket: net.Socket, { idleMs, retryMs, probes }: KeepalivePace): void {
+  const fd = fdOf(socket);
+  if (fd === undefined) return;
+  setLinkOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, Math.ceil(retryMs / 1000));
+  setLinkOption(fd, IPPROTO_TCP, TCP_KEEPCNT, probes);
+  setLinkOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, Math.ceil(idleMs / 1000));
 }
 
 /** The kernel takes half of the largest `tcp_rmem` if that is less. */
@@ -264,6 +278,9 @@ const IPPROTO_IPV6 = 41;
 const IPV6_V6ONLY = 26;
 const IPV6_TRANSPARENT = 75;
 const IPPROTO_TCP = 6;
+const TCP_KEEPIDLE = 4;
+const TCP_KEEPINTVL = 5;
+const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;

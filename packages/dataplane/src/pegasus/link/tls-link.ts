@@ -19,6 +19,7 @@ import {
   tuneLinkSocket,
   withoutPacing,
 } from "./socket.ts";
+import type { SocketKeepalive } from "./socket-keepalive.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -52,6 +53,7 @@ export interface LinkOptions extends LinkHandlers {
   readonly socket: TLSSocket;
   /** Of the certificate that the other side proved. */
   readonly fingerprint: string;
+  readonly keepalive: Pick<SocketKeepalive, "beforeWrite"> | undefined;
 }
 
 export class TlsLink implements PeerLink {
@@ -118,6 +120,7 @@ export class TlsLink implements PeerLink {
     if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt();
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
+    this.#options.keepalive?.beforeWrite();
     const write = (): boolean =>
       this.#socket.write(bytes, (error) => {
         if (!error) this.#gate.pass(written);
@@ -175,8 +178,7 @@ export class TlsLink implements PeerLink {
   #listen(): void {
     const socket = this.#socket;
     socket.setNoDelay(true);
-    socket.setKeepAlive(true, TIMERS.linkKeepAliveMs);
-    tuneLinkSocket(socket, TIMERS.linkUserTimeoutMs);
+    tuneLinkSocket(socket);
     socket.on("error", (error) => this.close(error.message));
     socket.on("end", () => this.close("the other side closed it"));
     socket.on("close", () => this.close("it was closed"));

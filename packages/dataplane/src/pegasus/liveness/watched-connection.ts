@@ -224,7 +224,7 @@ export class WatchedConnection<Socket> {
   }
 
   #updateMute(now: number): void {
-    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#sendsKeepalives));
+    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#sendsKeepalives), now - this.#activeAt);
     const farPresence = isPathUp ? this.#flow.farEndpoint().presence : "silent";
     // If both endpoints are silent, the probes must still find the one that returns.
     const wanted = this.#presence === "present" ? MUTE_BY_PRESENCE[farPresence] : "nothing";

@@ -4,7 +4,7 @@ import * as TIMERS from "../flows/timers.ts";
 
 /**
  * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to
- * exits that share networks with others. Any bytes from the exit count as an answer.
+ * exits that share networks with others. Any bytes from the exit count as an answer. While an exit rests, its links' keepalives watch it.
  */
 
 export interface ExitWatchOptions {
@@ -22,6 +22,9 @@ export type WatchedSession = Pick<Session, "receivedAt" | "roundTripMs" | "lostS
 interface Watched {
   /** Since when the exit has answered without a pause. Undefined while it is silent. */
   answersSince: number | undefined;
+  /** The last tick at which the exit was resting, and the last PING. */
+  restedAt: number;
+  pingedAt: number;
   report: ExitReport;
 }
 
@@ -31,6 +34,7 @@ const TICKS_PER_PING = 3;
 export class ExitWatch {
   readonly #options: ExitWatchOptions;
   #watchedByPeer = new Map<string, Watched>();
+  #resting: ReadonlySet<string> = new Set();
   #ticks = 0;
   #tickedAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
@@ -39,8 +43,12 @@ export class ExitWatch {
     this.#options = options;
   }
 
-  /** Watches these exits and no others. */
-  watch(peerIds: ReadonlySet<string>): void {
+  /**
+   * Watches these exits and no others.
+   * @param resting the peers on metered paths without traffic.
+   */
+  watch(peerIds: ReadonlySet<string>, resting: ReadonlySet<string> = new Set()): void {
+    this.#resting = resting;
     const before = this.#watchedByPeer;
     this.#watchedByPeer = new Map([...peerIds].map((peerId) => [peerId, before.get(peerId) ?? newlyWatched(peerId)]));
     if (peerIds.size === 0) this.stop();
@@ -62,7 +70,13 @@ export class ExitWatch {
     let hasChanged = false;
     for (const [peerId, watched] of this.#watchedByPeer) {
       const session = this.#options.sessionWith(peerId);
-      if (this.#ticks % TICKS_PER_PING === 0) session?.mux.ping();
+      // An exit that was silent has to prove that it is back.
+      const rests = this.#resting.has(peerId) && watched.report.isAnswering;
+      if (rests) watched.restedAt = now;
+      if (rests ? now - watched.pingedAt >= TIMERS.restingExitPingEveryMs : this.#ticks % TICKS_PER_PING === 0) {
+        watched.pingedAt = now;
+        session?.mux.ping();
+      }
       if (isLate) continue;
       const report = nextReport(watched, session, now);
       hasChanged ||= JSON.stringify(report) !== JSON.stringify(watched.report);
@@ -74,12 +88,17 @@ export class ExitWatch {
 
 const newlyWatched = (peerId: string): Watched => ({
   answersSince: undefined,
+  restedAt: Number.NEGATIVE_INFINITY,
+  pingedAt: Number.NEGATIVE_INFINITY,
   report: { peerId, isAnswering: true, roundTripMs: 0, lostServiceIds: [] },
 });
 
 function nextReport(watched: Watched, session: WatchedSession | undefined, now: number): ExitReport {
   const { report } = watched;
-  const hasAnswered = session !== undefined && now - session.receivedAt < TIMERS.exitSilentMs;
+  // After a rest, the first answer needs a round trip.
+  const hasAnswered =
+    session !== undefined &&
+    now - Math.max(session.receivedAt, watched.restedAt + session.roundTripMs) < TIMERS.exitSilentMs;
   watched.answersSince = hasAnswered ? (watched.answersSince ?? now) : undefined;
   const isSteady = watched.answersSince !== undefined && now - watched.answersSince >= TIMERS.exitSteadyMs;
   const measured = session?.roundTripMs ?? 0;

@@ -29,6 +29,8 @@ export interface HolePunchOptions {
   readonly stunServers: () => readonly Endpoint[];
   /** The tunnel's port at each address that the peer has announced. */
   readonly announced: () => readonly Endpoint[];
+  /** Whether either end pays for each byte. Failed searches are then repeated less and less often. */
+  readonly isMetered?: () => boolean;
   /** Sends a message to the peer over the links. */
   readonly signal: (message: Buffer) => void;
 }
@@ -70,7 +72,8 @@ export class HolePunch {
     const now = performance.now();
     if (now < this.#offerAgainAt) return;
     this.#offerAgainAt = now + this.#offerAgainMs;
-    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, TIMERS.punchOfferLongestMs);
+    const longestMs = this.#options.isMetered?.() ? TIMERS.meteredPunchOfferLongestMs : TIMERS.punchOfferLongestMs;
+    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, longestMs);
     this.#gatherCandidates((own) => {
       this.#offeredAt = performance.now();
       this.#signal({ type: "offer", ...own });

@@ -25,6 +25,7 @@ export interface PacketCarrierOptions {
     readonly socket: TunnelSocket;
     readonly stunServers: () => readonly Endpoint[];
     readonly announced: () => readonly Endpoint[];
+    readonly isMetered?: () => boolean;
   };
 }
 

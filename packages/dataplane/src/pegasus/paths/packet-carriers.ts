@@ -57,6 +57,7 @@ export class PacketCarriers {
   #carrier(peerId: string, port: number, tunnelPort: number): PacketCarrier {
     const socket = this.#socket;
     const announced = () => endpointsOf(this.#peersById.get(peerId));
+    const isMetered = () => this.#peersById.get(peerId)?.isMetered === true;
     const stunServers = () =>
       [...this.#peersById.values()].filter((peer) => peer.isRelay === true).flatMap(endpointsOf);
     return new PacketCarrier({
@@ -67,7 +68,7 @@ export class PacketCarriers {
         // The tunnel looks for absent peers all the time.
         else links.whenUp(TIMERS.packetLinkWaitMs, take, true);
       },
-      ...(socket === undefined ? {} : { direct: { socket, announced, stunServers } }),
+      ...(socket === undefined ? {} : { direct: { socket, announced, stunServers, isMetered } }),
     });
   }
 

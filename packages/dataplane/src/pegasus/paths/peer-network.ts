@@ -1,5 +1,6 @@
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import {
+  type LinkAlert,
   NO_PLAN,
   type PegasusCounters,
   type PegasusPeer,
@@ -13,8 +14,9 @@ import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { systemNetwork } from "../link/system-network.ts";
+import { Keepalives } from "../peers/keepalives.ts";
 import { LinksByPeer } from "../peers/links-by-peer.ts";
-import type { Network } from "../peers/network.ts";
+import { isDialError, type Network } from "../peers/network.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { RELAY_WORKER } from "../peers/preface.ts";
 import { ReverseDialer } from "../peers/reverse-dialer.ts";
@@ -40,6 +42,8 @@ export interface PeerNetworkOptions {
   onAbortFromEntry?(request: OpenRequest, fingerprint: string): void;
   /** An exit has lost a connection that began here. */
   onAbortFromExit?(request: OpenRequest, peerId: string): void;
+  /** Passes an alert to {@link PeerNetwork.handleAlert} in the other workers of this host. */
+  onAlert?(alert: LinkAlert): void;
   /** A peer asked for something that this host does not do. */
   onRefused(reason: string): void;
 }
@@ -47,6 +51,7 @@ export interface PeerNetworkOptions {
 export class PeerNetwork {
   readonly #options: PeerNetworkOptions;
   readonly #network: Network;
+  readonly #keepalives: Keepalives;
   readonly #relay: LinkRelay;
   readonly #served: ServedLinks;
   /** To the targets of entries. */
@@ -67,13 +72,23 @@ export class PeerNetwork {
   private constructor(options: PeerNetworkOptions) {
     this.#options = options;
     const { worker, workers, memory } = options;
-    const network = systemNetwork(options.identity);
+    const network = this.#withKeepalives(systemNetwork(options.identity));
     this.#network = network;
+    const isMetered = (fingerprint: string) => this.#peersByFingerprint.get(fingerprint)?.isMetered === true;
+    this.#keepalives = new Keepalives({
+      clock: network.clock,
+      workers,
+      // The first worker has links to all peers of services, but another one may serve the clients of a relay.
+      isWatcher: () => worker === 0 || (this.#plan.isRelay === true && worker === RELAY_WORKER % workers),
+      isMetered,
+      onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
+    });
     this.#served = new ServedLinks({
       ...{ clock: network.clock, worker, workers, memory },
       hasFormerWorkers: () => options.hasFormerWorkers(),
       lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
       isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
+      isMetered,
       onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
       onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
       onReverse: (connection) => this.#links.offer(connection),
@@ -105,7 +120,10 @@ export class PeerNetwork {
       identity: options.identity,
       port: options.linkPort,
       isPeerAddress: (address) => paths.#peerAddresses.has(formatAddress(address)),
-      onConnection: (connection) => paths.#served.accept(connection),
+      onConnection: (connection) => {
+        paths.#keepalives.add(connection, false);
+        paths.#served.accept(connection);
+      },
     });
     return paths;
   }
@@ -128,6 +146,7 @@ export class PeerNetwork {
     this.#peersByFingerprint = new Map(plan.peers.map((peer) => [peer.tlsFingerprint, peer]));
     this.#peerAddresses = new Set(plan.peers.flatMap(({ addresses }) => addresses.map(canonicalAddress)));
     this.#server?.expectPeers(plan.peers.length);
+    this.#keepalives.update();
     this.#served.dropRemovedPeers();
     this.#relay.dropRemovedPeers();
     const relays = relaysOf(plan);
@@ -139,6 +158,11 @@ export class PeerNetwork {
     this.#links.apply(peersOf(plan, "entry"), plan.uplinks);
     for (const client of this.#relayClients.values()) client.listen();
     if (!this.#isRetired) this.#packetCarriers?.apply(plan);
+  }
+
+  handleAlert({ fingerprint, cause }: LinkAlert): void {
+    if (cause === "link_failed") this.#keepalives.check(fingerprint);
+    else for (const dialer of this.#reverseDialers.values()) if (dialer.fingerprint === fingerprint) dialer.wake();
   }
 
   /** Leaves new sessions to the other workers on the port. Serves the open ones to their end. */
@@ -162,6 +186,22 @@ export class PeerNetwork {
     this.#links.close(reason);
     this.#relayLinks.close(reason);
     this.#served.close(reason);
+  }
+
+  #alert(alert: LinkAlert): void {
+    this.handleAlert(alert);
+    this.#options.onAlert?.(alert);
+  }
+
+  #withKeepalives(network: Network): Network {
+    return {
+      ...network,
+      connect: (target, done) =>
+        network.connect(target, (result) => {
+          if (!isDialError(result)) this.#keepalives.add(result, true);
+          done(result);
+        }),
+    };
   }
 
   #useRelay(peerId: string, relay: PegasusPeer): void {
@@ -191,6 +231,7 @@ export class PeerNetwork {
   }
 
   #reverseDialer(peer: PegasusPeer, uplink: PegasusUplink | undefined): ReverseDialer {
+    const { worker, workers } = this.#options;
     return new ReverseDialer(peer, {
       network: this.#network,
       ...(uplink === undefined ? {} : { uplink }),
@@ -198,7 +239,14 @@ export class PeerNetwork {
         uplink === undefined
           ? this.#served.isDialledBy(tlsFingerprint)
           : !this.#served.lacksLine(tlsFingerprint, uplink.addresses),
-      serve: (connection, used) => void this.#served.serve(connection, used),
+      stateOf: ({ tlsFingerprint }) => this.#served.stateOf(tlsFingerprint),
+      isOptional: worker > 0,
+      serve: (connection, used) =>
+        void this.#served.serve(connection, (preface) => {
+          used(preface);
+          if (preface.worker % workers !== worker)
+            this.#alert({ fingerprint: connection.fingerprint, cause: "link_wanted" });
+        }),
     });
   }
 

@@ -90,10 +90,17 @@ export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][num
 }
 
 /** @param random from 0 to 1. */
-export function redialDelayMs(failures: number, isAwaited: boolean, random: number): number {
+export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: boolean, random: number): number {
+  const longestMs = peer.isMetered === true ? TIMERS.meteredRedialLongestMs : TIMERS.redialLongestMs;
   const fullMs = Math.min(
-    isAwaited ? TIMERS.redialUrgentMs : TIMERS.redialLongestMs,
+    isAwaited ? TIMERS.redialUrgentMs : longestMs,
     TIMERS.redialFirstMs * 2 ** Math.min(failures, 10),
   );
   return fullMs * (0.5 + random / 2);
+}
+
+/** The time until the next attempt to replace a detour by a direct link, after this many failed attempts before the last one. */
+export function betterLinkDelayMs(peer: PegasusPeer, failures: number): number {
+  if (peer.isMetered !== true) return TIMERS.dialBetterLinkEveryMs;
+  return Math.min(TIMERS.meteredBetterLinkLongestMs, TIMERS.dialBetterLinkEveryMs * 4 ** failures);
 }

@@ -42,6 +42,24 @@ export function isDialError(result: object): result is DialError {
   return "error" in result;
 }
 
+/** When TCP probes a silent connection, and when it gives up. */
+export interface KeepalivePace {
+  readonly idleMs: number;
+  /** The time between unanswered probes, and their number. */
+  readonly retryMs: number;
+  readonly probes: number;
+}
+
+/** The keepalives of one TCP connection. */
+export interface Keepalive {
+  /** The same for all connections between the same two addresses. */
+  readonly path: string;
+  /** Probes at once if the connection has been silent for longer than the new `idleMs`. */
+  setPace(pace: KeepalivePace): void;
+  /** @param listener gets true if the connection has timed out or was reset. */
+  onEnded(listener: (hasFailed: boolean) => void): void;
+}
+
 /** A connection to a peer after the TLS handshake. Nothing reads from it until {@link open} makes it a link. */
 export interface AuthenticatedSocket {
   readonly kind: LinkKind;
@@ -55,6 +73,8 @@ export interface AuthenticatedSocket {
   readonly relayId?: string;
   /** Whether it leads through the peer's agent. */
   readonly isShared?: boolean;
+  /** Undefined if the connection runs over a relay. */
+  readonly keepalive?: Keepalive | undefined;
   /** Begins to read. */
   open(handlers: LinkHandlers): PeerLink;
   /** Keeps it alive for a later {@link open}. */

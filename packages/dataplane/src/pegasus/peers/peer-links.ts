@@ -8,6 +8,7 @@ import * as TIMERS from "../flows/timers.ts";
 import { dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
+  betterLinkDelayMs,
   endSlot,
   hasLink,
   isDown,
@@ -73,6 +74,7 @@ export class PeerLinks {
     this.#renewal = new Renewal({
       clock: this.#clock,
       dial: (done) => this.#dialBetter(done),
+      delayMs: (failures) => betterLinkDelayMs(this.#peer, failures),
       onFound: (socket) => this.#replace(socket),
     });
     this.#session = this.#newSession();
@@ -202,6 +204,7 @@ export class PeerLinks {
       clock: this.#clock,
       memory: this.#options.memory,
       isKept: this.#options.isKept === true,
+      isMetered: () => this.#peer.isMetered === true,
       onGoaway: () => this.#options.onGoaway?.(),
       onCrowded: (channels) => {
         this.#messageChannels = Math.max(this.#messageChannels, channels);
@@ -367,7 +370,7 @@ export class PeerLinks {
     this.#failuresBySlot[at] = failures + 1;
     const isAwaited = this.#session.mux.flowCount > 0 || this.#waiting.isUrgent;
     const { random, retries } = this.#options.network;
-    const delayMs = redialDelayMs(failures, isAwaited, random());
+    const delayMs = redialDelayMs(this.#peer, failures, isAwaited, random());
     if (isAwaited || this.#options.isKept === true) this.#sleepFor(at, delayMs);
     else {
       const cancel = retries.after(delayMs, failures, () => this.#dial(at));

@@ -1,5 +1,4 @@
 import type { Clock } from "../flows/clock.ts";
-import * as TIMERS from "../flows/timers.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 
 /** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
@@ -8,12 +7,15 @@ export interface RenewalOptions {
   readonly clock: Clock;
   /** Begins a dial and returns the function that cancels it. Undefined if no link needs a better way. */
   readonly dial: (done: (result: AuthenticatedSocket | DialError) => void) => (() => void) | undefined;
+  /** The pause after a failed dial, by the number of failed dials before it. */
+  readonly delayMs: (failures: number) => number;
   readonly onFound: (socket: AuthenticatedSocket) => void;
 }
 
 export class Renewal {
   readonly #options: RenewalOptions;
   #cancel: (() => void) | undefined;
+  #failures = 0;
 
   constructor(options: RenewalOptions) {
     this.#options = options;
@@ -23,9 +25,14 @@ export class Renewal {
   start(): void {
     this.#cancel ??= this.#options.dial((result) => {
       if (isDialError(result)) {
-        this.#cancel = this.#options.clock.after(TIMERS.dialBetterLinkEveryMs, () => this.restart());
+        this.#cancel = this.#options.clock.after(this.#options.delayMs(this.#failures), () => {
+          this.#cancel = undefined;
+          this.start();
+        });
+        this.#failures += 1;
         return;
       }
+      this.#failures = 0;
       this.#cancel = undefined;
       this.#options.onFound(result);
       this.start();
@@ -40,5 +47,6 @@ export class Renewal {
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;
+    this.#failures = 0;
   }
 }

@@ -1,11 +1,18 @@
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { dialPeer } from "./dial.ts";
+import { betterLinkDelayMs } from "./link-slot.ts";
 import { type AuthenticatedSocket, isDialError, type Network } from "./network.ts";
+import type { Preface } from "./preface.ts";
+import type { ServedState } from "./served-links.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
  * peer keeps one reverse link in reserve. When it begins to use that link, this host dials the next one.
+ *
+ * Each link reaches a random worker of the peer, and their number is unknown. So this host offers links until the peer has left so
+ * many unused that each worker has very probably seen one. Then it rests while no known session lacks a link, because each offer
+ * costs a TLS handshake.
  */
 
 export interface ReverseDialerOptions {
@@ -14,14 +21,28 @@ export interface ReverseDialerOptions {
   readonly uplink?: PegasusUplink;
   /** Whether the peer has a direct link that it dialled itself, or one on the line. It then needs no reverse link. */
   isDialledBy(peer: PegasusPeer): boolean;
+  /** The state of the peer's sessions at this worker. Default: `incomplete`. */
+  stateOf?(peer: PegasusPeer): ServedState;
+  /** Whether the peer may have no use for this worker, because the peer has fewer workers. */
+  readonly isOptional?: boolean;
   /** Serves a connection as if the peer had dialled it. Calls `used` when the peer begins to use it. */
-  serve(connection: AuthenticatedSocket, used: () => void): void;
+  serve(connection: AuthenticatedSocket, used: (preface: Preface) => void): void;
 }
+
+/** A worker is missed by so many offers for each of the peer's workers less than once in 400 times. */
+const OFFERS_PER_WORKER = 6;
 
 export class ReverseDialer {
   readonly #options: ReverseDialerOptions;
   #peer: PegasusPeer;
   #failures = 0;
+  /** The failed dials in a row while the peer uses a relay. */
+  #relayedFailures = 0;
+  /** How many workers the peer has at least, by its prefaces. */
+  #peerWorkers = 0;
+  /** The unused links that may still be offered before a rest. */
+  #offersLeft = 2 * OFFERS_PER_WORKER;
+  #isResting = false;
   #cancelWait: (() => void) | undefined;
   #cancelDial: (() => void) | undefined;
   #isClosed = false;
@@ -46,7 +67,14 @@ export class ReverseDialer {
   /** Dials again soon: a link of the peer was lost, or its addresses have changed. */
   lost(): void {
     this.#failures = 0;
+    this.#relayedFailures = 0;
     if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
+  }
+
+  /** Ends a rest, because the peer has asked another worker of this host for a link that it does not serve. */
+  wake(): void {
+    this.#allowOffers();
+    if (this.#isResting) this.lost();
   }
 
   close(): void {
@@ -55,13 +83,20 @@ export class ReverseDialer {
     this.#cancelDial?.();
   }
 
+  /** Allows enough offers to find one more worker than are known. */
+  #allowOffers(): void {
+    this.#offersLeft = OFFERS_PER_WORKER * (Math.max(1, this.#peerWorkers) + 1);
+  }
+
   #dialIn(delayMs: number): void {
+    this.#isResting = false;
     this.#cancelWait?.();
     if (!this.#isClosed) this.#cancelWait = this.#options.network.clock.after(delayMs, () => this.#dial());
   }
 
   /** Keeps to the retry budget, because hundreds of peers are lost together, and most of them dial by themselves. */
   #retryIn(delayMs: number): void {
+    this.#isResting = false;
     this.#cancelWait?.();
     if (!this.#isClosed)
       this.#cancelWait = this.#options.network.retries.after(delayMs, this.#failures, () => this.#dial());
@@ -84,14 +119,44 @@ export class ReverseDialer {
     const way = uplink === undefined ? ({ kind: "reverse" } as const) : ({ kind: "line", uplinks: [uplink] } as const);
     this.#cancelDial = dialPeer(peer, { network, ...way }, (result) => {
       this.#cancelDial = undefined;
-      if (isDialError(result)) return this.#retryIn(this.#backOff(TIMERS.reverseRetryLongestMs));
-      serve(result, () => {
-        this.#failures = 0;
-        if (this.#cancelDial === undefined) this.#dialIn(uplink === undefined ? 0 : TIMERS.reverseDialFirstMs);
-      });
-      // A link in reserve leads to a single worker of the peer, and the others need theirs.
-      this.#retryIn(this.#backOff(TIMERS.reverseDialLongestMs));
+      if (isDialError(result)) return this.#failed();
+      serve(result, (preface) => this.#used(preface));
+      this.#offered();
     });
     return true;
+  }
+
+  #failed(): void {
+    const peer = this.#peer;
+    if (this.#options.stateOf?.(peer) === "relayed") {
+      this.#retryIn(betterLinkDelayMs(peer, this.#relayedFailures));
+      this.#relayedFailures += 1;
+    } else if (this.#isUnneeded) this.#offered();
+    else this.#retryIn(this.#backOff(peer.isMetered ? TIMERS.meteredRedialLongestMs : TIMERS.reverseRetryLongestMs));
+  }
+
+  #used({ worker, isResumed }: Preface): void {
+    const isNews = !isResumed || worker >= this.#peerWorkers;
+    this.#peerWorkers = Math.max(this.#peerWorkers, worker + 1);
+    if (isNews) this.#allowOffers();
+    this.#failures = 0;
+    if (this.#cancelDial !== undefined) return;
+    this.#dialIn(this.#options.uplink === undefined ? 0 : TIMERS.reverseDialFirstMs);
+  }
+
+  #offered(): void {
+    const isComplete = this.#options.uplink === undefined && this.#options.stateOf?.(this.#peer) === "complete";
+    if (this.#offersLeft > 0) {
+      this.#offersLeft -= 1;
+      this.#retryIn(this.#backOff(TIMERS.reverseOfferLongestMs));
+    } else if (isComplete || this.#isUnneeded) {
+      this.#retryIn(TIMERS.reverseRestMs);
+      this.#isResting = true;
+    } else this.#retryIn(this.#backOff(TIMERS.reverseDialLongestMs));
+  }
+
+  /** Whether the peer has never asked this worker for anything, and may never do so. */
+  get #isUnneeded(): boolean {
+    return this.#options.isOptional === true && this.#peerWorkers === 0;
   }
 }

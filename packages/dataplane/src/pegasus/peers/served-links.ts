@@ -26,6 +26,8 @@ export interface ServedLinksOptions {
   hasFormerWorkers(): boolean;
   /** Whether a peer in the plan has this certificate. */
   isKnown(fingerprint: string): boolean;
+  /** Whether either end pays for the bytes between this host and that peer. */
+  isMetered?(fingerprint: string): boolean;
   /** @param fingerprint of the certificate of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has lost a connection that it had opened in an earlier session. */
@@ -43,11 +45,15 @@ const MAX_LINKS_PER_PEER = 64 * MAX_CHANNELS;
 
 const ORPHANED = "the peer's worker has left it";
 
+/** `complete`: the peer has sessions, and each has direct links for small requests and for bulk data. */
+export type ServedState = "complete" | "relayed" | "incomplete";
+
 export class ServedLinks {
   readonly #options: ServedLinksOptions;
   readonly #links = new Set<PeerLink>();
   /** The links that peers have dialled directly: neither reverse nor relayed. */
   readonly #directLinks = new WeakSet<PeerLink>();
+  readonly #sessionByLink = new WeakMap<PeerLink, Session>();
   /** The links for bulk data. */
   readonly #bulkLinks = new WeakSet<PeerLink>();
   /** By owner (the peer's fingerprint and the number of its worker) and session id. */
@@ -101,6 +107,15 @@ export class ServedLinks {
     return [...this.#links].some((link) => link.fingerprint === fingerprint);
   }
 
+  stateOf(fingerprint: string): ServedState {
+    const links = [...this.#links].filter((link) => link.fingerprint === fingerprint && this.#sessionByLink.has(link));
+    if (links.some(({ isRelayed }) => isRelayed)) return "relayed";
+    const isComplete = ([key, session]: [string, Session]): boolean =>
+      !key.startsWith(`${fingerprint} `) ||
+      (session.isUp && links.some((link) => this.#sessionByLink.get(link) === session && this.#bulkLinks.has(link)));
+    return links.length > 0 && [...this.#sessionsByKey].every(isComplete) ? "complete" : "incomplete";
+  }
+
   /** Whether the peer has a link that it dialled directly, or will dial one when it needs it. */
   isDialledBy(fingerprint: string): boolean {
     if (this.#isResting(fingerprint)) return true;
@@ -128,14 +143,15 @@ export class ServedLinks {
    * Serves an authenticated connection, also one that this host has dialled. Calls `used` when the peer's preface has
    * arrived.
    */
-  serve(connection: AuthenticatedSocket, used = (): void => {}): PeerLink {
+  serve(connection: AuthenticatedSocket, used: (preface: Preface) => void = () => {}): PeerLink {
     let isUsed = false;
     const link: PeerLink = connection.open({
       prefaceBytes: PREFACE_BYTES,
       onPreface: (bytes) => {
         isUsed = true;
-        used();
-        return this.#answerPreface(decodePreface(bytes), link);
+        const preface = decodePreface(bytes);
+        used(preface);
+        return this.#answerPreface(preface, link);
       },
       onClosed: () => {
         this.#links.delete(link);
@@ -155,6 +171,7 @@ export class ServedLinks {
       link.end();
       return () => {};
     }
+    this.#sessionByLink.set(link, session);
     if (roleOf(preface.channel) === "bulk") this.#bulkLinks.add(link);
     link.write(encodeReply({ type: "joined", received: session.leave(preface.channel) }));
     const receive = session.join(preface.channel, link, preface.received);
@@ -190,6 +207,7 @@ export class ServedLinks {
     const session: Session = new Session({
       id: sessionId,
       isKept,
+      isMetered: () => this.#options.isMetered?.(fingerprint) === true,
       clock: this.#options.clock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import { contested } from "../../contract/match.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import { type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
+import { type LinkAlert, type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
 import { signalExcess } from "../ends/excess-signals.ts";
 import { Exit } from "../ends/exit.ts";
@@ -44,6 +44,8 @@ export interface DataPathOptions {
   /** Receives the first packets of connections, on one worker of the host. */
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
+  /** Passes an alert to the other workers of this host. */
+  onAlert?(alert: LinkAlert): void;
 }
 
 export class DataPath {
@@ -131,6 +133,10 @@ export class DataPath {
     await this.#entry.apply(plan);
   }
 
+  handleAlert(alert: LinkAlert): void {
+    this.#network?.handleAlert(alert);
+  }
+
   counts(withLinks: boolean): WorkerCounts {
     return {
       services: this.#metrics.services,
@@ -216,10 +222,14 @@ export class DataPath {
   }
 
   /** The first worker watches the exits of services that have an alternative. */
-  #watchExits({ services }: PegasusPlan): void {
+  #watchExits({ services, peers }: PegasusPlan): void {
     if (this.#options.worker !== 0) return;
     const watched = contested(services.filter(({ role }) => role === "entry"));
-    this.#exitWatch.watch(new Set([...watched].map(({ peerId }) => peerId)));
+    const resting = peers.filter(({ isResting }) => isResting === true);
+    this.#exitWatch.watch(
+      new Set([...watched].map(({ peerId }) => peerId)),
+      new Set(resting.map(({ peerId }) => peerId)),
+    );
   }
 
   #limitOf(service: ServiceEnd): Limiter {

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { linkSampleSchema } from "../../contract/loss-repair.ts";
-import type { PegasusPlan, ServiceEnd } from "../contract.ts";
+import type { LinkAlert, PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { count, loggedFlowSchema, text, workerCountsSchema } from "../metrics/worker-counts.ts";
@@ -29,6 +29,7 @@ export type ToWorker =
     }
   | { readonly type: "former_workers_ended" }
   | { readonly type: "socket_returned" }
+  | { readonly type: "alert"; readonly alert: LinkAlert }
   | { readonly type: "apply"; readonly request: number; readonly plan: PegasusPlan }
   | { readonly type: "count"; readonly request: number; readonly withLinks: boolean }
   | {
@@ -83,6 +84,11 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   /** The state of an exit has changed. */
   z.object({ type: z.literal("exits"), reports: z.array(exitReportSchema) }),
   z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema) }),
+  /** For the other workers. */
+  z.object({
+    type: z.literal("alert"),
+    alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted"]) }),
+  }),
   z.object({ type: z.literal("use"), use: z.array(useSchema) }),
   z.object({ type: z.literal("flows"), flows: z.array(loggedFlowSchema), missed: count }),
   /** Without counts if the worker does not listen yet. */

@@ -180,6 +180,9 @@ export class WorkerPool {
     };
     worker.onExits = this.#options.onExits;
     worker.onLinks = this.#options.onLinks;
+    worker.onAlert = (alert) => {
+      for (const other of this.#running()) if (other !== worker) other.alert(alert);
+    };
     const startedAt = performance.now();
     void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));
     const plan = this.#plan;

@@ -9,7 +9,7 @@ import { libc } from "../../linux/libc.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
-import { type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
+import { type LinkAlert, type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { forceBuffers } from "../link/link-socket.ts";
@@ -57,6 +57,7 @@ export class WorkerProcess {
   /** Called when the state of an exit has changed. */
   onExits: (reports: readonly ExitReport[]) => void = () => {};
   onLinks: (samples: readonly LinkSample[]) => void = () => {};
+  onAlert: (alert: LinkAlert) => void = () => {};
 
   private constructor(command: WorkerCommand, socketPath: string, packetLogFd: number | undefined) {
     // The worker cannot open it by its path, which is in a private folder. See successor.ts.
@@ -162,6 +163,10 @@ export class WorkerProcess {
     this.#send({ type: "yield", fingerprints });
   }
 
+  alert(alert: LinkAlert): void {
+    this.#send({ type: "alert", alert });
+  }
+
   notifyFormerWorkersEnded(): void {
     this.#send({ type: "former_workers_ended" });
   }
@@ -261,6 +266,9 @@ export class WorkerProcess {
         return;
       case "links":
         this.onLinks(message.samples);
+        return;
+      case "alert":
+        this.onAlert(message.alert);
         return;
       case "exits":
         this.onExits(message.reports);

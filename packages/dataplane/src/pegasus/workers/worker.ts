@@ -122,6 +122,9 @@ function receive(message: ToWorker): void {
     case "socket_returned":
       socketReturned();
       return;
+    case "alert":
+      path?.handleAlert(message.alert);
+      return;
     case "rates":
       path?.setRates(message.rates);
       return;
@@ -152,6 +155,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       {
         ...options,
         onExits,
+        onAlert: (alert) => send({ type: "alert", alert }),
         packetLog,
         hasInnerNamespace: HAS_INNER_NAMESPACE,
         hasFormerWorkers: () => hasFormerWorkers,

@@ -72,20 +72,27 @@ export interface Options {
   readonly hidden?: number;
   /** The entry's other peers, which do not answer. */
   readonly otherPeers?: number;
+  readonly isMetered?: boolean;
 }
 
 const HANDSHAKE_MS = 4000;
 const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
-  const { seed = 0, version = 5, memoryBytes, owner = 0, hidden, otherPeers = 0 } = options;
+  const { seed = 0, version = 5, memoryBytes, owner = 0, hidden, otherPeers = 0, isMetered = false } = options;
   const [time, random] = [new Time(), randomFrom(seed + 0.5)];
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
   const wires = lines.map((line, at) => ({ line, name: `line ${at}`, addresses: [`10.0.${at}.1`], freeAt: [0, 0] }));
   const addressesOf = (host: number) => (host === owner ? wires.flatMap(({ addresses }) => addresses) : [FAR_ADDRESS]);
   const uplinksOf = (host: number): PegasusUplink[] =>
     host === owner && lines.length > 1 ? wires.map(({ name, addresses }) => ({ name, addresses })) : [];
-  const peerOf = (name: string, addresses: string[]) => ({ peerId: name, tlsFingerprint: name, port: 1, addresses });
+  const peerOf = (name: string, addresses: string[]) => ({
+    peerId: name,
+    tlsFingerprint: name,
+    port: 1,
+    addresses,
+    isMetered,
+  });
   const dials: [number, number] = [0, 0];
   const count = { bytes: 0 };
 
@@ -138,6 +145,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   const exit = new ServedLinks({
     ...{ clock: time, worker: 0, workers: 1, memory: memories[1] },
     ...{ hasFormerWorkers: () => false, isKnown: () => true, onReverse: () => {} },
+    isMetered: () => isMetered,
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
     onAbort: ({ source }) => aborted.atExit.push(source.port),
     onLost: () => {
@@ -149,6 +157,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
       new ReverseDialer(peerOf("entry", addressesOf(0)), {
         ...{ network: networkOf(1), ...(uplink && { uplink }) },
         isDialledBy: () => (uplink ? !exit.lacksLine("entry", uplink.addresses) : exit.isDialledBy("entry")),
+        stateOf: () => exit.stateOf("entry"),
         serve: (connection, used) => void exit.serve(connection, used),
       }),
   );
