@@ -20,8 +20,8 @@ import {
   SocketError,
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import type { FlightSample } from "./flight-meter.ts";
 import type { KeepalivePace } from "../peers/network.ts";
+import type { FlightSample } from "./flight-meter.ts";
 import { fdOf } from "./node-internals.ts";
 import type { PathModel, PathSample } from "./rate-limit.ts";
 
