@@ -9,7 +9,7 @@ export const RETURN_PATH_TABLE = "arctic_way_back";
 /** The table that moves the tunnel between uplinks. */
 export const UPLINKS_TABLE = "arctic_uplinks";
 
-/** The table that logs the packets that get a copy. */
+/** The table that logs the packets to duplicate. */
 export const REPAIR_TABLE = "arctic_repair";
 
 /** The `SO_PRIORITY` of the links that carry small flows: interactive. */

@@ -1,10 +1,9 @@
-import { formatAddress, parseSocketAddress } from "../addresses/cidr.ts";
+import { formatAddress, type IpAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
-import type { NetworkPlan } from "../contract/plan.ts";
+import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
 import type { Within } from "../linux/namespace.ts";
-import { openPacketLog, type PacketLog, receivePackets } from "../linux/netlink/packet-log.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE, vxlanName } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
@@ -12,19 +11,18 @@ import type { WireguardEndpoint } from "../tempest/wireguard.ts";
 import { type LinkCounters, LinkReading } from "../uplinks/link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
-import { copiesOf, copyRules, readPacket } from "./copies.ts";
-import { CopyBudget } from "./copy-budget.ts";
-import { CopySender } from "./copy-sender.ts";
-import { PathLoss } from "./path-loss.ts";
+import { duplicationRules } from "./duplicates.ts";
+import { type DuplicatedPath, Duplicator } from "./duplicator.ts";
+import { RepairedPath } from "./repaired-path.ts";
 
 /**
- * Repairs random loss before anybody waits for it: on a lossy path, the packets of small flows and the tunnel's small packets are
- * sent a second time. nftables logs them, and this process sends the copies a moment later, behind the rest of their burst.
+ * Repairs random loss by packet duplication: on a lossy path, the packets of small flows and the tunnel's small packets are sent
+ * twice. This file connects the pure decisions of each path to the timers, the probes, nftables and the duplicator.
  */
 
 export interface LossRepairOptions extends QuickTableAccess {
   readonly host: HostConfig;
-  /** If false, it still measures the loss, and answers the peers' probes. */
+  /** If false, this host sends no duplicates. It still measures the loss, and answers its peers' probes. */
   readonly lossRepair?: boolean;
   readonly uplinks: Pick<Uplinks, "measure" | "isBackup" | "countTunnelBy">;
   /** Enters the namespace of the tunnel's interface. */
@@ -32,48 +30,45 @@ export interface LossRepairOptions extends QuickTableAccess {
   readonly tunnel: Pick<TunnelController, "endpoints" | "wake">;
 }
 
-/** The way to one address of a peer. */
+type Peer = NetworkPlan["peers"][number];
+
+/** The path to one address of a peer. */
 interface Path {
+  readonly repair: RepairedPath;
   peerId: string;
+  /** Where the probes go. */
   to: WireguardEndpoint;
-  readonly loss: PathLoss;
-  readonly budget: CopyBudget;
-  /** The packets that the tunnel had sent at the last survey. Undefined if the tunnel takes another way. */
-  tunnelSent: number | undefined;
-  segmentBytes: number;
-  /** The bytes of downloads and of copies since the last survey, and the copies' rate before. */
-  downloadBytes: number;
-  copyBytes: number;
-  copyBitsPerSecond: number;
+  /** When a link or the tunnel last used this address. */
   usedAt: number;
 }
 
 const SURVEY_EVERY_MS = 500;
-/** How old the tunnels' counters may be: for a probe, which counts lost packets, and for the survey, which only looks for traffic. */
-const PROBE_MS_PER_LINK = 0.25;
-const SURVEY_MS_PER_LINK = 5;
+/**
+ * The tunnels' counters are read all at once, so they are cached for longer as the number of interfaces grows. A probe counts
+ * single packets and needs fresher counters than the survey.
+ */
+const CACHE_MS_PER_INTERFACE = { probe: 0.25, survey: 5 } as const;
 const FORGET_AFTER_MS = 600_000;
-/** A copy follows after a tenth of the round trip, at most this. TCP waits a quarter of a round trip for a missing segment. */
-const LONGEST_DELAY_MS = 10;
 
 export class LossRepair {
   readonly #options: LossRepairOptions;
   readonly #table: QuickTable;
-  readonly #sender = new CopySender();
+  readonly #duplicator = new Duplicator({ pathOf: (source, destination) => this.#duplicatedPath(source, destination) });
   readonly #pathByAddress = new Map<string, Path>();
-  readonly #copyBytesByPeer = new Map<string, number>();
-  #peers: NetworkPlan["peers"] = [];
-  #peerByFingerprint = new Map<string | undefined, NetworkPlan["peers"][number]>();
-  #packets: PacketLog | undefined;
-  #copied: ReadonlySet<string> = new Set();
+  readonly #duplicateBytesByPeer = new Map<string, number>();
+  #peerByFingerprint = new Map<string | undefined, Peer>();
+  #peerIds: ReadonlySet<string> = new Set();
+  /** The paths to these peers get no probes and no duplicates. */
+  #meteredPeerIds: ReadonlySet<string> = new Set();
+  #duplicatedAddresses: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
-  #links: { readonly at: number; readonly counters: LinkReading } | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #counters: { readonly at: number; readonly reading: LinkReading } | undefined;
+  #timer: { readonly handle: NodeJS.Timeout; readonly dueAt: number } | undefined;
 
   constructor(options: LossRepairOptions) {
     this.#options = options;
     this.#table = new QuickTable(options, REPAIR_TABLE, REPAIR_HOOK);
-    options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerAt(from))?.packetsIn ?? 0);
+    options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerIdAt(from), "probe")?.packetsIn ?? 0);
   }
 
   /** Removes the table that a killed data plane may have left. */
@@ -83,177 +78,196 @@ export class LossRepair {
 
   /** Resolves when the kernel has no table that the plan does not need. */
   async follow(plan: NetworkPlan): Promise<void> {
-    this.#peers = hasTraffic(plan) ? plan.peers : [];
-    this.#peerByFingerprint = new Map(this.#peers.map((peer) => [peer.pegasus?.tls_fingerprint, peer]));
-    if (this.#peers.length === 0) await this.stop();
+    const peers = hasTraffic(plan) ? plan.peers : [];
+    this.#peerByFingerprint = new Map(peers.map((peer) => [peer.pegasus?.tls_fingerprint, peer]));
+    this.#peerIds = new Set(peers.map(({ peer_id }) => peer_id));
+    this.#meteredPeerIds = new Set(peers.filter((peer) => isMeteredPath(plan, peer)).map(({ peer_id }) => peer_id));
+    if (peers.length === 0) await this.stop();
     else if (this.#timer === undefined) this.#tick();
   }
 
-  /** Takes the latest samples of the workers' links. A peer with a link is not absent. */
+  /** Takes the latest samples of the workers' links. A link proves that its peer is present, so it also wakes the tunnel. */
   noteLinks(samples: readonly LinkSample[]): void {
     const now = performance.now();
     for (const sample of samples) {
       const peer = this.#peerByFingerprint.get(sample.fingerprint);
-      if (peer !== undefined) this.#options.tunnel.wake(peer.peer_id);
-      const port = peer?.tunnel?.port ?? this.#options.host.tunnelPort;
-      const path = peer && this.#pathTo(peer.peer_id, { address: sample.address, port }, now);
+      if (peer === undefined) continue;
+      this.#options.tunnel.wake(peer.peer_id);
+      const port = peer.tunnel?.port ?? this.#options.host.tunnelPort;
+      const path = this.#pathTo(peer.peer_id, { address: sample.address, port }, now);
       if (path === undefined) continue;
-      path.loss.noteLink(sample, now);
-      if (sample.carriesSmallFlows) path.segmentBytes = sample.segmentBytes;
-      else if (sample.isBacklogged) {
-        path.downloadBytes += sample.bytes;
-        path.loss.noteDownload(now);
-      }
+      path.repair.noteLink(sample, now);
+      this.#probe(path, now);
     }
-    this.#tick();
   }
 
-  /** For each peer, the path with the most loss. Idle paths count only if none is busy. */
+  /** Returns the highest loss among each peer's paths. Idle paths count only if no path is busy. */
   report(): PathRepair[] {
-    return [...Map.groupBy(this.#pathByAddress, ([, { peerId }]) => peerId)].map(([peerId, all]) => {
-      const busy = all.filter(([, { loss }]) => loss.isBusy(performance.now()));
-      const own = busy.length > 0 ? busy : all;
-      const losses = own.flatMap(([, { loss }]) => loss.loss ?? []);
+    const now = performance.now();
+    return [...Map.groupBy(this.#pathByAddress.values(), ({ peerId }) => peerId)].map(([peerId, paths]) => {
+      const busy = paths.filter(({ repair }) => repair.loss.isBusy(now));
+      const counted = busy.length > 0 ? busy : paths;
+      const losses = counted.flatMap(({ repair }) => repair.loss.measured.loss ?? []);
       return {
         peer_id: peerId,
-        ...(losses.length === 0 ? {} : { loss: Math.max(...losses) }),
-        is_repairing: busy.some(([address]) => this.#copied.has(address)),
-        copy_bytes: this.#copyBytesByPeer.get(peerId) ?? 0,
-        copy_bps: own.reduce((sum, [, { copyBitsPerSecond }]) => sum + copyBitsPerSecond, 0),
+        ...(losses.length === 0 || this.#meteredPeerIds.has(peerId) ? {} : { loss: Math.max(...losses) }),
+        is_repairing: busy.some(({ to }) => this.#duplicatedAddresses.has(to.address)),
+        copy_bytes: this.#duplicateBytesByPeer.get(peerId) ?? 0,
+        copy_bps: counted.reduce((sum, { repair }) => sum + repair.duplicateBitsPerSecond, 0),
       };
     });
   }
 
   async stop(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    this.#peers = [];
     this.#peerByFingerprint.clear();
+    this.#peerIds = new Set();
+    clearTimeout(this.#timer?.handle);
+    this.#timer = undefined;
     this.#pathByAddress.clear();
-    this.#copied = new Set();
-    this.#sender.close();
+    this.#duplicatedAddresses = new Set();
+    this.#duplicator.closeSockets();
     await this.#table.remove();
   }
 
   #tick(): void {
-    clearTimeout(this.#timer);
+    this.#timer = undefined;
     const now = performance.now();
     if (now - this.#surveyedAt >= SURVEY_EVERY_MS) this.#survey(now);
-    let dueAt = this.#surveyedAt + SURVEY_EVERY_MS;
-    for (const path of this.#pathByAddress.values()) {
-      this.#probe(path, now);
-      dueAt = Math.min(dueAt, path.loss.dueAt(now));
-    }
-    this.#timer = this.#peers.length === 0 ? undefined : setTimeout(() => this.#tick(), dueAt - now).unref();
+    this.#tickBy(this.#surveyedAt + SURVEY_EVERY_MS, now);
+    for (const path of this.#pathByAddress.values()) this.#probe(path, now);
   }
 
-  #probe(path: Path, sentAt: number): void {
-    const number = path.loss.advance(sentAt);
-    if (number === undefined) return;
-    const tunnelSent = path.tunnelSent === undefined ? undefined : this.#tunnelCounters(path.peerId)?.packetsOut;
-    this.#options.uplinks.measure(path, (counts) => {
-      const now = performance.now();
-      path.loss.receive({ number, delayMs: now - sentAt, counts }, tunnelSent, now);
-    });
+  /** Makes sure that the next tick is no later than `dueAt`. */
+  #tickBy(dueAt: number, now: number): void {
+    if (this.#timer !== undefined && this.#timer.dueAt <= dueAt) return;
+    clearTimeout(this.#timer?.handle);
+    // A timer that fires a fraction of a millisecond early would have to be set again.
+    this.#timer = { handle: setTimeout(() => this.#tick(), Math.ceil(dueAt - now) + 1).unref(), dueAt };
+  }
+
+  /** Sends the path's due probes, and schedules the next. */
+  #probe(path: Path, now: number): void {
+    const { repair, peerId, to } = path;
+    const { uplinks } = this.#options;
+    if (this.#pathByAddress.get(to.address) !== path || this.#isCostly(path)) return;
+    for (const { number, paddedBytes } of repair.loss.advance(now)) {
+      const tunnelSent = repair.watchesTunnel ? this.#tunnelCounters(peerId, "probe")?.packetsOut : undefined;
+      const sentAt = performance.now();
+      uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
+        const answeredAt = performance.now();
+        repair.loss.receive({ number, delayMs: answeredAt - sentAt, counts }, tunnelSent, answeredAt);
+        this.#probe(path, answeredAt);
+      });
+    }
+    this.#tickBy(repair.loss.dueAt(now), now);
+  }
+
+  /** Whether the path's bytes cost money, because an end is metered or this host is on a backup uplink. */
+  #isCostly({ peerId }: Path): boolean {
+    return this.#meteredPeerIds.has(peerId) || this.#options.uplinks.isBackup();
   }
 
   #survey(now: number): void {
-    const elapsedMs = now - this.#surveyedAt;
     this.#surveyedAt = now;
-    const tunnelled = new Set<Path | undefined>();
-    for (const [peerId, to] of this.#options.tunnel.endpoints) {
-      const [path, sent] = [
-        this.#pathTo(peerId, to, now),
-        this.#tunnelCounters(peerId, SURVEY_MS_PER_LINK)?.packetsOut,
-      ];
-      if (path === undefined || sent === undefined) continue;
-      if (sent > (path.tunnelSent ?? sent)) path.loss.noteTunnel(now);
-      tunnelled.add(Object.assign(path, { peerId, to, tunnelSent: sent }));
+    const countersByPath = new Map<Path, LinkCounters | undefined>();
+    for (const [peerId, endpoint] of this.#options.tunnel.endpoints) {
+      const path = this.#pathTo(peerId, endpoint, now);
+      if (path === undefined) continue;
+      // The tunnel knows the port that a NAT has given the peer. A link knows only the announced port.
+      path.peerId = peerId;
+      path.to = { address: path.to.address, port: endpoint.port };
+      countersByPath.set(path, this.#tunnelCounters(peerId, "survey"));
     }
-    const peerIds = new Set(this.#peers.map(({ peer_id }) => peer_id));
     for (const [address, path] of this.#pathByAddress) {
-      if (!tunnelled.has(path)) path.tunnelSent = undefined;
-      if (now - path.usedAt > FORGET_AFTER_MS || !peerIds.has(path.peerId)) this.#pathByAddress.delete(address);
-      path.budget.adapt({
-        downloadBytesPerMs: path.downloadBytes / elapsedMs,
-        standingQueueMs: path.loss.standingQueueMs,
-      });
-      Object.assign(path, {
-        downloadBytes: 0,
-        copyBytes: 0,
-        copyBitsPerSecond: Math.round((path.copyBytes * 8000) / elapsedMs),
-      });
+      const isGone = now - path.usedAt > FORGET_AFTER_MS || !this.#peerIds.has(path.peerId);
+      if (isGone) this.#pathByAddress.delete(address);
+      else path.repair.survey(countersByPath.get(path), now);
     }
-    this.#chooseCopied();
+    this.#updateRules();
   }
 
-  #chooseCopied(): void {
-    const { lossRepair, uplinks, host, log } = this.#options;
-    const isOn = lossRepair !== false && !uplinks.isBackup();
-    const lossy = [...this.#pathByAddress].flatMap(([address, { loss }]) => (isOn && loss.needsCopies ? address : []));
-    const packets = lossy.length === 0 ? undefined : this.#openLog();
-    if (packets === undefined && this.#copied.size === 0) return;
-    for (const address of new Set([...lossy, ...this.#copied]))
-      if (lossy.includes(address) !== this.#copied.has(address))
-        log.info({ address }, this.#copied.has(address) ? "loss_repair_ended" : "loss_repair_started");
-    this.#copied = new Set(lossy);
-    if (packets === undefined) return void this.#table.remove();
-    this.#table.set(copyRules(lossy, host.tunnelPort, packets.group));
+  /** Lets nftables log the packets of the paths that need duplicates. */
+  #updateRules(): void {
+    const { lossRepair, host } = this.#options;
+    const paths = lossRepair === false ? [] : [...this.#pathByAddress.values()];
+    const lossy = paths.filter((path) => path.repair.loss.needsDuplicates && !this.#isCostly(path));
+    const logGroup = lossy.length === 0 ? undefined : this.#duplicator.logGroup();
+    if (logGroup === undefined && this.#duplicatedAddresses.size === 0) return;
+    const addresses = lossy.map(({ to }) => to.address);
+    this.#setDuplicated(new Set(addresses));
+    this.#duplicator.refresh(lossy.length === 0 ? 0 : Math.min(...lossy.map(({ repair }) => repair.delayMs)));
+    if (logGroup === undefined) {
+      void this.#table.remove();
+      return;
+    }
+    this.#table.set(duplicationRules(addresses, host.tunnelPort, logGroup));
     this.#table.repair();
   }
 
-  #openLog(): PacketLog | undefined {
-    if (this.#packets !== undefined) return this.#packets;
-    this.#packets = openPacketLog();
-    if (this.#packets !== undefined) receivePackets(this.#packets.fd, ({ bytes }) => this.#copy(bytes));
-    return this.#packets;
+  #setDuplicated(addresses: ReadonlySet<string>): void {
+    const { log } = this.#options;
+    for (const address of addresses)
+      if (!this.#duplicatedAddresses.has(address)) log.info({ address }, "loss_repair_started");
+    for (const address of this.#duplicatedAddresses) {
+      if (addresses.has(address)) continue;
+      const isOverloaded = this.#pathByAddress.get(address)?.repair.loss.phase === "overloaded";
+      log.info(
+        { address, ...(isOverloaded ? { reason: "the path has no room for duplicates" } : {}) },
+        "loss_repair_ended",
+      );
+    }
+    this.#duplicatedAddresses = addresses;
   }
 
-  #copy(bytes: Buffer): void {
-    const packet = readPacket(bytes);
-    const address = packet === undefined ? "" : formatAddress(packet.destination);
-    const path = this.#copied.has(address) ? this.#pathByAddress.get(address) : undefined;
-    if (packet === undefined || path === undefined || this.#options.uplinks.isBackup(packet.source)) return;
-    const now = performance.now();
-    const copies = copiesOf(packet, path.segmentBytes).filter(({ length }) => path.budget.admit(length, now));
-    if (copies.length === 0) return;
-    const send = (): void => {
-      const sent = copies.reduce((sum, copy) => sum + (this.#sender.send(packet, copy) ? copy.length : 0), 0);
-      path.copyBytes += sent;
-      this.#copyBytesByPeer.set(path.peerId, (this.#copyBytesByPeer.get(path.peerId) ?? 0) + sent);
-    };
-    setTimeout(send, Math.min(LONGEST_DELAY_MS, path.loss.baseMs / 10));
-  }
-
-  #pathTo(peerId: string, to: WireguardEndpoint, now: number): Path | undefined {
-    const parsed = parseSocketAddress(to.address);
-    if (parsed === undefined) return undefined;
-    const address = formatAddress(parsed);
-    const path = this.#pathByAddress.get(address) ?? {
-      ...{
-        peerId,
-        to: { address, port: to.port },
-        loss: new PathLoss(),
-        budget: new CopyBudget(),
-        tunnelSent: undefined,
+  #duplicatedPath(source: IpAddress, destination: IpAddress): DuplicatedPath | undefined {
+    const address = formatAddress(destination);
+    const path = this.#duplicatedAddresses.has(address) ? this.#pathByAddress.get(address) : undefined;
+    if (path === undefined || this.#options.uplinks.isBackup(source)) return undefined;
+    const { repair, peerId } = path;
+    return {
+      segmentBytes: repair.segmentBytes,
+      admit: (bytes, now) => repair.admit(bytes, now),
+      noteDuplicates: (bytes, now) => {
+        repair.noteDuplicates(bytes);
+        this.#duplicateBytesByPeer.set(peerId, (this.#duplicateBytesByPeer.get(peerId) ?? 0) + bytes);
+        this.#probe(path, now);
       },
-      ...{ segmentBytes: 1_200, downloadBytes: 0, copyBytes: 0, copyBitsPerSecond: 0, usedAt: now },
+    };
+  }
+
+  /** Finds or creates a path. Returns undefined if the address is malformed. */
+  #pathTo(peerId: string, { address: text, port }: WireguardEndpoint, now: number): Path | undefined {
+    const address = this.#pathByAddress.has(text) ? text : canonicalAddress(text);
+    if (address === undefined) return undefined;
+    const path = this.#pathByAddress.get(address) ?? {
+      repair: new RepairedPath(now),
+      peerId,
+      to: { address, port },
+      usedAt: now,
     };
     path.usedAt = now;
     this.#pathByAddress.set(address, path);
     return path;
   }
 
-  #peerAt({ address, port }: WireguardEndpoint): string {
+  #peerIdAt({ address, port }: WireguardEndpoint): string | undefined {
     const path = this.#pathByAddress.get(address);
-    return path?.to.port === port ? path.peerId : "";
+    return path?.to.port === port ? path.peerId : undefined;
   }
 
-  /** A hub reads the counters of all its tunnels at once, so a reading lasts as long as they are many. */
-  #tunnelCounters(peerId: string, msPerLink: number = PROBE_MS_PER_LINK): LinkCounters | undefined {
+  #tunnelCounters(peerId: string | undefined, use: keyof typeof CACHE_MS_PER_INTERFACE): LinkCounters | undefined {
+    if (peerId === undefined) return undefined;
     const now = performance.now();
-    if (this.#links === undefined || now - this.#links.at > this.#links.counters.size * msPerLink)
-      this.#links = { at: now, counters: this.#options.within(() => new LinkReading()) };
-    return this.#links.counters.get(vxlanName(peerId));
+    if (
+      this.#counters === undefined ||
+      now - this.#counters.at > this.#counters.reading.size * CACHE_MS_PER_INTERFACE[use]
+    )
+      this.#counters = { at: now, reading: this.#options.within(() => new LinkReading()) };
+    return this.#counters.reading.get(vxlanName(peerId));
   }
+}
+
+function canonicalAddress(text: string): string | undefined {
+  const address = parseSocketAddress(text);
+  return address && formatAddress(address);
 }

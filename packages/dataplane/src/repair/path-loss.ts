@@ -1,211 +1,335 @@
-import type { ProbeCounts } from "../pegasus/paths/stun.ts";
+import type { LinkSample } from "../contract/loss-repair.ts";
+import { HeadroomTest, TRAIN_BYTES } from "./headroom-test.ts";
+import { PROBE_BYTES, ProbeBudget } from "./probe-budget.ts";
+import { type ProbeAnswer, ProbeHistory, type ProbeSpan, sizeOf } from "./probe-history.ts";
+import { TunnelLoss } from "./tunnel-loss.ts";
 
 /**
- * Measures the loss on the way to one address, and tells random loss from that of a full queue. Pure: the caller sends the probes
- * and tells the time.
+ * Decides whether the packets to one address of a peer are duplicated, and when that path is probed. Pure: the caller sends the
+ * probes and supplies the time.
  *
- * A clean path gets hardly any probes. A retransmission of TCP, or a packet that the tunnel's far end has not counted, starts a
- * burst of them. A probe counts as lost at random if those before and after it did not wait in a queue.
+ * - A **suspicion** is a TCP retransmission, or a tunnel packet that the peer has not received.
+ * - A **burst** is a dense series of probes that follows a suspicion. **Routine probes** are the sparse probes of other phases.
+ * - A probe is **calm** if it did not wait in a queue. A loss between calm probes is **random loss**, which duplicates repair.
+ * - An **overload** is loss for lack of capacity, which duplicates make worse. headroom-test.ts detects it.
+ * - After an overload, duplicates are allowed only while the users' traffic stays below a **ceiling**, until the ceiling expires.
+ *
+ *     phase        duplicates   next phase
+ *     clean        no           measuring, on a suspicion
+ *     measuring    no           lossy, on random loss; unprobed, if no probe is answered; overloaded; otherwise clean
+ *     lossy        yes          clean, if the probes find no more random loss; overloaded
+ *     unprobed     yes          overloaded, if TCP still retransmits; otherwise clean after a minute
+ *     overloaded   no           clean, when the traffic falls below the ceiling or the ceiling expires
  */
+type Phase =
+  | { readonly name: "clean"; readonly tunnel: TunnelLoss }
+  | Measuring
+  | Lossy
+  | Unprobed
+  | { readonly name: "overloaded" };
 
-const PROBE_MS = { suspected: 10, lossy: 20, tunnel: 500, idle: 30_000 } as const;
-const PROBES_PER_ROUND_TRIP = 10;
-const SUSPICION_MS = 5_000;
-/** After a burst that found only a queue, the next one waits this long, and twice as long each time. */
-const PAUSE_MS = { first: 5_000, longest: 60_000 } as const;
-/** A path is busy for this long after its last packet. */
-const BUSY_MS = 3_000;
-/** A delay up to this one is no queue. Without a download of its own, a path may jitter by a tenth of its round trip. */
-const NOISE_MS = { least: 1.5, idle: 3, most: 10 } as const;
-/** A longer gap is an outage. */
-const LONGEST_GAP = 30;
-/** A path is clean again after the probes that should have had this many losses, within these bounds. */
-const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
-/** Without a loss that is proven random, copies stop after this time. */
-const PROOF_LASTS_MS = { probed: 120_000, unanswered: 30_000 } as const;
-/** If fewer packets are missing by more than this, one end has begun to count anew. */
-const MOST_OVERTAKEN = 50;
-const WINDOW = 1_000;
-const BASE_LASTS_MS = 600_000;
-
-interface Answer {
-  readonly number: number;
-  readonly delayMs: number;
-  readonly counts: ProbeCounts | undefined;
+interface Measuring {
+  readonly name: "measuring";
+  readonly endsAt: number;
+  /** The burst probes slowly until the peer answers. This is the number of its first dense probe. */
+  denseFrom: number | undefined;
+  probesLeft: number;
+  /** The burst's calm probes, its other probes, and its random losses. */
+  readonly probes: { calm: number; queued: number; lost: number };
+  /** What the links of small flows have sent and retransmitted during the burst. */
+  readonly links: { bytes: number; resent: number; hasResentCalmly: boolean };
 }
 
+interface Lossy {
+  readonly name: "lossy";
+  readonly endsAt: number;
+  /** The path is clean after this many more calm probes without a loss. */
+  probesUntilClean: number;
+}
+
+/** UDP does not pass, so TCP's retransmissions are the only measure of loss. */
+interface Unprobed {
+  readonly name: "unprobed";
+  readonly endsAt: number;
+  /** Duplicates that help keep the retransmissions below this rate. */
+  readonly allowedResentPerByte: number;
+  excessResent: number;
+}
+
+export interface Probe {
+  readonly number: number;
+  /** The length to pad the probe to, or 0. */
+  readonly paddedBytes: number;
+}
+
+export type LinkTraffic = Omit<LinkSample, "fingerprint" | "address" | "segmentBytes">;
+
+/** The shortest intervals between probes. The probe budget lengthens those of routine probes. */
+const PROBE_EVERY_MS = { burst: 10, unansweredBurst: 100, lossy: 50, otherwise: 500 } as const;
+/** A burst waits this long for the answers to its last probes. */
+const LAST_ANSWER_MS = 2_000;
+/** The pause after a burst that found no random loss, and the lifetime of a ceiling. Both double with each repetition. */
+const PAUSE_MS = { first: 2_000, longest: 60_000 } as const;
+const CEILING_MS = { first: 60_000, longest: 600_000 } as const;
+/** The traffic must fall to this share of the ceiling before duplicates resume. */
+const CEILING_HYSTERESIS = 0.8;
+/** A lossy path is clean after as many probes as should have had this many losses, within these bounds. */
+const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
+/** How long these phases last without new evidence of random loss. */
+const LIFETIME_MS = { lossy: 300_000, unprobed: 60_000 } as const;
+const MOST_EXCESS_RESENT = 4;
+/** A path counts as busy for this long after its last packet. */
+const BUSY_MS = 3_000;
+/** A download that fills a queue of this length overflows it at times, and yields to the duplicates. */
+const DOWNLOAD_QUEUE_MS = 10;
+/** A link's sample does not include the headers of its packets, of which there is at least one. */
+const TCP_HEADER_BYTES = 60;
+
 export class PathLoss {
-  #busyAt = Number.NEGATIVE_INFINITY;
-  #downloadAt = Number.NEGATIVE_INFINITY;
-  #tunnelAt = Number.NEGATIVE_INFINITY;
-  #probedAt = Number.NEGATIVE_INFINITY;
-  #numbered = 0;
-  /** The latest last, at most {@link WINDOW}. */
-  #answers: (Answer & { readonly sent: number; readonly lost: number; readonly at: number })[] = [];
-  #bases = { earlier: Number.POSITIVE_INFINITY, present: Number.POSITIVE_INFINITY, since: 0 };
-  /** The longest delay that three answers in a row have had. The line's queue holds at least this. */
-  #ceilingMs = 0;
-  #burst: { readonly at: number; calm: number; queued: number; lost: number } | undefined;
-  #pause = { until: 0, nextMs: PAUSE_MS.first as number };
-  /** Present while the path is lossy. It is clean after `calmToGo` more probes without a loss. */
-  #proof: { until: number; calmToGo: number } | undefined;
-  /** The tunnel's packets that the far end has not counted: at the last answer, and the most that were certain. */
-  #missing: { last: number; certain: number } | undefined;
-  #hasResentCalmly = false;
+  readonly #history = new ProbeHistory();
+  readonly #budget = new ProbeBudget();
+  readonly #headroom = new HeadroomTest();
+  #phase: Phase = clean();
+  #pause: Backoff = NO_BACKOFF;
+  #ceiling: Backoff & { readonly bytesPerMs: number } = { ...NO_BACKOFF, bytesPerMs: 0 };
+  #lastProbe = { number: 0, at: 0 };
+  /** When each kind of traffic was last seen. */
+  readonly #seenAt = {
+    any: Number.NEGATIVE_INFINITY,
+    tunnel: Number.NEGATIVE_INFINITY,
+    download: Number.NEGATIVE_INFINITY,
+  };
 
-  /** Whether the path loses packets at random, and its far end takes copies. */
-  get needsCopies(): boolean {
-    return this.#proof !== undefined && this.#answers.at(-1)?.counts?.isBackup !== true;
+  get phase(): Phase["name"] {
+    return this.#phase.name;
   }
 
-  /** The share of the latest probes that did not arrive. Undefined if there are too few. */
-  get loss(): number | undefined {
-    const [sent, lost] = [sumOf(this.#answers, (one) => one.sent), sumOf(this.#answers, (one) => one.lost)];
-    return sent < 100 ? undefined : lost / sent;
+  /** Whether duplicates help, and the peer accepts them. */
+  get needsDuplicates(): boolean {
+    const helps = this.#phase.name === "lossy" || this.#phase.name === "unprobed";
+    return helps && this.#history.latest?.counts?.isBackup !== true;
   }
 
-  /** The round trip without any queue. */
-  get baseMs(): number {
-    return Math.min(this.#bases.earlier, this.#bases.present);
-  }
-
-  /** How long even the fastest of the latest probes has waited in a queue. */
-  get standingQueueMs(): number {
-    return Math.min(...this.#answers.slice(-10).map(({ delayMs }) => delayMs)) - this.baseMs || 0;
+  /** The loss rate and the delays that the probes have measured. */
+  get measured(): Pick<ProbeHistory, "loss" | "baseMs" | "standingQueueMs"> {
+    return this.#history;
   }
 
   isBusy(now: number): boolean {
-    return now - this.#busyAt < BUSY_MS;
+    return now - this.#seenAt.any < BUSY_MS;
   }
 
-  /** The tunnel has sent packets. */
-  noteTunnel(now: number): void {
-    this.#busyAt = this.#tunnelAt = now;
-    // A peer of 0.3 does not count them.
-    if (this.#answers.length > 0 && this.#answers.at(-1)?.counts === undefined) this.#suspect(now);
+  /** Takes the bytes that the tunnel has sent, with all headers. */
+  noteTunnel(bytes: number, now: number): void {
+    this.#seenAt.tunnel = now;
+    this.#noteTraffic(bytes, now);
+    // A 0.3 peer does not count the tunnel's packets, so only a burst can find their loss.
+    const { latest } = this.#history;
+    if (latest !== undefined && latest.counts === undefined) this.#suspect(now);
   }
 
-  /** A link has had more to send than the path took. */
-  noteDownload(now: number): void {
-    this.#downloadAt = now;
+  noteLink(link: LinkTraffic, now: number): void {
+    if (link.isBacklogged && !link.carriesSmallFlows) this.#seenAt.download = now;
+    this.#noteTraffic(link.bytes === 0 ? 0 : link.bytes + TCP_HEADER_BYTES, now);
+    this.#history.noteDelay(link.baseMs, now);
+    if (link.resent > 0) this.#suspect(now);
+    if (!link.carriesSmallFlows) return;
+    const phase = this.#phase;
+    if (phase.name === "measuring") {
+      phase.links.bytes += link.bytes;
+      phase.links.resent += link.resent;
+      phase.links.hasResentCalmly ||= link.resent > 0 && isCalmLink(link);
+    } else if (phase.name === "unprobed") {
+      phase.excessResent = Math.max(0, phase.excessResent + link.resent - link.bytes * phase.allowedResentPerByte);
+      if (phase.excessResent > MOST_EXCESS_RESENT) this.#backOff(now);
+    }
   }
 
-  /** A link has sent segments. */
-  noteLink(
-    link: { readonly resent: number; readonly roundTripMs: number; readonly baseMs: number },
-    now: number,
-  ): void {
-    this.#busyAt = now;
-    this.#noteDelay(link.baseMs, now);
-    if (link.resent === 0) return;
-    this.#suspect(now);
-    this.#hasResentCalmly ||= link.roundTripMs - link.baseMs <= NOISE_MS.least + link.baseMs / 20;
+  /** Takes the bytes of duplicates that were sent. Call {@link advance} next, so that a due test follows them directly. */
+  noteDuplicates(bytes: number): void {
+    this.#headroom.noteAdded(bytes);
   }
 
-  /** Returns the number of a probe to send now, if one is due. */
-  advance(now: number): number | undefined {
-    if (this.#proof !== undefined && now > this.#proof.until) this.#proof = undefined;
-    if (this.#burst !== undefined && now - this.#burst.at > SUSPICION_MS) this.#endBurst(now);
-    if (now < this.dueAt(now)) return undefined;
-    this.#probedAt = now;
-    this.#numbered += 1;
-    return this.#numbered;
+  /** Ends a phase whose time is over. Returns the probes to send now, back to back. */
+  advance(now: number): Probe[] {
+    this.#expire(now);
+    const isTrainDue = now >= this.#trainDueAt(now);
+    if (!isTrainDue && now < this.#probeDueAt(now)) return [];
+    const first = this.#lastProbe.number + 1;
+    const lengths = isTrainDue ? TRAIN_BYTES : [0];
+    const probes = lengths.map((paddedBytes, index) => ({ number: first + index, paddedBytes }));
+    this.#lastProbe = { number: first + probes.length - 1, at: now };
+    if (isTrainDue) this.#headroom.noteTrain(first, now);
+    if (this.#phase.name === "measuring") {
+      this.#phase.probesLeft -= probes.length;
+      this.#budget.spendOnBurst(lengths.reduce((sum, bytes) => sum + bytes + PROBE_BYTES, 0));
+      this.#headroom.noteAdded(PROBE_BYTES);
+    } else if (!isTrainDue) this.#budget.spendRoutineProbe();
+    return probes;
   }
 
+  /** When the next probe is due. Infinite if none is. Any input can make it earlier. */
   dueAt(now: number): number {
-    const isAnswering = this.#answers.length > 0;
-    if (this.#proof !== undefined && this.isBusy(now) && isAnswering) return this.#probedAt + this.#lossyMs;
-    if (this.#burst !== undefined) return this.#probedAt + (isAnswering ? PROBE_MS.suspected : PROBE_MS.tunnel);
-    return this.#probedAt + (now - this.#tunnelAt < BUSY_MS ? PROBE_MS.tunnel : PROBE_MS.idle);
+    return Math.min(this.#trainDueAt(now), this.#probeDueAt(now));
   }
 
-  /** @param tunnelSent the packets that the tunnel had sent to this peer before the probe. */
-  receive(answer: Answer, tunnelSent: number | undefined, now: number): void {
-    const before = this.#answers.at(-1);
-    if (before !== undefined && answer.number <= before.number) return;
-    this.#noteDelay(answer.delayMs, now);
-    if (tunnelSent !== undefined && answer.counts !== undefined)
-      this.#countTunnel(tunnelSent - answer.counts.tunnel, now);
-    const gap = answer.number - (before?.number ?? answer.number - 1);
-    const [sent, lost] = gap > LONGEST_GAP ? [1, 0] : [gap, lostBetween(before, answer, gap)];
-    this.#answers.push({ ...answer, sent, lost, at: now });
-    if (this.#answers.length > WINDOW) this.#answers.shift();
-    const latest = this.#answers.slice(-3).map(({ delayMs }) => delayMs);
-    if (latest.length === 3) this.#ceilingMs = Math.max(this.#ceilingMs, Math.min(...latest));
-    const queueMs = Math.max(...latest.slice(-2)) - this.baseMs;
-    // A queue may fill and drain between slow probes.
-    if (now - (before?.at ?? 0) > (gap + 1) * this.#lossyMs) return;
-    const jitterMs = Math.min(NOISE_MS.most, Math.max(NOISE_MS.idle, this.baseMs / 10));
-    const noiseMs = now - this.#downloadAt < BUSY_MS ? NOISE_MS.least : jitterMs;
-    this.#judge(sent, lost, queueMs <= Math.max(noiseMs, (this.#ceilingMs - this.baseMs) / 2), now);
+  /** @param tunnelSent the packets that the tunnel had sent to the peer before the probe. Only the phase `clean` uses it. */
+  receive(answer: ProbeAnswer, tunnelSent: number | undefined, now: number): void {
+    const hasDownload = this.#hasDownload(now);
+    this.#headroom.noteAnswer(answer.number, hasDownload && answer.delayMs - this.#history.baseMs > DOWNLOAD_QUEUE_MS);
+    const span = this.#history.receive(answer);
+    if (span === undefined) return;
+    // A train's loss and delay are not typical of the path.
+    const hasTrain = this.#headroom.noteSpan(span, this.#history.estimatedLoss);
+    if (!hasTrain) this.#history.record(span, answer.delayMs, now);
+    const phase = this.#phase;
+    if (phase.name === "measuring") phase.denseFrom ??= this.#lastProbe.number + 1;
+    if (phase.name === "clean") {
+      if (tunnelSent === undefined || answer.counts === undefined) return;
+      if (phase.tunnel.compare(tunnelSent - answer.counts.tunnel)) this.#suspect(now);
+    } else if (phase.name === "measuring" || phase.name === "lossy") {
+      if (this.#headroom.isOverloaded) this.#backOff(now);
+      else if (hasTrain) return;
+      else if (phase.name === "measuring") this.#measure(phase, span, now);
+      else this.#confirm(phase, span, now);
+    }
   }
 
-  /** A long path's queue changes slowly, and such a line is often thin. */
-  get #lossyMs(): number {
-    return Math.max(PROBE_MS.lossy, this.baseMs / PROBES_PER_ROUND_TRIP);
+  #noteTraffic(bytes: number, now: number): void {
+    this.#seenAt.any = now;
+    this.#budget.earn(bytes, now);
   }
 
-  #judge(sent: number, lost: number, isCalm: boolean, now: number): void {
-    const burst = this.#burst;
-    if (burst !== undefined) burst[isCalm ? "calm" : "queued"] += sent;
-    if (!isCalm) return;
-    if (burst !== undefined) burst.lost += lost;
-    // A short queue may overflow between two probes. So one loss proves nothing on a path that has had queues.
-    const isProven = burst !== undefined && burst.lost >= (burst.queued > burst.calm / 10 ? 3 : 1);
-    if (lost > 0 && (isProven || this.#proof !== undefined)) {
-      const rate = sumOf(this.#answers, (one) => one.lost) / sumOf(this.#answers, (one) => one.sent);
-      const calmToGo = Math.max(CLEAN_AFTER.fewest, Math.min(CLEAN_AFTER.most, CLEAN_AFTER.losses / rate));
-      this.#proof = { until: now + PROOF_LASTS_MS.probed, calmToGo };
-      this.#burst = undefined;
-    } else if (this.#proof !== undefined) {
-      this.#proof.calmToGo -= sent;
-      if (this.#proof.calmToGo > 0) return;
-      this.#proof = undefined;
-      this.#answers = this.#answers.slice(-CLEAN_AFTER.fewest / 2);
+  #hasDownload(now: number): boolean {
+    return now - this.#seenAt.download < BUSY_MS;
+  }
+
+  #trainDueAt(now: number): number {
+    const isTested = this.#phase.name === "lossy" || (this.#phase.name === "measuring" && this.#phase.probesLeft > 0);
+    return isTested && this.isBusy(now) ? this.#headroom.dueAt : Number.POSITIVE_INFINITY;
+  }
+
+  #probeDueAt(now: number): number {
+    return this.#lastProbe.at + this.#probeIntervalMs(now);
+  }
+
+  #probeIntervalMs(now: number): number {
+    const phase = this.#phase;
+    const never = Number.POSITIVE_INFINITY;
+    const isAffordable = this.#budget.hasRoutineProbe;
+    switch (phase.name) {
+      case "clean":
+        // TCP reports its own loss. The tunnel's loss shows only in the answers to probes.
+        return isAffordable && now - this.#seenAt.tunnel < BUSY_MS ? PROBE_EVERY_MS.otherwise : never;
+      case "measuring":
+        if (phase.probesLeft <= 0) return never;
+        return phase.denseFrom === undefined ? PROBE_EVERY_MS.unansweredBurst : PROBE_EVERY_MS.burst;
+      case "lossy":
+        return (isAffordable || this.#headroom.needsProbe) && this.isBusy(now) ? PROBE_EVERY_MS.lossy : never;
+      case "unprobed":
+        return never;
+      case "overloaded":
+        return isAffordable && this.isBusy(now) ? PROBE_EVERY_MS.otherwise : never;
+    }
+  }
+
+  /** Makes the transitions that depend on time and on the traffic's rate. */
+  #expire(now: number): void {
+    const phase = this.#phase;
+    const ceiling = now < this.#ceiling.until ? this.#ceiling.bytesPerMs : Number.POSITIVE_INFINITY;
+    const rate = this.#budget.bytesPerMs(now);
+    if (rate > ceiling) this.#phase = { name: "overloaded" };
+    else if (phase.name === "overloaded") {
+      if (rate < ceiling * CEILING_HYSTERESIS) this.#phase = clean();
+    } else if (phase.name !== "clean" && now > phase.endsAt) {
+      if (phase.name === "measuring") this.#endBurst(phase, now);
+      else this.#phase = clean();
     }
   }
 
   #suspect(now: number): void {
-    if (this.#proof !== undefined || this.#burst !== undefined || now < this.#pause.until) return;
-    this.#burst = { at: now, calm: 0, queued: 0, lost: 0 };
-    this.#hasResentCalmly = false;
+    if (this.#phase.name !== "clean" || now < this.#pause.until) return;
+    const probes = this.#budget.burstProbes(now);
+    if (probes === 0) return;
+    const sinceCeilingMs = now - this.#ceiling.until;
+    this.#headroom.restart(sinceCeilingMs >= 0 && sinceCeilingMs < CEILING_MS.first);
+    this.#phase = {
+      name: "measuring",
+      endsAt: now + probes * PROBE_EVERY_MS.burst + LAST_ANSWER_MS,
+      denseFrom: undefined,
+      probesLeft: probes,
+      probes: { calm: 0, queued: 0, lost: 0 },
+      links: { bytes: 0, resent: 0, hasResentCalmly: false },
+    };
   }
 
-  #endBurst(now: number): void {
-    const { calm = 0, queued = 0, lost = 0 } = this.#burst ?? {};
-    this.#burst = undefined;
-    // UDP does not pass, so TCP's retransmissions are all that tells of loss. The copies then hide them.
-    if (calm + queued === 0 && this.#hasResentCalmly)
-      this.#proof = { until: now + PROOF_LASTS_MS.unanswered, calmToGo: CLEAN_AFTER.most };
-    const isFruitless = lost === 0 && (queued > calm / 10 || this.#answers.at(-1)?.counts === undefined);
-    const pauseMs = isFruitless ? this.#pause.nextMs : 0;
-    this.#pause = { until: now + pauseMs, nextMs: Math.min(PAUSE_MS.longest, Math.max(PAUSE_MS.first, 2 * pauseMs)) };
+  #measure({ denseFrom, probes }: Measuring, span: ProbeSpan, now: number): void {
+    // A queue can fill and drain between sparse probes.
+    if (denseFrom === undefined || span.first <= denseFrom) return;
+    if (this.#history.isQueued(this.#hasDownload(now))) {
+      probes.queued += sizeOf(span);
+      return;
+    }
+    probes.calm += sizeOf(span);
+    probes.lost += span.lost;
+    // A short queue can overflow between two probes, so a single loss proves nothing on a path that has had queues.
+    const needed = probes.queued > probes.calm / 10 ? 3 : 1;
+    if (probes.lost < needed || !this.#headroom.isClear) return;
+    this.#pause = NO_BACKOFF;
+    this.#phase = this.#lossy(now);
   }
 
-  /** A probe may overtake the tunnel's packets. So only those that two answers in a row lack are lost. */
-  #countTunnel(missing: number, now: number): void {
-    const { last = missing, certain = missing } = this.#missing ?? {};
-    const lacking = Math.min(last, missing);
-    if (lacking > certain) this.#suspect(now);
-    const hasRestarted = lacking < certain - MOST_OVERTAKEN;
-    this.#missing = { last: missing, certain: hasRestarted ? lacking : Math.max(certain, lacking) };
+  #endBurst(burst: Measuring, now: number): void {
+    const { bytes, resent, hasResentCalmly } = burst.links;
+    if (burst.denseFrom === undefined && hasResentCalmly && !this.#hasDownload(now)) {
+      const allowedResentPerByte = resent / Math.max(1, bytes) / 2;
+      this.#phase = { name: "unprobed", endsAt: now + LIFETIME_MS.unprobed, allowedResentPerByte, excessResent: 0 };
+      return;
+    }
+    this.#pause = nextBackoff(this.#pause, PAUSE_MS, now);
+    this.#phase = clean();
   }
 
-  #noteDelay(delayMs: number, now: number): void {
-    const { present, since } = this.#bases;
-    if (now - since > BASE_LASTS_MS) {
-      this.#bases = { earlier: present, present: delayMs, since: now };
-      this.#ceilingMs = 0;
-    } else this.#bases.present = Math.min(present, delayMs);
+  #confirm(phase: Lossy, span: ProbeSpan, now: number): void {
+    if (this.#history.isQueued(this.#hasDownload(now))) return;
+    if (span.lost > 0) {
+      this.#phase = this.#lossy(now);
+      return;
+    }
+    phase.probesUntilClean -= sizeOf(span);
+    if (phase.probesUntilClean > 0) return;
+    this.#history.keepLatest(CLEAN_AFTER.fewest / 2);
+    this.#phase = clean();
+  }
+
+  #lossy(now: number): Lossy {
+    const { losses, fewest, most } = CLEAN_AFTER;
+    const probesUntilClean = Math.max(fewest, Math.min(most, losses / this.#history.estimatedLoss));
+    return { name: "lossy", endsAt: now + LIFETIME_MS.lossy, probesUntilClean };
+  }
+
+  /** Duplicates at most double the traffic. Below half of the current rate, traffic and duplicates together stay below that rate. */
+  #backOff(now: number): void {
+    this.#ceiling = { ...nextBackoff(this.#ceiling, CEILING_MS, now), bytesPerMs: this.#budget.bytesPerMs(now) / 2 };
+    this.#phase = { name: "overloaded" };
   }
 }
 
-/** The probes that were lost on their way out. A peer of 0.3 does not count them, so half of the missing answers stand for them. */
-function lostBetween(before: Answer | undefined, after: Answer, gap: number): number {
-  if (before?.counts === undefined || after.counts === undefined) return (gap - 1) / 2;
-  const arrived = after.counts.probes - before.counts.probes;
-  return arrived > 0 && arrived <= gap ? gap - arrived : 0;
+const clean = (): Phase => ({ name: "clean", tunnel: new TunnelLoss() });
+
+/** Whether the link's round-trip time shows no queue. */
+const isCalmLink = ({ roundTripMs, baseMs }: LinkTraffic): boolean => roundTripMs - baseMs <= 1.5 + baseMs / 20;
+
+interface Backoff {
+  readonly durationMs: number;
+  readonly until: number;
 }
 
-const sumOf = <T>(items: readonly T[], numberOf: (item: T) => number): number =>
-  items.reduce((sum, item) => sum + numberOf(item), 0);
+const NO_BACKOFF: Backoff = { durationMs: 0, until: Number.NEGATIVE_INFINITY };
+
+/** Doubles the duration, unless the last backoff ended long ago. */
+function nextBackoff(last: Backoff, boundsMs: Readonly<Record<"first" | "longest", number>>, now: number): Backoff {
+  const isRepeated = now - last.until < boundsMs.longest;
+  const durationMs = isRepeated ? Math.min(boundsMs.longest, 2 * last.durationMs) : boundsMs.first;
+  return { durationMs, until: now + durationMs };
+}

@@ -150,8 +150,11 @@ export const STAGES = [
 /** The chain of the table `arctic_uplinks`. It comes before connection tracking, and before STUN gets the tunnel's port. */
 export const STEERING_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 10 };
 
-/** The chain of the table `arctic_repair`. Connection tracking and NAT follow it, and treat a duplicate like its original. */
-export const REPAIR_HOOK: Hook = { hook: "output", type: "filter", priority: PRIORITY.raw - 5 };
+/**
+ * The chain of the table `arctic_repair`. It routes each duplicate again. Connection tracking and NAT follow it, and treat a
+ * duplicate like its original.
+ */
+export const REPAIR_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 5 };
 
 export type StepName = Exclude<(typeof STAGES)[number]["steps"][number], typeof BYSTANDERS>;
 

@@ -1,3 +1,4 @@
+import koffi from "koffi";
 import { PACKET_LOG_GROUPS } from "../../planning/names.ts";
 import { lastError, libc, SOL_SOCKET } from "../libc.ts";
 import {
@@ -9,11 +10,12 @@ import {
   NETLINK_NETFILTER,
   NLM_F_REQUEST,
   sendRequest,
+  valueAt,
 } from "./netlink.ts";
 
 /**
- * Receives packets that nftables logs to a group (NFLOG). The first packets of TCP connections arrive here, before the kernel
- * answers them.
+ * Receives packets that nftables logs to a group (NFLOG): SYNs before the kernel answers them, denied packets, and packets to
+ * duplicate.
  */
 
 export interface PacketLog {
@@ -99,6 +101,47 @@ function readPackets(fd: number, take: (packet: LoggedPacket) => void): boolean 
     }
   };
   return drainNetlink(fd, takeDatagram, DATAGRAMS_PER_TURN);
+}
+
+export interface BatchReceiver {
+  /** The longest time that a packet may wait for others. */
+  delayMs(): number;
+  /** Takes a packet from its IP header on. The bytes are valid only during the call. */
+  take(packet: Buffer): void;
+  endBatch(): void;
+}
+
+/**
+ * Receives packets in batches, because waking the process costs more CPU than handling a packet. A single packet waits for the
+ * whole delay. While packets are dense, a timer reads them once per delay, and their arrival wakes nothing.
+ */
+export function receiveBatches(fd: number, receiver: BatchReceiver): void {
+  let packets = 0;
+  const takeDatagram = (datagram: Buffer): void => {
+    for (const { type, body } of messagesFrom(datagram)) {
+      const packet = type === NFULNL_MSG_PACKET ? valueAt(body.subarray(NFGENMSG_BYTES), NFULA_PAYLOAD) : undefined;
+      if (packet === undefined || packet.length === 0) continue;
+      packets += 1;
+      receiver.take(packet);
+    }
+  };
+  const readLater = (): void => {
+    poll.stop();
+    setTimeout(read, receiver.delayMs()).unref();
+  };
+  const read = (): void => {
+    const isDrained = drainNetlink(fd, takeDatagram, DATAGRAMS_PER_TURN);
+    receiver.endBatch();
+    if (!isDrained) {
+      setImmediate(read);
+      return;
+    }
+    if (packets > 1) readLater();
+    else poll.start({ readable: true }, readLater);
+    packets = 0;
+  };
+  const poll = koffi.node.poll(fd, { readable: true }, readLater);
+  poll.unref();
 }
 
 /** The kernel answers only if it refuses, and has then answered when `send` returns. */

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
+import { LINE_PROBE_PREFIX } from "../../../src/planning/names.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
@@ -48,7 +49,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
   test.each([
     ["ip", "10.71.2.1", "10.71.2.2"],
     ["ip6", "fd71:2::1", "fd71:2::2"],
-  ])("carries TCP and the tunnel by the copies alone, over %s", async (family, addressA, addressB) => {
+  ])("carries TCP and the tunnel by the duplicates alone, over %s", async (family, addressA, addressB) => {
     const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
     await pair.client("b").apply(planOf(PEER_B, [planPeer(PEER_A, "a", [addressA], a)], [routed("exit")]));
     await pair.client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", [addressB], b)], [routed("entry")]));
@@ -71,6 +72,36 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await setChain("a", "postrouting", "oifname", []);
   });
 
+  test.each([
+    ["-4", "10.71.2.2"],
+    ["-6", "fd71:2::2"],
+  ])(
+    "sends a duplicate by the route of its original, even to an address that a service captures (%s)",
+    async (family, addressB) => {
+      const addressA = addressB.replace(/2$/, "1");
+      const [a, b] = await Promise.all([pair.client("a").identity(), pair.client("b").identity()]);
+      await pair.client("b").apply(planOf(PEER_B, [planPeer(PEER_A, "a", [addressA], a)], [routed("exit")]));
+      const capture = { route_id: 3, priority: 0, dest_cidr: `${addressB}/${family === "-4" ? 32 : 128}` };
+      const entry = { ...routed("entry"), routes: [...routed("entry").routes, capture] };
+      await pair.client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", [addressB], b)], [entry]));
+      const other = family === "-4" ? "meta nfproto ipv6 drop" : "meta nfproto ipv4 drop";
+      await setLine(other, RANDOM_LOSS);
+      await expect.poll(table, WAIT).toContain(addressB);
+      // The host has its own rule for ports. A raw socket's packet has protocol 255 at first, and would leave by the LAN.
+      const ip = (command: string) => pair.world.inside("a", "ip", family, ...command.split(" "));
+      const rules = [
+        "pref 5000 ipproto udp dport 1-65534 lookup main",
+        `pref 5001 to ${addressB} ipproto 255 lookup 5001`,
+      ];
+      await ip(`route add ${addressB} dev lan0 table 5001`);
+      for (const rule of rules) await ip(`rule add ${rule}`);
+      await setChain("a", "postrouting", "oifname", ["meta priority 0:6171 meta l4proto udp counter"]);
+      await expect.poll(() => pair.world.inside("a", "nft", "list table inet line"), WAIT).toMatch(/packets [1-9]\d\d/);
+      await setChain("a", "postrouting", "oifname", []);
+      for (const rule of rules) await ip(`rule del ${rule}`);
+    },
+  );
+
   test("leaves nothing behind without traffic to carry, and begins again", async () => {
     await setLine(RANDOM_LOSS);
     await pair.apply([], []);
@@ -86,6 +117,33 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     const before = (await repairAt("a"))?.copy_bytes;
     await pair.ping(SERVER);
     expect((await repairAt("a"))?.copy_bytes).toBe(before);
+  });
+
+  test("stops if a policer has no room for the duplicates", async () => {
+    await setLine(RANDOM_LOSS);
+    await expect.poll(isRepairing, WAIT).toBe(true);
+    // An exhausted token bucket lets small packets pass, and drops large ones.
+    await setLine(RANDOM_LOSS, "meta length > 1000 drop");
+    await pair.process("a").waitFor(/no room for duplicates/);
+    await expect.poll(table, WAIT).toBe("");
+  });
+
+  test("sends no probes and no duplicates to a metered peer", async () => {
+    await pair.process("a").end("SIGKILL");
+    await pair.restart("a");
+    await pair.apply([routed("entry")], [routed("exit")]);
+    await setLine(RANDOM_LOSS);
+    await expect.poll(isRepairing, WAIT).toBe(true);
+    const peer = { ...planPeer(PEER_B, "b", ["10.71.2.2"], await pair.client("b").identity()), is_metered: true };
+    await pair.client("a").apply(planOf(PEER_A, [peer], [routed("entry")]));
+    await expect.poll(table, WAIT).toBe("");
+    const request = `meta l4proto udp @th,64,16 1 @th,128,32 0x${LINE_PROBE_PREFIX}`;
+    await setChain("a", "postrouting", "oifname", [`${request} counter`, "meta priority 0:6171 counter"]);
+    await pair.world.inside("client", "sh", "-c", `ping -nq -c 200 -i 0.01 -W 1 ${SERVER} || true`);
+    expect((await pair.world.inside("a", "nft", "list table inet line")).match(/packets \d+/g)).toEqual([
+      "packets 0",
+      "packets 0",
+    ]);
   });
 
   test("is turned off by one setting, and the loss is still measured", async () => {

@@ -1,111 +1,104 @@
 import { expect, test } from "vitest";
-import { PathLoss } from "../../../src/repair/path-loss.ts";
+import { type Flow, SimulatedPath, type Wan } from "./simulated-path.ts";
 
-interface Line {
-  /** The shares of lost packets on the way out and back. */
-  readonly out?: number;
-  readonly back?: number;
-  /** How long packets wait at a time. A full queue drops a fifth of them. */
-  readonly queue?: (now: number) => { readonly ms: number; readonly isFull: boolean };
-  readonly isOldPeer?: boolean;
-  readonly isBackup?: boolean;
-  readonly blocksUdp?: boolean;
-}
+const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);
+const CLEAN: Wan = { roundTripMs: 40 };
+const LOSSY: Wan = { ...CLEAN, loss: 0.02, returnLoss: 0.02 };
+const CALL: Flow = { via: "tunnel", everyMs: 20, bytes: 320 };
+const REQUESTS: Flow = { via: "link", everyMs: 20, bytes: 380 };
 
-const ROUND_TRIP_MS = 40;
-const STEP_MS = 10;
-const CALL_EVERY_MS = 20;
-const SEEDS = Array.from({ length: 10 }, (_, at) => at + 1);
-
-/** A call, or else TCP at the same packet rate, on virtual time. */
-function simulate(seed: number, traffic: "call" | "tcp" = "call") {
-  let state = Math.imul(seed, 0x9e3779b1);
-  const random = () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return state / 2 ** 32;
-  };
-  const path = new PathLoss();
-  const counted = { sent: 0, tunnel: 0, probes: 0 };
-  let now = 0;
-  const pass = (seconds: number, { out = 0, back = 0, queue, isOldPeer, isBackup = false, blocksUdp }: Line) => {
-    const seen = { probes: 0, copyingMs: 0, firstLossAt: Number.NaN, copiedAt: Number.NaN };
-    for (const until = now + seconds * 1000; now < until; now += STEP_MS) {
-      const { ms = 0, isFull = false } = queue?.(now) ?? {};
-      const arrives = () => random() >= out && !(isFull && random() < 0.2);
-      if (now % CALL_EVERY_MS === 0) {
-        const hasArrived = arrives() || (path.needsCopies && arrives());
-        if (!hasArrived) seen.firstLossAt ||= now;
-        [counted.sent, counted.tunnel] = [counted.sent + 1, counted.tunnel + Number(hasArrived)];
-        if (traffic === "call") path.noteTunnel(now);
-        else
-          path.noteLink({ resent: Number(!hasArrived), roundTripMs: ROUND_TRIP_MS + ms, baseMs: ROUND_TRIP_MS }, now);
-      }
-      if (path.needsCopies) [seen.copyingMs, seen.copiedAt] = [seen.copyingMs + STEP_MS, seen.copiedAt || now];
-      const number = path.advance(now);
-      if (number === undefined) continue;
-      seen.probes += 1;
-      if (blocksUdp || !arrives()) continue;
-      counted.probes += 1;
-      const answer = {
-        number,
-        delayMs: ROUND_TRIP_MS + ms + random(),
-        counts: isOldPeer ? undefined : { ...counted, isBackup },
-      };
-      if (random() >= back) path.receive(answer, traffic === "call" ? counted.sent : undefined, now);
-    }
-    return seen;
-  };
-  return { path, pass };
-}
-
-test("a clean line gets no copies, and two probes in a second", () => {
-  const { copyingMs, probes } = simulate(1).pass(60, {});
-  expect([copyingMs, probes]).toEqual([0, 120]);
+test("a clean path gets no duplicates, at most two probes a second for its tunnel, and no probes for TCP", () => {
+  const call = new SimulatedPath(1).run(60, CLEAN, [CALL]);
+  expect(call.repairedShare).toBe(0);
+  expect(call.probeBytes).toBeLessThanOrEqual(120 * 160);
+  expect(new SimulatedPath(1).run(60, CLEAN, [REQUESTS]).probeBytes).toBe(0);
 });
 
-test.each(["call", "tcp"] as const)(
-  "copies of a %s begin within five seconds of a loss, last, and end with it",
-  (traffic) => {
-    const delays = SEEDS.map((seed) => {
-      const { path, pass } = simulate(seed, traffic);
-      pass(5, {});
-      const { firstLossAt, copiedAt } = pass(20, { out: 0.02, back: 0.02 });
-      expect(pass(60, { out: 0.02, back: 0.02 }).copyingMs).toBeGreaterThan(55_000);
-      expect(path.loss).toBeGreaterThan(0.005);
-      expect(path.loss).toBeLessThan(0.04);
-      pass(30, {});
-      expect([path.needsCopies, path.loss ?? 0]).toEqual([false, 0]);
-      return copiedAt - firstLossAt;
-    });
-    expect(Math.max(...delays)).toBeLessThan(5000);
+test.each([CLEAN, LOSSY])("an idle path gets no probes, whatever its loss was", (wan) => {
+  const simulated = new SimulatedPath(1);
+  expect(simulated.run(100, wan, []).probeBytes).toBe(0);
+  simulated.run(20, wan, [CALL, REQUESTS]);
+  simulated.run(10, wan, []);
+  expect(simulated.run(400, wan, []).probeBytes).toBe(0);
+  expect(simulated.path.loss.phase).toBe("clean");
+});
+
+test.each<[string, Wan]>([
+  ["random loss", { ...CLEAN, loss: 0.03 }],
+  ["rare loss", { ...CLEAN, loss: 0.002 }],
+  ["a full queue", { ...CLEAN, foreignQueue: () => ({ ms: 60, isFull: true }) }],
+  ["a 0.3 peer", { ...CLEAN, peer: "0.3" }],
+  ["blocked UDP", { ...LOSSY, peer: "blocks UDP" }],
+])("with %s, probes cost less than half of the traffic at any rate", (_, wan) => {
+  for (const via of ["tunnel", "link"] as const)
+    for (const everyMs of [5_000, 1_000, 100, 10]) {
+      const { probeBytes, userBytes } = new SimulatedPath(1).run(everyMs < 1_000 ? 300 : 1_200, wan, [
+        { via, everyMs, bytes: 200 },
+      ]);
+      expect(probeBytes / userBytes, `${via}, every ${everyMs} ms`).toBeLessThan(0.5);
+    }
+});
+
+test.each([CALL, REQUESTS])(
+  "duplicates in the $via begin within five seconds of a loss, last, and end with it",
+  (flow) => {
+    for (const seed of SEEDS) {
+      const simulated = new SimulatedPath(seed);
+      const { loss } = simulated.path;
+      simulated.run(5, CLEAN, [flow]);
+      expect(simulated.run(20, LOSSY, [flow]).reactionMs).toBeLessThan(5_000);
+      expect(simulated.run(60, LOSSY, [flow]).repairedShare).toBeGreaterThan(0.9);
+      expect(loss.measured.loss).toBeGreaterThan(0.005);
+      expect(loss.measured.loss).toBeLessThan(0.04);
+      simulated.run(90, CLEAN, [flow]);
+      expect(loss.phase).toBe("clean");
+      expect(loss.measured.loss).toBe(0);
+    }
   },
 );
 
-test.each<[string, Line]>([
-  ["only the way back loses packets", { back: 0.03 }],
-  ["the peer is on its backup", { out: 0.03, isBackup: true }],
-  ["a neighbour keeps the queue full", { queue: () => ({ ms: 60, isFull: true }) }],
+test.each([0.005, 0.01, 0.03, 0.1])(
+  "at a random loss of %f, calls lose at most a fifth of what they lose without repair",
+  (loss) => {
+    const lossesOf = (hasRepair: boolean): number =>
+      SEEDS.reduce((sum, seed) => {
+        const simulated = new SimulatedPath(seed, hasRepair);
+        const wan: Wan = { roundTripMs: 100, loss, returnLoss: loss };
+        simulated.run(10, wan, [CALL]);
+        return sum + (simulated.run(120, wan, [CALL]).losses[0] ?? 1);
+      }, 0);
+    expect(lossesOf(true)).toBeLessThan(lossesOf(false) / 5);
+  },
+);
+
+test.each<[string, Wan]>([
+  ["only the return path loses packets", { ...CLEAN, returnLoss: 0.03 }],
+  ["the peer is on its backup", { ...CLEAN, loss: 0.03, peer: "on its backup" }],
+  ["a neighbour keeps the queue full", { ...CLEAN, foreignQueue: () => ({ ms: 60, isFull: true }) }],
   [
     "a download fills the queue in a sawtooth",
-    { queue: (now) => ({ ms: (now % 3000) / 50, isFull: now % 3000 > 2900 }) },
+    { ...CLEAN, foreignQueue: (now) => ({ ms: (now % 3000) / 50, isFull: now % 3000 > 2900 }) },
   ],
   [
     "a short queue overflows now and then",
-    { queue: (now) => ({ ms: now % 320 < 60 ? 5 : 0, isFull: now % 320 < 60 && now % 320 > 20 }) },
+    { ...CLEAN, foreignQueue: (now) => ({ ms: now % 320 < 60 ? 5 : 0, isFull: now % 320 < 60 && now % 320 > 20 }) },
   ],
-])("nothing is copied if %s", (_, line) => {
+])("nothing is duplicated if %s", (_, wan) => {
   for (const seed of SEEDS) {
-    const { pass } = simulate(seed);
-    pass(2, {});
-    expect(pass(60, line).copyingMs).toBe(0);
+    const simulated = new SimulatedPath(seed);
+    simulated.run(2, CLEAN, [CALL]);
+    expect(simulated.run(60, wan, [CALL]).repairedShare).toBe(0);
   }
 });
 
-test.each<[string, Line, "call" | "tcp"]>([
-  ["towards a peer of 0.3", { out: 0.02, back: 0.02, isOldPeer: true }, "call"],
-  ["where UDP does not pass", { out: 0.02, blocksUdp: true }, "tcp"],
-  ["beside a download", { out: 0.02, queue: (now) => ({ ms: now % 400 < 100 ? 20 : 5, isFull: false }) }, "call"],
-])("random loss is repaired most of the time %s", (_, line, traffic) => {
-  const shares = SEEDS.map((seed) => simulate(seed, traffic).pass(120, line).copyingMs / 120_000);
+test.each<[string, Wan, Flow]>([
+  ["towards a 0.3 peer", { ...LOSSY, peer: "0.3" }, CALL],
+  ["where UDP does not pass", { ...LOSSY, peer: "blocks UDP" }, REQUESTS],
+  ["beside a download", { ...LOSSY, foreignQueue: (now) => ({ ms: now % 400 < 100 ? 20 : 5, isFull: false }) }, CALL],
+  ["behind a policer with room", { ...LOSSY, bottleneck: { kind: "policer", bytesPerMs: 125, depthMs: 100 } }, CALL],
+  ["if it comes in short bursts", { ...LOSSY, burstMs: 10 }, CALL],
+  ["for a single shell", LOSSY, { via: "link", everyMs: 100, bytes: 140 }],
+])("loss is repaired most of the time %s", (_, wan, flow) => {
+  const shares = SEEDS.map((seed) => new SimulatedPath(seed).run(120, wan, [flow]).repairedShare);
   expect(Math.min(...shares)).toBeGreaterThan(0.7);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { checksumOf } from "../../../src/addresses/checksum.ts";
-import { copiesOf, readPacket } from "../../../src/repair/copies.ts";
-import { CopyBudget } from "../../../src/repair/copy-budget.ts";
+import { DuplicateBudget } from "../../../src/repair/duplicate-budget.ts";
+import { duplicatesOf } from "../../../src/repair/duplicates.ts";
 
 function tcpPacket(family: 4 | 6, data: Buffer) {
   const ip = Buffer.alloc(family === 4 ? 20 : 40, 7);
@@ -10,15 +10,15 @@ function tcpPacket(family: 4 | 6, data: Buffer) {
   const tcp = Buffer.alloc(32, 1);
   tcp.writeUInt32BE(2 ** 32 - 1000, 4);
   tcp[12] = 0x80;
-  return readPacket(Buffer.concat([ip, tcp, data])) ?? expect.fail("no packet");
+  return Buffer.concat([ip, tcp, data]);
 }
 
 test.each([4, 6] as const)(
   "a batch of TCP over IPv%i is cut into segments with their own numbers and checksums",
   (family) => {
     const data = Buffer.from(Array.from({ length: 3001 }, (_, at) => at % 251));
-    const copies = copiesOf(tcpPacket(family, data), 1400);
-    const segments = copies.map((copy) => copy.subarray(family === 4 ? 20 : 40));
+    const duplicates = duplicatesOf(tcpPacket(family, data), 1400);
+    const segments = duplicates.map((duplicate) => duplicate.subarray(family === 4 ? 20 : 40));
     expect(segments.map((one) => one.readUInt32BE(4))).toEqual([2 ** 32 - 1000, 400, 1800]);
     expect(Buffer.concat(segments.map((one) => one.subarray(32)))).toEqual(data);
     const addresses = Buffer.alloc(family === 4 ? 8 : 32, 7);
@@ -27,13 +27,13 @@ test.each([4, 6] as const)(
   },
 );
 
-test("a bare acknowledgement gets no copy", () => {
-  expect(copiesOf(tcpPacket(4, Buffer.alloc(0)), 1400)).toEqual([]);
+test("a bare acknowledgement gets no duplicate", () => {
+  expect(duplicatesOf(tcpPacket(4, Buffer.alloc(0)), 1400)).toEqual([]);
 });
 
-/** Ten seconds of a call, and of full segments at 800 kB/s. Returns the shares that got a copy, and the copies' bytes in a millisecond. */
-function copied(downloadBytesPerMs: number, standingQueueMs: number) {
-  const budget = new CopyBudget();
+/** Ten seconds of a call, and of full segments at 800 kB/s. Returns the shares that got a duplicate, and the duplicates' bytes in a millisecond. */
+function duplicated(downloadBytesPerMs: number, standingQueueMs: number) {
+  const budget = new DuplicateBudget();
   const counts = { call: 0, segments: 0 };
   for (let now = 0; now < 12_000; now += 2) {
     if (now % 500 === 0) budget.adapt({ downloadBytesPerMs, standingQueueMs });
@@ -48,13 +48,13 @@ function copied(downloadBytesPerMs: number, standingQueueMs: number) {
   };
 }
 
-test("with spare capacity every packet gets a copy, and on a full line hardly any", () => {
-  expect(copied(0, 0)).toMatchObject({ call: 1, segments: 1 });
-  expect(copied(0, 100).rate).toBeLessThan(0.1 * 770);
+test("with spare capacity every packet gets a duplicate, and on a full path hardly any", () => {
+  expect(duplicated(0, 0)).toMatchObject({ call: 1, segments: 1 });
+  expect(duplicated(0, 100).rate).toBeLessThan(0.1 * 770);
 });
 
-test("beside a download, copies take less than a tenth of the line, and small packets come first", () => {
-  const { call, rate } = copied(1000, 0);
+test("beside a download, duplicates take less than a tenth of the path, and small packets come first", () => {
+  const { call, rate } = duplicated(1000, 0);
   expect(call).toBe(1);
   expect(rate).toBeLessThan(0.1 * (1000 + 770));
 });

@@ -1,40 +1,40 @@
 /**
- * Decides how many bytes of copies a path may carry: a token bucket. Beside a download, copies take less than a tenth of what
- * the path carries. Otherwise they may double the small flows, until a queue stands on the line. Pure.
+ * A token bucket that limits the duplicates on a path. Beside a download, duplicates take less than a tenth of the path's traffic.
+ * Otherwise they may double the small flows, until queueing delay builds up. Pure.
  */
 
 const SHARE_BESIDE_DOWNLOAD = 0.08;
-/** A queue this long says that the line has no spare capacity. */
+/** A standing queue of this length means that the path has no spare capacity. */
 const FULL_QUEUE_MS = 20;
 const LEAST_SHARE = 0.05;
 const SHARE_STEP = 0.1;
-/** The bucket holds the budget of this time, and at least two full packets. */
+/** The bucket holds the budget of this time, and at least two full-size packets. */
 const DEPTH_MS = 300;
 const LEAST_DEPTH_BYTES = 3_000;
-/** Larger packets leave half of the bucket to the smaller ones, whose copies cost less for the same gain. */
+/** Larger packets leave half of the bucket to smaller packets, whose duplicates cost less for the same gain. */
 const SMALL_BYTES = 600;
 
 export interface PathLoad {
-  /** Of the links that have more to send than the path takes. */
+  /** The rate of the links that have more to send than the path accepts. */
   readonly downloadBytesPerMs: number;
   readonly standingQueueMs: number;
 }
 
-export class CopyBudget {
-  /** The share of the packets' bytes that may be copied while no download runs. */
+export class DuplicateBudget {
+  /** The share of the packets' bytes that may be duplicated while no download runs. */
   #share = 1;
   #downloadBytesPerMs = 0;
   #tokens = 0;
   #filledAt = 0;
 
-  /** Call it a few times in a second. */
+  /** Adjusts the rate: additive increase, multiplicative decrease. Call it twice a second. */
   adapt({ downloadBytesPerMs, standingQueueMs }: PathLoad): void {
     this.#downloadBytesPerMs = downloadBytesPerMs;
     const isFull = standingQueueMs > FULL_QUEUE_MS;
     this.#share = isFull ? Math.max(LEAST_SHARE, this.#share / 2) : Math.min(1, this.#share + SHARE_STEP);
   }
 
-  /** Takes a packet that was sent. Returns whether it gets a copy. */
+  /** Takes the size of a packet that was sent. Returns whether the packet gets a duplicate. */
   admit(bytes: number, now: number): boolean {
     const download = this.#downloadBytesPerMs * SHARE_BESIDE_DOWNLOAD;
     const earned = download * (now - this.#filledAt) + bytes * (download > 0 ? SHARE_BESIDE_DOWNLOAD : this.#share);

@@ -1,0 +1,51 @@
+/** Keeps the cost of a path's probes proportional to its traffic. A path without traffic earns no probes. Pure. */
+
+/** A probe and its answer on the wire. */
+export const PROBE_BYTES = 160;
+
+/** The shares of the traffic that routine probes and bursts may cost in the long run. */
+const SHARE = { routine: 0.1, bursts: 0.2 } as const;
+/** The tunnel's traffic is reported twice a second. This much credit spreads the probes over the time in between. */
+const MOST_ROUTINE_PROBES = 12;
+/** A burst is an advance on future traffic. Its size is proportional to the traffic's rate, within these bounds. */
+const BURST_PROBES = { perBytePerMs: 300, fewest: 25, most: 500 } as const;
+/** The time constant of the moving average of the rate. */
+const RATE_MS = 2_000;
+
+export class ProbeBudget {
+  #routineProbes = 0;
+  #owedBurstProbes = 0;
+  #rate = { bytesPerMs: 0, at: 0 };
+
+  /** Takes the bytes that the users' traffic has put on the path. */
+  earn(bytes: number, now: number): void {
+    const probes = bytes / PROBE_BYTES;
+    this.#routineProbes = Math.min(MOST_ROUTINE_PROBES, this.#routineProbes + probes * SHARE.routine);
+    this.#owedBurstProbes = Math.max(0, this.#owedBurstProbes - probes * SHARE.bursts);
+    this.#rate = { bytesPerMs: this.bytesPerMs(now) + bytes / RATE_MS, at: now };
+  }
+
+  /** The recent rate of the users' traffic. */
+  bytesPerMs(now: number): number {
+    return this.#rate.bytesPerMs * Math.exp((this.#rate.at - now) / RATE_MS);
+  }
+
+  get hasRoutineProbe(): boolean {
+    return this.#routineProbes >= 1;
+  }
+
+  /** The number of probes that a burst may have now. Zero if they would be too few to find a loss. */
+  burstProbes(now: number): number {
+    const advance = Math.min(BURST_PROBES.most, this.bytesPerMs(now) * BURST_PROBES.perBytePerMs);
+    const probes = Math.floor(advance - this.#owedBurstProbes);
+    return probes < BURST_PROBES.fewest ? 0 : probes;
+  }
+
+  spendRoutineProbe(): void {
+    this.#routineProbes = Math.max(0, this.#routineProbes - 1);
+  }
+
+  spendOnBurst(bytes: number): void {
+    this.#owedBurstProbes += bytes / PROBE_BYTES;
+  }
+}

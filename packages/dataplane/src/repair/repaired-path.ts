@@ -1,0 +1,81 @@
+import type { LinkCounters } from "../uplinks/link-traffic.ts";
+import { DuplicateBudget } from "./duplicate-budget.ts";
+import { type LinkTraffic, PathLoss } from "./path-loss.ts";
+
+/** The state of loss repair for one address of a peer: its traffic, its loss, and its duplicates. Pure. */
+
+/** What VXLAN, WireGuard and the outer headers add to a frame of the tunnel's interface. */
+const TUNNEL_HEADER_BYTES = 100;
+/** A duplicate follows within a tenth of the round trip. TCP waits a quarter of a round trip for a missing segment (RFC 8985). */
+const DELAY = { shareOfRoundTrip: 0.1, longestMs: 10 } as const;
+
+export type TunnelCounters = Pick<LinkCounters, "packetsOut" | "bytesOut">;
+
+export class RepairedPath {
+  readonly loss = new PathLoss();
+  readonly #budget = new DuplicateBudget();
+  #segmentBytes = 1_200;
+  #tunnel: TunnelCounters | undefined;
+  #sinceSurvey: { readonly at: number; downloadBytes: number; duplicateBytes: number };
+  #duplicateBitsPerSecond = 0;
+
+  constructor(now: number) {
+    this.#sinceSurvey = { at: now, downloadBytes: 0, duplicateBytes: 0 };
+  }
+
+  /** The TCP payload of a full-size packet. */
+  get segmentBytes(): number {
+    return this.#segmentBytes;
+  }
+
+  /** The longest time by which a duplicate may follow its original. */
+  get delayMs(): number {
+    return Math.min(DELAY.longestMs, this.loss.measured.baseMs * DELAY.shareOfRoundTrip);
+  }
+
+  /** The rate of the duplicates between the last two surveys. */
+  get duplicateBitsPerSecond(): number {
+    return this.#duplicateBitsPerSecond;
+  }
+
+  /** Whether the next probe should be compared with the number of packets that the tunnel has sent. */
+  get watchesTunnel(): boolean {
+    return this.#tunnel !== undefined && this.loss.phase === "clean";
+  }
+
+  noteLink(sample: LinkTraffic & { readonly segmentBytes: number }, now: number): void {
+    this.loss.noteLink(sample, now);
+    if (sample.carriesSmallFlows) this.#segmentBytes = sample.segmentBytes;
+    else if (sample.isBacklogged) this.#sinceSurvey.downloadBytes += sample.bytes;
+  }
+
+  /**
+   * Updates the rates. Call it twice a second.
+   * @param tunnel the counters of the tunnel's interface, or undefined if the tunnel takes another path.
+   */
+  survey(tunnel: TunnelCounters | undefined, now: number): void {
+    const before = this.#tunnel;
+    this.#tunnel = tunnel;
+    if (tunnel !== undefined && before !== undefined && tunnel.packetsOut > before.packetsOut) {
+      const headerBytes = (tunnel.packetsOut - before.packetsOut) * TUNNEL_HEADER_BYTES;
+      this.loss.noteTunnel(Math.max(0, tunnel.bytesOut - before.bytesOut) + headerBytes, now);
+    }
+    const { at, downloadBytes, duplicateBytes } = this.#sinceSurvey;
+    const elapsedMs = Math.max(1, now - at);
+    const { standingQueueMs } = this.loss.measured;
+    this.#budget.adapt({ downloadBytesPerMs: downloadBytes / elapsedMs, standingQueueMs });
+    this.#duplicateBitsPerSecond = Math.round((duplicateBytes * 8_000) / elapsedMs);
+    this.#sinceSurvey = { at: now, downloadBytes: 0, duplicateBytes: 0 };
+  }
+
+  /** Takes the size of a small packet that was sent. Returns whether the packet gets a duplicate. */
+  admit(bytes: number, now: number): boolean {
+    return this.loss.needsDuplicates && this.#budget.admit(bytes, now);
+  }
+
+  /** Takes the bytes of duplicates that were sent. */
+  noteDuplicates(bytes: number): void {
+    this.#sinceSurvey.duplicateBytes += bytes;
+    this.loss.noteDuplicates(bytes);
+  }
+}
