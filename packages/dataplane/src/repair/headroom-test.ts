@@ -1,4 +1,4 @@
-import type { ProbeSpan } from "./probe-history.ts";
+import type { ProbeHistory, ProbeSpan } from "./probe-history.ts";
 
 /**
  * Tests whether a path has room for more packets. A policer (RFC 2697) drops the excess without any delay, and it lets small
@@ -41,7 +41,7 @@ interface Train {
 export class HeadroomTest {
   #pending: Train[] = [];
   #evidence = 0;
-  /** The loss rate before the evidence began to grow. An overload must not raise its own baseline. */
+  /** The loss rate before the evidence began to grow, if it was known. An overload must not raise its own baseline. */
   #randomLoss = 0;
   #threshold: number = OVERLOAD_EVIDENCE.first;
   #retests = 0;
@@ -62,9 +62,12 @@ export class HeadroomTest {
     return this.#evidence > 0 && this.#pending.length > 0;
   }
 
-  /** When the next train is due. Infinite if none is needed. */
-  get dueAt(): number {
-    if (this.#retests > 0) return this.#sentAt + RETEST_EVERY_MS;
+  /**
+   * When the next train is due. Infinite if none is needed.
+   * @param mayRetest if false, only the added bytes make a train due.
+   */
+  dueAt(mayRetest: boolean): number {
+    if (mayRetest && this.#retests > 0) return this.#sentAt + RETEST_EVERY_MS;
     return this.#addedBytes >= TRAIN_EVERY.bytes ? this.#sentAt + TRAIN_EVERY.ms : Number.POSITIVE_INFINITY;
   }
 
@@ -106,15 +109,15 @@ export class HeadroomTest {
 
   /**
    * Judges the trains that were sent before the span's last probe.
-   * @param randomLoss the path's loss rate for small probes.
+   * @param history the loss of the path's other probes.
    * @returns whether the span contains a probe of a train.
    */
-  noteSpan(span: ProbeSpan, randomLoss: number): boolean {
+  noteSpan(span: ProbeSpan, history: Pick<ProbeHistory, "loss" | "estimatedLoss">): boolean {
     const touched = this.#pending.filter(({ first, last }) => first <= span.last && last >= span.first);
     for (const train of touched) train.hasLoss ||= span.lost > 0;
     const complete = this.#pending.filter(({ last }) => last < span.last);
     this.#pending = this.#pending.slice(complete.length);
-    if (this.#evidence === 0) this.#randomLoss = randomLoss;
+    if (this.#evidence === 0 || history.loss === undefined) this.#randomLoss = history.estimatedLoss;
     // An outage takes several trains in a row, and counts once.
     const judged = complete.filter(({ answers }, index) => answers > 0 || index === complete.length - 1);
     for (const { answers, hasLoss, isExcused } of judged) this.#judge(answers < 2 && hasLoss && !isExcused);

@@ -56,6 +56,12 @@ interface Unprobed {
   excessResent: number;
 }
 
+interface Ceiling extends Backoff {
+  bytesPerMs: number;
+  /** The measured rate lags behind traffic that has just started, so the ceiling follows it until this time. */
+  readonly settlesAt: number;
+}
+
 export interface Probe {
   readonly number: number;
   /** The length to pad the probe to, or 0. */
@@ -73,6 +79,9 @@ const PAUSE_MS = { first: 2_000, longest: 60_000 } as const;
 const CEILING_MS = { first: 60_000, longest: 600_000 } as const;
 /** The traffic must fall to this share of the ceiling before duplicates resume. */
 const CEILING_HYSTERESIS = 0.8;
+/** Duplicates at most double the traffic. Below this share of the rate at an overload, both together stay below that rate. */
+const CEILING_SHARE = 0.5;
+const CEILING_SETTLES_MS = 3_000;
 /** A lossy path is clean after as many probes as should have had this many losses, within these bounds. */
 const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
 /** How long these phases last without new evidence of random loss. */
@@ -91,7 +100,7 @@ export class PathLoss {
   readonly #headroom = new HeadroomTest();
   #phase: Phase = clean();
   #pause: Backoff = NO_BACKOFF;
-  #ceiling: Backoff & { readonly bytesPerMs: number } = { ...NO_BACKOFF, bytesPerMs: 0 };
+  #ceiling: Ceiling = { ...NO_BACKOFF, bytesPerMs: 0, settlesAt: 0 };
   #lastProbe = { number: 0, at: 0 };
   /** When each kind of traffic was last seen. */
   readonly #seenAt = {
@@ -160,11 +169,13 @@ export class PathLoss {
     const probes = lengths.map((paddedBytes, index) => ({ number: first + index, paddedBytes }));
     this.#lastProbe = { number: first + probes.length - 1, at: now };
     if (isTrainDue) this.#headroom.noteTrain(first, now);
-    if (this.#phase.name === "measuring") {
-      this.#phase.probesLeft -= probes.length;
-      this.#budget.spendOnBurst(lengths.reduce((sum, bytes) => sum + bytes + PROBE_BYTES, 0));
+    const phase = this.#phase;
+    if (phase.name === "measuring") {
+      phase.probesLeft -= probes.length;
       this.#headroom.noteAdded(PROBE_BYTES);
-    } else if (!isTrainDue) this.#budget.spendRoutineProbe();
+    }
+    if (phase.name !== "measuring" && !isTrainDue) this.#budget.spendRoutineProbe();
+    else this.#budget.borrow(lengths.reduce((sum, bytes) => sum + bytes + PROBE_BYTES, 0));
     return probes;
   }
 
@@ -180,7 +191,7 @@ export class PathLoss {
     const span = this.#history.receive(answer);
     if (span === undefined) return;
     // A train's loss and delay are not typical of the path.
-    const hasTrain = this.#headroom.noteSpan(span, this.#history.estimatedLoss);
+    const hasTrain = this.#headroom.noteSpan(span, this.#history);
     if (!hasTrain) this.#history.record(span, answer.delayMs, now);
     const phase = this.#phase;
     if (phase.name === "measuring") phase.denseFrom ??= this.#lastProbe.number + 1;
@@ -206,7 +217,7 @@ export class PathLoss {
 
   #trainDueAt(now: number): number {
     const isTested = this.#phase.name === "lossy" || (this.#phase.name === "measuring" && this.#phase.probesLeft > 0);
-    return isTested && this.isBusy(now) ? this.#headroom.dueAt : Number.POSITIVE_INFINITY;
+    return isTested && this.isBusy(now) ? this.#headroom.dueAt(this.#budget.mayRetest(now)) : Number.POSITIVE_INFINITY;
   }
 
   #probeDueAt(now: number): number {
@@ -236,8 +247,10 @@ export class PathLoss {
   /** Makes the transitions that depend on time and on the traffic's rate. */
   #expire(now: number): void {
     const phase = this.#phase;
-    const ceiling = now < this.#ceiling.until ? this.#ceiling.bytesPerMs : Number.POSITIVE_INFINITY;
     const rate = this.#budget.bytesPerMs(now);
+    if (now < this.#ceiling.settlesAt)
+      this.#ceiling.bytesPerMs = Math.max(this.#ceiling.bytesPerMs, rate * CEILING_SHARE);
+    const ceiling = now < this.#ceiling.until ? this.#ceiling.bytesPerMs : Number.POSITIVE_INFINITY;
     if (rate > ceiling) this.#phase = { name: "overloaded" };
     else if (phase.name === "overloaded") {
       if (rate < ceiling * CEILING_HYSTERESIS) this.#phase = clean();
@@ -308,9 +321,12 @@ export class PathLoss {
     return { name: "lossy", endsAt: now + LIFETIME_MS.lossy, probesUntilClean };
   }
 
-  /** Duplicates at most double the traffic. Below half of the current rate, traffic and duplicates together stay below that rate. */
   #backOff(now: number): void {
-    this.#ceiling = { ...nextBackoff(this.#ceiling, CEILING_MS, now), bytesPerMs: this.#budget.bytesPerMs(now) / 2 };
+    this.#ceiling = {
+      ...nextBackoff(this.#ceiling, CEILING_MS, now),
+      bytesPerMs: this.#budget.bytesPerMs(now) * CEILING_SHARE,
+      settlesAt: now + CEILING_SETTLES_MS,
+    };
     this.#phase = { name: "overloaded" };
   }
 }

@@ -3,8 +3,8 @@
 /** A probe and its answer on the wire. */
 export const PROBE_BYTES = 160;
 
-/** The shares of the traffic that routine probes and bursts may cost in the long run. */
-const SHARE = { routine: 0.1, bursts: 0.2 } as const;
+/** The shares of the traffic that routine probes, and all other probes, may cost in the long run. */
+const SHARE = { routine: 0.1, borrowed: 0.25 } as const;
 /** The tunnel's traffic is reported twice a second. This much credit spreads the probes over the time in between. */
 const MOST_ROUTINE_PROBES = 12;
 /** A burst is an advance on future traffic. Its size is proportional to the traffic's rate, within these bounds. */
@@ -14,14 +14,14 @@ const RATE_MS = 2_000;
 
 export class ProbeBudget {
   #routineProbes = 0;
-  #owedBurstProbes = 0;
+  #owedProbes = 0;
   #rate = { bytesPerMs: 0, at: 0 };
 
   /** Takes the bytes that the users' traffic has put on the path. */
   earn(bytes: number, now: number): void {
     const probes = bytes / PROBE_BYTES;
     this.#routineProbes = Math.min(MOST_ROUTINE_PROBES, this.#routineProbes + probes * SHARE.routine);
-    this.#owedBurstProbes = Math.max(0, this.#owedBurstProbes - probes * SHARE.bursts);
+    this.#owedProbes = Math.max(0, this.#owedProbes - probes * SHARE.borrowed);
     this.#rate = { bytesPerMs: this.bytesPerMs(now) + bytes / RATE_MS, at: now };
   }
 
@@ -36,16 +36,25 @@ export class ProbeBudget {
 
   /** The number of probes that a burst may have now. Zero if they would be too few to find a loss. */
   burstProbes(now: number): number {
-    const advance = Math.min(BURST_PROBES.most, this.bytesPerMs(now) * BURST_PROBES.perBytePerMs);
-    const probes = Math.floor(advance - this.#owedBurstProbes);
+    const probes = Math.floor(this.#advance(now) - this.#owedProbes);
     return probes < BURST_PROBES.fewest ? 0 : probes;
   }
 
-  spendRoutineProbe(): void {
-    this.#routineProbes = Math.max(0, this.#routineProbes - 1);
+  /** Retests of the headroom may borrow as much again as a burst. */
+  mayRetest(now: number): boolean {
+    return this.#owedProbes < 2 * this.#advance(now);
   }
 
-  spendOnBurst(bytes: number): void {
-    this.#owedBurstProbes += bytes / PROBE_BYTES;
+  spendRoutineProbe(): void {
+    this.#routineProbes -= 1;
+  }
+
+  /** Takes the cost of a burst's probe, or of a train of the headroom test. */
+  borrow(bytes: number): void {
+    this.#owedProbes += bytes / PROBE_BYTES;
+  }
+
+  #advance(now: number): number {
+    return Math.min(BURST_PROBES.most, this.bytesPerMs(now) * BURST_PROBES.perBytePerMs);
   }
 }

@@ -53,9 +53,9 @@ export class ProbeHistory {
     return this.#sent < FEWEST_PROBES ? undefined : this.#lost / this.#sent;
   }
 
-  /** An estimate of the loss rate that is also usable with few probes. It is always above zero. */
+  /** An estimate of the loss rate that is also usable with few probes. It errs on the high side. */
   get estimatedLoss(): number {
-    return (this.#lost + 0.5) / (this.#sent + 25);
+    return (this.#lost + 1) / (this.#sent + 25);
   }
 
   /** The round-trip time without a queue. Infinite before the first measurement. */

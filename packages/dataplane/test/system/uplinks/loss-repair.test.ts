@@ -8,7 +8,8 @@ import { missingForWorld } from "../support/world.ts";
 /** The line from a to b loses packets, and the way back loses none. A client pings the server all the time. */
 const SERVER = "10.71.3.2";
 const WAIT = { timeout: 60_000, interval: 200 };
-const RANDOM_LOSS = "numgen random mod 10 0 drop";
+/** It spares the full-size probes, so that bad luck does not look like a policer. */
+const RANDOM_LOSS = "meta length < 1000 numgen random mod 10 0 drop";
 
 describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
   let pair: Pair;
@@ -23,7 +24,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     );
   const setLine = (...rules: string[]) => setChain("b", "prerouting", "iifname", rules);
   const table = () => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => "");
-  const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", SERVER);
+  const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", "-s", "200", SERVER);
 
   beforeAll(async () => {
     pair = await startCarryingPair();
@@ -134,7 +135,10 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await pair.apply([routed("entry")], [routed("exit")]);
     await setLine(RANDOM_LOSS);
     await expect.poll(isRepairing, WAIT).toBe(true);
-    const peer = { ...planPeer(PEER_B, "b", ["10.71.2.2"], await pair.client("b").identity()), is_metered: true };
+    const peer = {
+      ...planPeer(PEER_B, "b", ["10.71.2.2"], await pair.client("b").identity()),
+      is_metered: true as const,
+    };
     await pair.client("a").apply(planOf(PEER_A, [peer], [routed("entry")]));
     await expect.poll(table, WAIT).toBe("");
     const request = `meta l4proto udp @th,64,16 1 @th,128,32 0x${LINE_PROBE_PREFIX}`;
