@@ -161,6 +161,8 @@ export class TunnelController {
     const hasRotated = this.#ownKey?.publicKey !== this.#options.tunnelKey().publicKey;
     if (changed.length + moved.size > 0 || hasResumed || hasRotated || haveKeepalivesChanged)
       await this.#configure(wireguard, tunnel, lastEndpoints);
+    // A peer follows the new key only after a handshake, and no keepalive would start one with these peers.
+    if (hasRotated) this.#probes.greet(tunnel.peers.filter(({ peerId }) => this.#withoutKeepalive.has(peerId)));
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
