@@ -2,7 +2,7 @@ import type { LiveRecord, PeerId } from "@arctic/core";
 import { Access, type Device, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
-import { planWithoutDevicePath } from "../../src/network/plan-from-access.ts";
+import { planWithoutDevicePath, planWithoutMetered } from "../../src/network/plan-from-access.ts";
 import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
 import { newClusterId, newIdentity, recordOf } from "../helpers/records.ts";
 
@@ -258,5 +258,28 @@ describe("a plan in a cluster with devices", () => {
     const newFields = (one: object) => JSON.stringify(one).match(/device_endpoints|sees_mapped/g);
     expect(newFields(plan)).toHaveLength(2);
     expect(newFields(planWithoutDevicePath(plan))).toBeNull();
+  });
+});
+
+describe("a metered site", () => {
+  const planIfMetered = (metered: PeerId | undefined) => {
+    const recordFor = (peer: PeerId) =>
+      peerRecord(peer === self.peerId ? self : target, "site", peer === metered ? { is_metered: true } : {});
+    return planWith([service(self, ID_1, target.peerId)], { peerRecord: recordFor });
+  };
+
+  it("is marked in its own plan and in the plans of its peers", () => {
+    const marks = (metered: PeerId | undefined) => {
+      const plan = networkPlanSchema.parse(planIfMetered(metered));
+      return [plan.is_metered, ...plan.peers.map(({ is_metered }) => is_metered)];
+    };
+    expect(marks(self.peerId)).toEqual([true, undefined]);
+    expect(marks(target.peerId)).toEqual([undefined, true]);
+    expect(marks(undefined)).toEqual([undefined, undefined]);
+  });
+
+  it("leaves no trace in the plan for an older data plane", () => {
+    for (const { peerId } of [self, target])
+      expect(planWithoutMetered(planIfMetered(peerId))).toStrictEqual(planIfMetered(undefined));
   });
 });
