@@ -84,6 +84,8 @@ const CEILING_SHARE = 0.5;
 const CEILING_SETTLES_MS = 3_000;
 /** A lossy path is clean after as many probes as should have had this many losses, within these bounds. */
 const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
+/** The loss rate that stands in until the probes have measured it. */
+const TYPICAL_LOSS = 0.01;
 /** How long these phases last without new evidence of random loss. */
 const LIFETIME_MS = { lossy: 300_000, unprobed: 60_000 } as const;
 const MOST_EXCESS_RESENT = 4;
@@ -317,7 +319,7 @@ export class PathLoss {
 
   #lossy(now: number): Lossy {
     const { losses, fewest, most } = CLEAN_AFTER;
-    const probesUntilClean = Math.max(fewest, Math.min(most, losses / this.#history.estimatedLoss));
+    const probesUntilClean = Math.max(fewest, Math.min(most, losses / (this.#history.loss ?? TYPICAL_LOSS)));
     return { name: "lossy", endsAt: now + LIFETIME_MS.lossy, probesUntilClean };
   }
 

@@ -112,6 +112,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
   });
 
   test("ends when the loss does", async () => {
+    await expect.poll(async () => (await repairAt("a"))?.loss ?? 0, WAIT).toBeGreaterThan(0.02);
     await setLine();
     await expect.poll(isRepairing, WAIT).toBe(false);
     await expect.poll(table, WAIT).toBe("");
