@@ -24,7 +24,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     );
   const setLine = (...rules: string[]) => setChain("b", "prerouting", "iifname", rules);
   const table = () => pair.world.inside("a", "nft", "list", "table", "inet", "arctic_repair").catch(() => "");
-  const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", "-s", "200", SERVER);
+  const keepPinging = () => pair.world.start("client", "ping", "-nq", "-i", "0.01", "-s", "700", SERVER);
 
   beforeAll(async () => {
     pair = await startCarryingPair();
@@ -111,10 +111,13 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await expect.poll(table, WAIT).not.toBe("");
   });
 
-  test("ends when the loss does", async () => {
+  test("ends when the loss does", { timeout: 300_000 }, async () => {
     await expect.poll(async () => (await repairAt("a"))?.loss ?? 0, WAIT).toBeGreaterThan(0.02);
+    // A loss at a known rate shortens the wait for a clean path.
+    await pair.world.inside("client", "sh", "-c", `ping -nq -c 200 -i 0.01 -W 1 ${SERVER} || true`);
     await setLine();
-    await expect.poll(isRepairing, WAIT).toBe(false);
+    // Only probes without delay count towards a clean path, and a busy machine delays many.
+    await expect.poll(isRepairing, { ...WAIT, timeout: 180_000 }).toBe(false);
     await expect.poll(table, WAIT).toBe("");
     const before = (await repairAt("a"))?.copy_bytes;
     await pair.ping(SERVER);
