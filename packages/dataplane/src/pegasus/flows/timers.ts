@@ -34,7 +34,7 @@ export const natKeepAliveMs = 15_000;
 export const natKeepAliveLongestMs = 240_000;
 /** The same at the end that was dialled. It only has to notice some day that the link is gone. */
 export const acceptedKeepAliveMs = 900_000;
-/** On a metered path: the silence before the first keepalive of the watched link, and the time between unanswered ones. */
+/** On a resting metered path: the silence before the first keepalive of the watched link, and the time between unanswered ones. */
 export const meteredKeepAliveMs = 95_000;
 export const keepAliveRetryMs = 1000;
 export const slowKeepAliveRetryMs = 4000;

@@ -81,6 +81,7 @@ export class PeerNetwork {
       // The first worker has links to all peers of services, but another one may serve the clients of a relay.
       isWatcher: () => worker === 0 || (this.#plan.isRelay === true && worker === RELAY_WORKER % workers),
       isMetered,
+      isResting: (fingerprint) => this.#peersByFingerprint.get(fingerprint)?.isResting === true,
       onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
     });
     this.#served = new ServedLinks({

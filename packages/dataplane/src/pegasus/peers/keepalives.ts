@@ -16,6 +16,8 @@ export interface KeepalivesOptions {
   /** Whether this worker watches the paths for its host. */
   isWatcher(): boolean;
   isMetered(fingerprint: string): boolean;
+  /** Whether the path is metered and has had no traffic lately. */
+  isResting(fingerprint: string): boolean;
   /** A link to the peer has failed. The caller passes that on to {@link Keepalives.check} in all workers. */
   onFailed(fingerprint: string): void;
 }
@@ -95,11 +97,10 @@ export class Keepalives {
 
   #paceOf(fingerprint: string, link: Tracked, onPath: readonly Tracked[]): KeepalivePace {
     if (this.#checked.has(fingerprint)) return WATCHED_PACE;
-    const isMetered = this.#options.isMetered(fingerprint);
     if (link === onPath[0] && this.#options.isWatcher())
-      return isMetered ? patientPace(TIMERS.meteredKeepAliveMs) : WATCHED_PACE;
+      return this.#options.isResting(fingerprint) ? patientPace(TIMERS.meteredKeepAliveMs) : WATCHED_PACE;
     if (!link.isDialled) return patientPace(TIMERS.acceptedKeepAliveMs);
-    if (isMetered) return patientPace(TIMERS.natKeepAliveLongestMs);
+    if (this.#options.isMetered(fingerprint)) return patientPace(TIMERS.natKeepAliveLongestMs);
     // Together, these links cost no more than the watched one.
     const sharedMs = TIMERS.linkKeepAliveMs * onPath.length * this.#options.workers;
     return patientPace(Math.min(TIMERS.natKeepAliveLongestMs, Math.max(TIMERS.natKeepAliveMs, sharedMs)));

@@ -17,6 +17,7 @@ describe("the keepalives of links", () => {
   /** A host whose workers each have two dialled and two accepted links on each path to one peer. */
   function hostWith(workers: number, isMetered: boolean, paths = ["a"]) {
     const time = new Time();
+    let isResting = isMetered;
     const all = Array.from({ length: workers }, (_, worker) => {
       const onFailed = (fingerprint: string): void => {
         for (const one of all) one.check(fingerprint);
@@ -26,6 +27,7 @@ describe("the keepalives of links", () => {
         workers,
         isWatcher: () => worker === 0,
         isMetered: () => isMetered,
+        isResting: () => isResting,
         onFailed,
       });
     });
@@ -39,7 +41,11 @@ describe("the keepalives of links", () => {
     const links = all.flatMap((keepalives) =>
       paths.flatMap((path) => [true, true, false, false].map((isDialled) => linkIn(keepalives, path, isDialled))),
     );
-    return { time, links };
+    const wake = (): void => {
+      isResting = false;
+      for (const one of all) one.update();
+    };
+    return { time, links, wake };
   }
 
   const detectionMs = ({ idleMs, retryMs, probes }: KeepalivePace): number => idleMs + retryMs * probes;
@@ -67,6 +73,12 @@ describe("the keepalives of links", () => {
     expect(links.every(({ pace }) => pace === WATCHED_PACE)).toBe(true);
     time.run(MINUTE_MS);
     expect(links.some(({ pace }) => pace === WATCHED_PACE)).toBe(false);
+  });
+
+  test("watch a metered path closely when traffic begins", () => {
+    const { links, wake } = hostWith(4, true);
+    wake();
+    expect(links.filter(({ pace }) => pace === WATCHED_PACE)).toHaveLength(1);
   });
 
   test("ignore a new link that the peer resets", () => {
