@@ -139,7 +139,7 @@ export class PathProbes {
     else this.#pathByPeer.get(peerId)?.receive(size, performance.now());
   }
 
-  /** Asks the sets that gateway/ruleset/tunnel-fragments.ts fills. */
+  /** Asks the sets that gateway/ruleset/tunnel-port.ts fills. */
   #wasFragmented(peerId: string, size: number): boolean {
     const endpoint = this.#endpointOf(peerId);
     if (endpoint === undefined || !UNFRAGMENTED_MTUS.includes(size)) return false;

@@ -16,8 +16,7 @@ import { RETURN_PATH } from "./return-path.ts";
 import { lookupsFrom } from "./route-lookups.ts";
 import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
-import { stunSteps } from "./stun.ts";
-import { tunnelFragmentParts } from "./tunnel-fragments.ts";
+import { stunSteps, tunnelFragmentParts } from "./tunnel-port.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 

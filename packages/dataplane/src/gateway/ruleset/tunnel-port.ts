@@ -1,0 +1,61 @@
+/** Steps for the packets on the tunnel's UDP port that need more than WireGuard does: STUN, and fragments. */
+
+import type { TableParts } from "../../nftables/nft.ts";
+import { type Chain, expiring, FAMILIES, FAMILY, setOf } from "../../nftables/nft-objects.ts";
+import { LINE_PROBE_PORT, STUN_PORT } from "../../planning/allocation.ts";
+import type { HostConfig } from "../../planning/host-info.ts";
+import { LINE_PROBE_PREFIX } from "../../planning/names.ts";
+import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../../planning/tunnel.ts";
+import { step } from "./stages.ts";
+
+/** STUN's magic cookie (RFC 8489). */
+const COOKIE = "2112a442";
+/** A binding request and its answer. No WireGuard packet begins with these bytes. */
+const IS_BINDING = "@th,64,16 { 1, 257 }";
+
+/**
+ * Lets Pegasus' STUN and the probes of uplinks share the tunnel's port with WireGuard. They then take the tunnel's path through
+ * firewalls and NATs.
+ */
+export function stunSteps({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
+  if (cannotRewritePorts === true) return [];
+  return [
+    step("stun_out", [`udp sport { ${STUN_PORT}, ${LINE_PROBE_PORT} } udp sport set ${tunnelPort}`]),
+    step("stun_in", [
+      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,64 0x${COOKIE}${LINE_PROBE_PREFIX} udp dport set ${LINE_PROBE_PORT}`,
+      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,32 0x${COOKIE} udp dport set ${STUN_PORT}`,
+    ]),
+  ];
+}
+
+/** The headers of UDP and WireGuard, and the authentication tag. */
+const OVERHEAD_BYTES = 8 + 16 + 16;
+const IPV4_MORE_FRAGMENTS = "0x2000";
+
+/**
+ * Records the senders of WireGuard packets that arrive in fragments, before the kernel reassembles them. The tunnel then ignores
+ * their MTU probes of that size. It cannot forbid fragmentation instead, because WireGuard does not copy the DF bit.
+ *
+ * Each size has its own sets, because nft before 1.0.3 does not accept a length as part of a key.
+ */
+export function tunnelFragmentParts({ tunnelPort }: HostConfig): TableParts {
+  const records = FAMILIES.flatMap((family) =>
+    UNFRAGMENTED_MTUS.map((mtu) => {
+      const { ip, type } = FAMILY[family];
+      const name = fragmentSendersSet(family, mtu);
+      const udpLength = OVERHEAD_BYTES + tunnelBytes(mtu);
+      return {
+        set: setOf(name, `${type} . inet_service; ${expiring("5s")}`, []),
+        rule: `udp dport ${tunnelPort} udp length ${udpLength} update @${name} { ${ip} saddr . udp sport }`,
+      };
+    }),
+  );
+  const skipWholePackets = [
+    `ip frag-off & ${IPV4_MORE_FRAGMENTS} == 0 return`,
+    "meta nfproto ipv6 exthdr frag missing return",
+  ];
+  return {
+    sets: records.map(({ set }) => set),
+    chains: [step("tunnel_fragments", [...skipWholePackets, ...records.map(({ rule }) => rule)])],
+  };
+}
