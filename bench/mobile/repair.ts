@@ -27,6 +27,8 @@ const DEFAULT_SECONDS = 20;
 const CALLS = 2;
 /** 20 packets a second, which are too large for duplication. */
 const VIDEO = { calls: 0.4, packetBytes: 1_200 };
+/** Small packets cost much CPU time. With more pairs of gateways, the machine itself would add a queue and stop the repair. */
+const PAIRS_AT_ONCE = 4;
 const MAX_ADDED_LOSS_POINTS = 1;
 
 export async function measureRepair(open: Open, flags: Flags): Promise<PartResult> {
@@ -41,7 +43,7 @@ export async function measureRepair(open: Open, flags: Flags): Promise<PartResul
     await testbed.destroy();
   };
   const jobs = repairLines.flatMap((line) =>
-    SETTINGS.map((setting) => ({ mbit: line.downMbit, run: () => measureLine(line, setting) })),
+    SETTINGS.map((setting) => ({ mbit: flags.budgetMbit / PAIRS_AT_ONCE, run: () => measureLine(line, setting) })),
   );
   await sideBySide(jobs, flags.budgetMbit);
   return {

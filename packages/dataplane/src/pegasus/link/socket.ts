@@ -21,9 +21,9 @@ import {
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import type { KeepalivePace } from "../peers/network.ts";
-import type { FlightSample } from "./flight-meter.ts";
+import type { FlightSample } from "./congestion/flight-meter.ts";
+import type { PathModel, PathSample } from "./congestion/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
-import type { PathModel, PathSample } from "./rate-limit.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,

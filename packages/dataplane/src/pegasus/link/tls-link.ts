@@ -5,10 +5,11 @@ import { ProtocolError } from "../flows/frame.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { LinkHandlers } from "../peers/network.ts";
-import { BurstAllowance, SHORTEST_PATH_MS } from "./burst-allowance.ts";
-import { FlightGate } from "./flight-gate.ts";
+import { BurstAllowance, SHORTEST_PATH_MS } from "./congestion/burst-allowance.ts";
+import { FlightGate } from "./congestion/flight-gate.ts";
+import { RateLimit } from "./congestion/rate-limit.ts";
+import { StaleEstimate } from "./congestion/stale-estimate.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import { RateLimit } from "./rate-limit.ts";
 import {
   limitRate,
   limitUnsent,
@@ -71,6 +72,7 @@ export class TlsLink implements PeerLink {
   #writeBytes = MIN_UNSENT_BYTES / 2;
   #adaptedAt = 0;
   readonly #rateLimit = new RateLimit();
+  readonly #staleEstimate = new StaleEstimate();
   readonly #gate = new FlightGate(() => measurePath(this.#socket));
   /** Runs while the rate is limited. */
   #limitTimer: NodeJS.Timeout | undefined;
@@ -215,6 +217,10 @@ export class TlsLink implements PeerLink {
     // BBR's rate for small flows is only what they have asked for. A queue that a download builds must not slow them.
     const isLimited = this.#bursts === undefined ? !path.isIdle : path.unsentBytes >= MIN_UNSENT_BYTES;
     const model = isLimited ? modelOf(this.#socket) : undefined;
+    const isWaiting = this.#bursts === undefined && path.unsentBytes > 0;
+    if (model && isWaiting && this.#staleEstimate.needsRestart(model, path.roundTripMs, this.#adaptedAt))
+      // The switch to another algorithm and back restarts BBR.
+      withoutPacing(this.#socket, () => {});
     const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);
     if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
     clearTimeout(this.#limitTimer);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BurstAllowance } from "../../../src/pegasus/link/burst-allowance.ts";
+import { BurstAllowance } from "../../../src/pegasus/link/congestion/burst-allowance.ts";
 
 const IDLE = { roundTripMs: 80, leastRoundTripMs: 80, unsentBytes: 0, silentMs: 50, timeoutMs: 280 };
 const isUnpaced = (bytes: number, path: Partial<typeof IDLE>) =>

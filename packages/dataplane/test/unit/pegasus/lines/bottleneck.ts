@@ -1,5 +1,5 @@
 /** A bottleneck with a queue on virtual time, in steps of a millisecond, and the senders that share it. */
-import { DelayWindow } from "../../../../src/pegasus/link/delay-window.ts";
+import { DelayWindow } from "../../../../src/pegasus/link/congestion/delay-window.ts";
 import { randomFrom } from "./simulated-network.ts";
 
 const SEGMENT_BYTES = 1448;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import * as TIMERS from "../../../../src/pegasus/flows/timers.ts";
-import { FlightGate, type GateSample } from "../../../../src/pegasus/link/flight-gate.ts";
+import { FlightGate, type GateSample } from "../../../../src/pegasus/link/congestion/flight-gate.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

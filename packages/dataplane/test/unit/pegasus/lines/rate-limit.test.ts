@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RateLimit } from "../../../../src/pegasus/link/rate-limit.ts";
+import { RateLimit } from "../../../../src/pegasus/link/congestion/rate-limit.ts";
 
 const STARTING = 2.89;
 /** A line of 10 Mbit/s and 100 ms. */

@@ -1,6 +1,6 @@
 /** Holds back the next write of a bulk link while the kernel has a whole {@link DelayWindow} of its data. */
 
-import * as TIMERS from "../flows/timers.ts";
+import * as TIMERS from "../../flows/timers.ts";
 import { DelayWindow } from "./delay-window.ts";
 import type { FlightSample } from "./flight-meter.ts";
 

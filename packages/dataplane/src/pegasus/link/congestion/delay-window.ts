@@ -18,7 +18,7 @@ const ALLOWANCE = {
   /** Of the least round trip. On a long path, this share lets the window grow fast enough. */
   roundTripShare: 0.4,
   /** Of the path's stalls. A radio delivers in bursts, and only data that is already queued can use them. */
-  stallShare: 0.5,
+  stallShare: 0.8,
   /** Of a neighbour's queue. With this factor, the window is no tighter than BBR's own. */
   neighbourFactor: 2,
 } as const;
