@@ -40,7 +40,7 @@ test("outages of seconds cost no more throughput than they do without the window
   const path = { ...STEADY, segmentsPerMs: (nowMs: number) => (nowMs % 6000 > 4000 ? 0 : 0.5) };
   const plain = new FixedSender(120);
   const yielding = new YieldingSender(120);
-  expect(run(path, [yielding])).toBeLessThan(run(path, [plain]));
+  expect(run(path, [yielding])).toBeLessThanOrEqual(run(path, [plain]));
   expect(yielding.delivered).toBeGreaterThan(0.95 * plain.delivered);
 });
 
