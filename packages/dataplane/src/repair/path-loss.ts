@@ -76,7 +76,7 @@ const PROBE_EVERY_MS = { burst: 10, unansweredBurst: 100, lossy: 50, otherwise: 
 const LAST_ANSWER_MS = 2_000;
 /** The pause after a burst that found no random loss, and the lifetime of a ceiling. Both double with each repetition. */
 const PAUSE_MS = { first: 2_000, longest: 60_000 } as const;
-const CEILING_MS = { first: 60_000, longest: 600_000 } as const;
+const CEILING_MS = { first: 180_000, longest: 900_000 } as const;
 /** The traffic must fall to this share of the ceiling before duplicates resume. */
 const CEILING_HYSTERESIS = 0.8;
 /** Duplicates at most double the traffic. Below this share of the rate at an overload, both together stay below that rate. */

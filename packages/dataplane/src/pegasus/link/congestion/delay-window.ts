@@ -17,6 +17,9 @@ const ALLOWANCE = {
   leastMs: 22,
   /** Of the least round trip. On a long path, this share lets the window grow fast enough. */
   roundTripShare: 0.4,
+  /** A path whose rate varies less than this needs no reserve in its queue, and gets a smaller share of the two above. */
+  variation: 0.12,
+  steadyShare: 0.25,
   /** Of the path's stalls. A radio delivers in bursts, and only data that is already queued can use them. */
   stallShare: 0.8,
   /** Of a neighbour's queue. With this factor, the window is no tighter than BBR's own. */
@@ -120,9 +123,11 @@ export class DelayWindow {
     }
     const reading = this.#meter.read(sample, this.#floorMs, nowMs);
     this.#floorMs = Math.max(leastRoundTripMs, Math.min(this.#floorMs, reading.roundTripMs));
-    const aloneMs =
-      Math.max(ALLOWANCE.leastMs, ALLOWANCE.roundTripShare * leastRoundTripMs) + ALLOWANCE.stallShare * reading.stallMs;
-    const allowanceMs = aloneMs + ALLOWANCE.neighbourFactor * (this.#floorMs - leastRoundTripMs);
+    const reserveMs = Math.max(ALLOWANCE.leastMs, ALLOWANCE.roundTripShare * leastRoundTripMs);
+    const neededShare = Math.min(1, Math.max(ALLOWANCE.steadyShare, reading.variation / ALLOWANCE.variation));
+    const stallMs = ALLOWANCE.stallShare * reading.stallMs;
+    const allowanceMs =
+      neededShare * reserveMs + stallMs + ALLOWANCE.neighbourFactor * (this.#floorMs - leastRoundTripMs);
     const { bytesPerMs } = reading;
     return {
       sample,
@@ -131,7 +136,7 @@ export class DelayWindow {
       isNewDrainPeriod: nowMs % drainPeriodMs(reading.roundTripMs) < pauseMs,
       allowanceMs,
       queueMs: reading.roundTripMs - this.#floorMs,
-      isCalm: reading.roundTripMs - leastRoundTripMs <= aloneMs / 2,
+      isCalm: reading.roundTripMs - leastRoundTripMs <= (reserveMs + stallMs) / 2,
       fittingBytes:
         bytesPerMs === undefined
           ? undefined
@@ -175,8 +180,8 @@ function whileDraining(phase: Draining, { sample, reading, nowMs, isCalm }: Step
   };
 }
 
-function whileOpen({ queueMs, allowanceMs, fittingBytes }: Step): Open | Limiting {
-  const isQueued = queueMs > allowanceMs && fittingBytes !== undefined;
+function whileOpen({ isCalm, queueMs, allowanceMs, fittingBytes }: Step): Open | Limiting {
+  const isQueued = !isCalm && queueMs > allowanceMs && fittingBytes !== undefined;
   return isQueued ? { name: "limiting", windowBytes: fittingBytes } : { name: "open" };
 }
 

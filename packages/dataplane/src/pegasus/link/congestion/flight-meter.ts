@@ -23,12 +23,16 @@ export interface FlightReading {
   readonly bytesPerMs: number | undefined;
   /** The longest recent time by which the path paused for more than a round trip. It fades within seconds. */
   readonly stallMs: number;
+  /** How far the rate has lately been from its own mean, as a share of that mean. */
+  readonly variation: number;
 }
 
 const RATE_SPAN = { roundTrips: 3, leastMs: 75 } as const;
 /** A longer stall is an outage, which no queue could bridge. */
 const LONGEST_STALL_MS = 300;
 const STALL_FADES_MS = 3000;
+/** The time constant of the rate's mean and of its variation. */
+const VARIATION_MS = 1000;
 
 interface Mark {
   readonly atMs: number;
@@ -44,6 +48,9 @@ export class FlightMeter {
   #latestRoundTripMs = Number.POSITIVE_INFINITY;
   #progressAtMs: number | undefined;
   #stallMs = 0;
+  #meanRate: number | undefined;
+  /** Until the rate has proved steady, it counts as varying. */
+  #variation = 0.2;
   #previousRoundTripMs = Number.POSITIVE_INFINITY;
 
   /** @param floorMs the round trip without this link's own queue. */
@@ -65,11 +72,13 @@ export class FlightMeter {
     const roundTripMs = this.#measureRoundTrip(sample, nowMs);
     this.#previousRoundTripMs = roundTripMs;
     const segmentsPerMs = this.#measureRate(present, floorMs);
+    if (segmentsPerMs !== undefined) this.#noteRate(segmentsPerMs, nowMs - previous.atMs);
     return {
       roundTripMs,
       deliveredBytes,
       bytesPerMs: segmentsPerMs === undefined ? undefined : segmentsPerMs * sample.segmentBytes,
       stallMs: this.#stallMs,
+      variation: this.#variation,
     };
   }
 
@@ -89,6 +98,14 @@ export class FlightMeter {
     }
     if (sentBytes > (this.#sent.at(-1)?.value ?? acknowledgedBytes)) this.#sent.push({ atMs: nowMs, value: sentBytes });
     return Math.min(roundTripMs, this.#latestRoundTripMs);
+  }
+
+  #noteRate(rate: number, elapsedMs: number): void {
+    const weight = Math.min(1, elapsedMs / VARIATION_MS);
+    const mean = this.#meanRate ?? rate;
+    const deviation = rate === mean ? 0 : Math.abs(rate - mean) / Math.max(rate, mean);
+    this.#meanRate = mean + weight * (rate - mean);
+    this.#variation += weight * (deviation - this.#variation);
   }
 
   #measureRate(present: Mark, floorMs: number): number | undefined {
