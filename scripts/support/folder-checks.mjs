@@ -5,10 +5,12 @@ import { root } from "./pinned-node.mjs";
 /** Checks of the folders. Each returns undefined, or the text of its failure. */
 
 const MOST_FILES = 15;
+/** oclif derives the name of each command from its path, so this folder cannot be split. */
+const COMMANDS = "packages/cli/src/commands";
 const GENERATED = new Set([".git", "build", "dist", "node_modules", "var"]);
 
 export function oversizedFolders() {
-  const found = codeFolders(".").filter(({ files }) => files.length > MOST_FILES);
+  const found = codeFolders(".").filter(({ folder, files }) => files.length > MOST_FILES && folder !== COMMANDS);
   if (found.length === 0) return undefined;
   return `split these by subject:\n${found.map(({ folder, files }) => `${folder}: ${files.length} files`).join("\n")}`;
 }

@@ -6,6 +6,7 @@ import { credentialOperations } from "./credential.ts";
 import { failoverOperations } from "./device.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
+import { monitoringOperations } from "./monitoring/operations.ts";
 import { peerOperations } from "./peer.ts";
 import { reportOperations } from "./report.ts";
 import { revocationOperations } from "./revocation.ts";
@@ -23,6 +24,7 @@ export const OPERATIONS = {
   ...credentialOperations,
   ...reportOperations,
   ...historyOperations,
+  ...monitoringOperations,
 } as const satisfies Record<string, Operation>;
 
 export type OperationName = keyof typeof OPERATIONS;

@@ -9,6 +9,7 @@ import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
+import { monitoringHandlers } from "../monitoring/handlers.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
@@ -73,6 +74,7 @@ const HANDLERS: Handlers = {
   ...historyHandlers,
   ...loginHandlers,
   ...openTicketHandlers,
+  ...monitoringHandlers,
 };
 
 /** State that all requests share. */

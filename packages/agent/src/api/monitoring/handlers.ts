@@ -1,0 +1,2 @@
+/** The handlers of the operations about what this peer measures and records. */
+export const monitoringHandlers = {};
