@@ -31,6 +31,17 @@ export { ControlError } from "./control/control-protocol.ts";
 export { connectDataplane, type ObservedChange } from "./deprecated.ts";
 export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";
 export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
+export {
+  FLOW_SIDES,
+  type FlowGap,
+  type FlowQuery,
+  type FlowRecord,
+  type FlowSearch,
+  type FlowSide,
+  type TopReport,
+  type TopRequest,
+  type TrafficUsage,
+} from "./traffic/contract.ts";
 
 /** Loads sd_notify(3) on demand, because it needs a native module. */
 export const loadSdNotify = (): Promise<typeof import("./linux/sd-notify.ts")> => import("./linux/sd-notify.ts");

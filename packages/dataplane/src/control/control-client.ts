@@ -4,6 +4,7 @@ import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.t
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
+import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
 /** The agent's end of the control socket. Calls reject with `ControlError` if refused, and with `Error` if the connection is lost. */
@@ -26,6 +27,10 @@ export interface DataplaneClient {
   faults(): Promise<HostFault[]>;
   /** The state of this host's devices. The request may bring the host's key for them. A data plane of 0.3 refuses this request. */
   devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
+  /** Measures the users' traffic for the requested time. An older data plane refuses it with `INVALID_REQUEST`. */
+  top(request: TopRequest): Promise<TopReport>;
+  /** Searches the flow log. An older data plane refuses it with `INVALID_REQUEST`. */
+  flows(query: FlowQuery): Promise<FlowSearch>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -51,6 +56,8 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     repairs: () => connection.call("repairs"),
     faults: () => connection.call("faults") as Promise<HostFault[]>,
     devices: (request) => connection.call("devices", request),
+    top: (request) => connection.call("top", request),
+    flows: (query) => connection.call("flows", query),
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

@@ -15,6 +15,7 @@ import {
   deviceRequestSchema,
   observationSchema,
 } from "../contract/plan.ts";
+import { flowQuerySchema, flowSearchSchema, topReportSchema, topRequestSchema } from "../traffic/contract.ts";
 import { createLineReader } from "./line-reader.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
@@ -31,6 +32,8 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("gateway"), params: gatewayRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("devices"), params: deviceRequestSchema }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("top"), params: topRequestSchema }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("flows"), params: flowQuerySchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("apply"), params: z.strictObject({ plan: z.unknown() }) }),
 ]);
 
@@ -58,6 +61,8 @@ export const resultSchemas = {
   trace: traceSchema,
   inspect: inspectionSchema,
   gateway: gatewayReportSchema,
+  top: topReportSchema,
+  flows: flowSearchSchema,
 } as const;
 
 /** A refusal by the data plane, as the client throws it. */

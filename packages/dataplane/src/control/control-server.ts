@@ -8,6 +8,7 @@ import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/ins
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
+import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
 export interface ControlServer {
@@ -32,6 +33,11 @@ export interface ControlHandler {
   devices(privateKey: string | undefined): Promise<DeviceReport>;
   faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
+  /** Absent if this host does not measure its traffic. */
+  readonly traffic?: {
+    top(request: TopRequest): Promise<TopReport>;
+    flows(query: FlowQuery): Promise<FlowSearch>;
+  };
 }
 
 /** Throws if another data plane answers at the path. Two would undo each other's changes. */
@@ -103,6 +109,8 @@ async function answer(line: string, dataplane: ControlHandler): Promise<ControlR
   }
 }
 
+const NO_METER: ControlErrorBody = { code: "INVALID_REQUEST", message: "this data plane does not measure traffic" };
+
 const refusal = (id: number, error: ControlErrorBody): ControlReply => ({ id, error });
 
 async function perform(
@@ -131,6 +139,10 @@ async function perform(
       return { id, result: await dataplane.faults() };
     case "devices":
       return { id, result: await dataplane.devices(request.params.private_key) };
+    case "top":
+      return dataplane.traffic ? { id, result: await dataplane.traffic.top(request.params) } : refusal(id, NO_METER);
+    case "flows":
+      return dataplane.traffic ? { id, result: await dataplane.traffic.flows(request.params) } : refusal(id, NO_METER);
     case "apply": {
       const checked = checkPlan(request.params.plan);
       if (checked.ok) return { id, result: await dataplane.apply(checked.plan) };
