@@ -2,4 +2,5 @@
 export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
+export * from "./portable/local-moment.ts";
 export * from "./portable/ticket.ts";

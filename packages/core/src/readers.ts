@@ -10,6 +10,7 @@
  */
 
 export { textFromFile, withPlainSpaces } from "./readers/file-text.ts";
+export { type MomentContext, type MomentUse, momentReader } from "./readers/moments.ts";
 export { hostPortReader, interfaceAddressReader, readHost, readNetwork } from "./readers/networks.ts";
 export { integerReader, readRate } from "./readers/numbers.ts";
 export { foldedWord, type Reader, type Reading } from "./readers/reader.ts";

@@ -11,6 +11,7 @@ import {
   choiceReader,
   hostPortReader,
   integerReader,
+  momentReader,
   type Reader,
   readBoolean,
   readNetwork,
@@ -82,6 +83,18 @@ export function readBy<T>(reader: Reader<T>, canonical: z.ZodType<NoInfer<T>>, c
     context.addIssue({ code: "custom", message: read.problem, params: { code }, continue: false });
     return z.NEVER;
   }, canonical);
+}
+
+/**
+ * A moment in a query, such as `24h`, `yesterday` or a time with an offset. The result is RFC 3339 in UTC.
+ * The agent does not know the caller's time zone, so days are in UTC.
+ */
+export function momentQuery(use: "since" | "until"): z.ZodType<string> {
+  return readBy((given) => {
+    // A query string turns an unescaped + into a space.
+    const text = typeof given === "string" ? given.replace(/(T[\d:.]{5,18}) (\d\d:\d\d)$/, "$1+$2") : given;
+    return momentReader(use, { now: Date.now() })(text);
+  }, z.string());
 }
 
 export function integer(least: number, most: number): z.ZodType<number> {

@@ -8,6 +8,7 @@ export {
   invitedIdentity,
   issuedFileOf,
   LOGIN_PREFIX,
+  localMomentReader,
   prepareTicket,
   proofOf,
   readTicket,

@@ -1,0 +1,11 @@
+/** Reads moments that a person types into the CLI or the dashboard. */
+import { type MomentUse, momentReader, type Reader } from "@arctic/core/readers";
+
+/** Reads a moment by this machine's clock and time zone. */
+export function localMomentReader(use: MomentUse): Reader<string> {
+  return (given) => momentReader(use, { now: Date.now(), offsetMinutesAt })(given);
+}
+
+function offsetMinutesAt(at: number): number {
+  return -new Date(at).getTimezoneOffset();
+}
