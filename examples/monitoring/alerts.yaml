@@ -7,7 +7,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Prometheus cannot scrape {{ $labels.instance }}: check that the host and arctic-agent are up. The page /targets shows the error."
+          summary: "Prometheus cannot scrape {{ or $labels.site $labels.instance }}: check that the host and arctic-agent are up. The page /targets shows the error."
       - alert: ArcticNotScraped
         expr: absent(up{job=~"arctic.*"})
         for: 5m
@@ -15,80 +15,101 @@ groups:
           severity: critical
         annotations:
           summary: "Prometheus has no job whose name begins with arctic, so a dead host would go unnoticed: check prometheus.yaml."
-      - alert: ArcticEquivocation
-        expr: increase(arctic_equivocations_total[1h]) > 0
-        for: 0m
+      - alert: ArcticSiteCutOff
+        expr: max by (instance, site, code) (arctic_problems{code="site_cut_off"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ or $labels.site $labels.instance }} reaches no other site: check its uplink first."
+      - alert: ArcticPeersDisagree
+        expr: (arctic_peer_hashes_differ_seconds > 300) * on (instance, peer_id) group_left (name) arctic_peer_info
+        for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "An owner signed two different contents with the same version (seen by {{ $labels.instance }}): was a host cloned, or an old disk started?"
-      - alert: ArcticLicenseExpires
-        expr: min(arctic_license_days_left) < 30
-        for: 1h
+          summary: "{{ or $labels.site $labels.instance }} and {{ $labels.name }} have had different records for {{ $value | humanizeDuration }}: arctic cluster status"
+      - alert: ArcticPeerUnreachable
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"peer_down|agent_down"})
+        for: 5m
         labels:
-          severity: warning
+          severity: critical
         annotations:
-          summary: "The license expires in {{ $value | humanize }} days: arctic license renew"
+          summary: "No peer can reach the agent of {{ $labels.subject }}: arctic status"
+      - alert: ArcticDataplaneAbsent
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"no_dataplane|dataplane_down"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The agent of {{ $labels.subject }} cannot reach its data plane: systemctl status arctic-dataplane"
       - alert: ArcticStorageRefusesWrites
-        expr: arctic_storage_ok == 0
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"storage_failed"})
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} refuses writes, so nothing can be changed there: free some space."
-      - alert: ArcticDataplaneAbsent
-        expr: arctic_dataplane_connected == 0
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: "The agent of {{ $labels.instance }} cannot reach its data plane: systemctl status arctic-dataplane"
+          summary: "The disk of {{ $labels.subject }} refuses writes, so nothing can be changed there: free some space."
       - alert: ArcticDuplicateIdentity
-        expr: time() - arctic_identity_duplicate_seen_timestamp_seconds < 3600
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"peer_cloned"})
         for: 0m
         labels:
           severity: critical
         annotations:
-          summary: "Another running host uses the key of {{ $labels.instance }}: stop one of them. If it is not yours, the key was stolen."
-      - alert: ArcticPeerUnreachable
-        expr: min by (peer_id) (arctic_peer_state{state="unreachable"}) == 1
+          summary: "Another running host uses the key of {{ $labels.subject }}: stop one of them. If it is not yours, the key was stolen."
+      - alert: ArcticServiceNotActive
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"service_inactive|service_degraded"})
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "No peer can reach {{ $labels.peer_id }}: run arctic doctor for details."
+          summary: "The service {{ $labels.subject }} is not active: arctic status"
+      - alert: ArcticEquivocation
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"records_conflict"})
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.subject }} saw two different contents that an owner signed with the same version: was a host cloned, or an old disk started?"
+      - alert: ArcticLicenseExpires
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"license_expires|license_in_grace|license_read_only"})
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The license expires soon or has expired, so renew it. To see the date: arctic license status"
       - alert: ArcticPathLosesPackets
-        expr: rate(arctic_peer_segments_resent_total[10m]) / rate(arctic_peer_segments_sent_total[10m]) > 0.05
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"line_lossy"})
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the segments from {{ $labels.instance }} to {{ $labels.peer_id }} are lost: check the line."
+          summary: "A path from {{ $labels.subject }} loses packets: arctic status"
       - alert: ArcticClockWrong
-        expr: abs(arctic_peer_clock_skew_seconds) > 60
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"clock_wrong|clock_fell_back"})
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer_id }} differ by {{ $value | humanizeDuration }}: set them, and use NTP."
-      - alert: ArcticPeersDisagree
-        expr: arctic_peer_hashes_differ_seconds > 300
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} and {{ $labels.peer_id }} have had different records for {{ $value | humanizeDuration }}: arctic cluster status"
+          summary: "The clock of {{ $labels.subject }} is wrong: set it, and use NTP."
       - alert: ArcticUplinkDown
-        expr: sum by (instance, uplink) (arctic_uplink_state{state=~"down|missing"}) > 0
+        expr: max by (code, subject_type, subject) (arctic_problems{code=~"uplink_down"})
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "The uplink {{ $labels.uplink }} of {{ $labels.instance }} does not work: arctic peers get says why."
-      - alert: ArcticServiceNotActive
-        expr: arctic_service_active == 0
-        for: 5m
+          summary: "An uplink of {{ $labels.subject }} does not work: arctic status"
+      - alert: ArcticFailing
+        expr: max by (code, subject_type, subject) (arctic_problems{severity="failing",code!~"site_cut_off|peer_down|agent_down|no_dataplane|dataplane_down|storage_failed|peer_cloned|service_inactive|service_degraded|records_conflict|license_expires|license_in_grace|license_read_only|line_lossy|clock_wrong|clock_fell_back|uplink_down"})
+        for: 2m
         labels:
           severity: critical
         annotations:
-          summary: "The {{ $labels.role }} of {{ $labels.service_id }} at {{ $labels.instance }} does not work: arctic services get {{ $labels.service_id }}"
+          summary: "The {{ $labels.subject_type }}{{ with $labels.subject }} {{ . }}{{ end }} has the problem {{ $labels.code }}: arctic status"
+      - alert: ArcticWarning
+        expr: max by (code, subject_type, subject) (arctic_problems{severity="warning",code!~"site_cut_off|peer_down|agent_down|no_dataplane|dataplane_down|storage_failed|peer_cloned|service_inactive|service_degraded|records_conflict|license_expires|license_in_grace|license_read_only|line_lossy|clock_wrong|clock_fell_back|uplink_down"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.subject_type }}{{ with $labels.subject }} {{ . }}{{ end }} has the problem {{ $labels.code }}: arctic status"

@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
-import { alertRules, grafanaDashboard } from "./monitoring.ts";
+import { alertRules } from "./alerts.ts";
+import { grafanaDashboard } from "./monitoring.ts";
 
 /** Writes the generated files again, after a change of the table of metrics. */
 writeFileSync(new URL("alerts.yaml", import.meta.url), alertRules());

@@ -4,18 +4,28 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, it } from "vitest";
+import { parse } from "yaml";
 import { fetchCertificate } from "../../packages/agent/src/api/client/index.ts";
+import { CATALOG } from "../../packages/agent/src/problems/catalog.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
 import { startChild } from "../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../test/support/needs.ts";
-import { alertRules, grafanaDashboard } from "./monitoring.ts";
+import { alertRules } from "./alerts.ts";
+import { grafanaDashboard } from "./monitoring.ts";
 
 const pathOf = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 const textOf = (name: string) => readFileSync(pathOf(name), "utf8");
 
-it("the files match the table of metrics", () => {
+it("the generated files are up to date", () => {
   expect(textOf("alerts.yaml")).toBe(alertRules());
   expect(JSON.parse(textOf("grafana.json"))).toEqual(grafanaDashboard());
+});
+
+it("no alert shows an id", () => {
+  const { groups } = parse(textOf("alerts.yaml")) as { groups: { rules: { annotations: { summary: string } }[] }[] };
+  const summaries = groups.flatMap(({ rules }) => rules.map(({ annotations }) => annotations.summary));
+  expect(summaries.length).toBeGreaterThan(10);
+  expect(summaries.filter((summary) => /labels\.\w+_id/.test(summary))).toEqual([]);
 });
 
 const folder = mkdtempSync(join(tmpdir(), "arctic-monitoring-"));
@@ -33,6 +43,44 @@ describeUnlessMissing(missing, "promtool", () => {
     const { status, stdout, stderr } = promtool("check", "rules", pathOf("alerts.yaml"));
     expect([status, stderr]).toEqual([0, ""]);
     expect(stdout).toMatch(/SUCCESS: \d+ rules found/);
+  });
+
+  it("fires one alert that names the subject for each problem, however many agents report it", () => {
+    const problems = Object.entries(CATALOG).filter(([, { severity }]) => severity !== "note");
+    const input_series = problems.flatMap(([code, { severity }]) =>
+      ["a", "b"].map((instance) => ({
+        series: `arctic_problems{instance="${instance}",code="${code}",severity="${severity}",subject_type="peer",subject="north"}`,
+        values: "1x70",
+      })),
+    );
+    const promql_expr_test = [
+      {
+        expr: 'count by (code, subject) (ALERTS{alertstate="firing",code!=""})',
+        eval_time: "65m",
+        // Each site that is cut off reports only itself.
+        exp_samples: problems.map(([code]) =>
+          code === "site_cut_off"
+            ? { labels: `{code="${code}"}`, value: 2 }
+            : { labels: `{code="${code}",subject="north"}`, value: 1 },
+        ),
+      },
+    ];
+    const alert_rule_test = [
+      {
+        eval_time: "65m",
+        alertname: "ArcticUplinkDown",
+        exp_alerts: [
+          {
+            exp_labels: { code: "uplink_down", severity: "warning", subject: "north", subject_type: "peer" },
+            exp_annotations: { summary: "An uplink of north does not work: arctic status" },
+          },
+        ],
+      },
+    ];
+    const tests = [{ interval: "1m", input_series, promql_expr_test, alert_rule_test }];
+    writeFileSync(join(folder, "test.json"), JSON.stringify({ rule_files: [pathOf("alerts.yaml")], tests }));
+    const { status, stderr } = promtool("test", "rules", join(folder, "test.json"));
+    expect([status, stderr]).toEqual([0, ""]);
   });
 
   it("accepts the expressions of the dashboard", () => {

@@ -1,4 +1,3 @@
-import { stringify } from "yaml";
 import { METRICS, type Metric } from "../../packages/agent/src/metrics/table.ts";
 
 const rows = Object.entries<Metric>(METRICS);
@@ -6,41 +5,6 @@ const rows = Object.entries<Metric>(METRICS);
 /** The text of a table's expression, with the metric's name for `METRIC`. */
 function expressionOf(text: string, name: string): string {
   return text.replaceAll("METRIC", `arctic_${name}`);
-}
-
-const UP = 'up{job=~"arctic.*"}';
-
-/** Every other alert needs a scrape, and is silent without one. */
-const SCRAPE_ALERTS: readonly NonNullable<Metric["alert"]>[] = [
-  {
-    name: "ArcticScrapeFails",
-    when: `${UP} == 0`,
-    pendingFor: "2m",
-    severity: "critical",
-    text: "Prometheus cannot scrape {{ $labels.instance }}: check that the host and arctic-agent are up. The page /targets shows the error.",
-  },
-  {
-    name: "ArcticNotScraped",
-    when: `absent(${UP})`,
-    pendingFor: "5m",
-    severity: "critical",
-    text: "Prometheus has no job whose name begins with arctic, so a dead host would go unnoticed: check prometheus.yaml.",
-  },
-];
-
-/** Alert rules for Prometheus: failed scrapes, and those in the table of metrics. */
-export function alertRules(): string {
-  const ofMetrics = rows.flatMap(([name, { alert }]) =>
-    alert === undefined ? [] : [{ ...alert, when: expressionOf(alert.when, name) }],
-  );
-  const rules = [...SCRAPE_ALERTS, ...ofMetrics].map(({ name, when, pendingFor, severity, text }) => ({
-    alert: name,
-    expr: when,
-    for: pendingFor,
-    labels: { severity },
-    annotations: { summary: text },
-  }));
-  return stringify({ groups: [{ name: "arctic", rules }] }, { lineWidth: 0 });
 }
 
 const WIDTH = 24;

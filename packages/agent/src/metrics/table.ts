@@ -1,4 +1,4 @@
-/** How a metric is shown and when it is worth an alarm. `METRIC` stands for its name. */
+/** A metric and its panel. In an expression, `METRIC` stands for its name. */
 export interface Metric {
   readonly type: "gauge" | "counter";
   readonly help: string;
@@ -14,29 +14,19 @@ export interface Metric {
     /** Names the lines. */
     readonly legend: string;
   };
-  readonly alert?: {
-    readonly name: string;
-    readonly when: string;
-    /** How long that has to last. */
-    readonly pendingFor: string;
-    readonly severity: "critical" | "warning";
-    /** The alert's meaning and remedy, with Prometheus' templates. */
-    readonly text: string;
-  };
 }
 
-const gauge = (help: string, labels: readonly string[] = [], more: Pick<Metric, "panel" | "alert"> = {}) =>
+const gauge = (help: string, labels: readonly string[] = [], more: Pick<Metric, "panel"> = {}) =>
   ({ type: "gauge", help, labels, ...more }) as const satisfies Metric;
 /** For values that only grow. */
-const counter = (help: string, labels: readonly string[] = [], more: Pick<Metric, "panel" | "alert"> = {}) =>
+const counter = (help: string, labels: readonly string[] = [], more: Pick<Metric, "panel"> = {}) =>
   ({ type: "counter", help, labels, ...more }) as const satisfies Metric;
 
 const PEER = ["peer_id"];
 const SERVICE = ["service_id", "role"];
 const UPLINK = ["uplink"];
-const AT = "{{ $labels.instance }}";
 
-/** The metrics of `/metrics`, without the prefix `arctic_`. The monitoring dashboard and the alerts are made from this table. */
+/** The metrics of `/metrics`, without the prefix `arctic_`. The monitoring dashboard is made from this table. */
 export const METRICS = {
   info: gauge("The agent's version", ["version"]),
   bootstrapped: gauge("1 once this host is a peer"),
@@ -68,63 +58,19 @@ export const METRICS = {
   records_merged_total: counter("Records that changed the registry, by their origin", ["from"]),
   records_ended_total: counter("Records that were dropped, by age or with their owner"),
   refused_total: counter("Refused records and frames, by reason", ["reason"]),
-  equivocations_total: counter("Cases of two different contents signed with the same version", [], {
-    alert: {
-      name: "ArcticEquivocation",
-      when: "increase(METRIC[1h]) > 0",
-      pendingFor: "0m",
-      severity: "warning",
-      text: `An owner signed two different contents with the same version (seen by ${AT}): was a host cloned, or an old disk started?`,
-    },
-  }),
+  equivocations_total: counter("Cases of two different contents signed with the same version"),
   signature_checks_total: counter("Checked signatures, by outcome", ["outcome"]),
   signatures_made_total: counter("Signatures that this peer made"),
   license_state: gauge("1 at the state that the license is in", ["state"]),
-  license_days_left: gauge("Days until the license expires; negative after that", [], {
-    alert: {
-      name: "ArcticLicenseExpires",
-      when: "min(METRIC) < 30",
-      pendingFor: "1h",
-      severity: "warning",
-      text: "The license expires in {{ $value | humanize }} days: arctic license renew",
-    },
-  }),
+  license_days_left: gauge("Days until the license expires; negative after that"),
   license_max_nodes: gauge("Members that the license allows"),
   license_max_services: gauge("Services that the license allows"),
   voucher_expires_seconds: gauge("Until this peer's voucher expires"),
-  storage_ok: gauge("1 while the disk takes writes", [], {
-    alert: {
-      name: "ArcticStorageRefusesWrites",
-      when: "METRIC == 0",
-      pendingFor: "1m",
-      severity: "critical",
-      text: `The disk of ${AT} refuses writes, so nothing can be changed there: free some space.`,
-    },
-  }),
+  storage_ok: gauge("1 while the disk takes writes"),
   storage_failures_total: counter("Changes that could not be stored"),
   storage_invalid_records: gauge("Stored records whose signature is not valid"),
-  dataplane_connected: gauge("1 while the data plane is reached", [], {
-    alert: {
-      name: "ArcticDataplaneAbsent",
-      when: "METRIC == 0",
-      pendingFor: "5m",
-      severity: "critical",
-      text: `The agent of ${AT} cannot reach its data plane: systemctl status arctic-dataplane`,
-    },
-  }),
-  identity_duplicate_seen_timestamp_seconds: gauge(
-    "When another running host last used this peer's key; 0 for never",
-    [],
-    {
-      alert: {
-        name: "ArcticDuplicateIdentity",
-        when: "time() - METRIC < 3600",
-        pendingFor: "0m",
-        severity: "critical",
-        text: `Another running host uses the key of ${AT}: stop one of them. If it is not yours, the key was stolen.`,
-      },
-    },
-  ),
+  dataplane_connected: gauge("1 while the data plane is reached"),
+  identity_duplicate_seen_timestamp_seconds: gauge("When another running host last used this peer's key; 0 for never"),
   writes_open: gauge("1 once this peer has caught up after a start and accepts writes"),
   foreign_licenses: gauge("Other licenses that linked peers hold"),
   peers: gauge("Other peers, by standing", ["standing"]),
@@ -137,13 +83,6 @@ export const METRICS = {
       unit: "none",
       expression: 'sum by (instance) (METRIC{state="unreachable"})',
       legend: "{{instance}}",
-    },
-    alert: {
-      name: "ArcticPeerUnreachable",
-      when: 'min by (peer_id) (METRIC{state="unreachable"}) == 1',
-      pendingFor: "5m",
-      severity: "critical",
-      text: "No peer can reach {{ $labels.peer_id }}: run arctic doctor for details.",
     },
   }),
   peer_rtt_seconds: gauge("Round trip over the link", PEER, {
@@ -171,34 +110,11 @@ export const METRICS = {
       expression: "rate(METRIC[5m]) / rate(arctic_peer_segments_sent_total[5m])",
       legend: "{{instance}} to {{name}}",
     },
-    alert: {
-      name: "ArcticPathLosesPackets",
-      when: "rate(METRIC[10m]) / rate(arctic_peer_segments_sent_total[10m]) > 0.05",
-      pendingFor: "10m",
-      severity: "warning",
-      text: `{{ $value | humanizePercentage }} of the segments from ${AT} to {{ $labels.peer_id }} are lost: check the line.`,
-    },
   }),
   peer_seen_age_seconds: gauge("Time since the last sign of life, usually a heartbeat", PEER),
   peer_handshake_age_seconds: gauge("Time since the last handshake with the peer", PEER),
-  peer_clock_skew_seconds: gauge("The peer's clock minus ours", PEER, {
-    alert: {
-      name: "ArcticClockWrong",
-      when: "abs(METRIC) > 60",
-      pendingFor: "10m",
-      severity: "warning",
-      text: `The clocks of ${AT} and {{ $labels.peer_id }} differ by {{ $value | humanizeDuration }}: set them, and use NTP.`,
-    },
-  }),
-  peer_hashes_differ_seconds: gauge("How long its registry has differed from ours; 0 if equal", PEER, {
-    alert: {
-      name: "ArcticPeersDisagree",
-      when: "METRIC > 300",
-      pendingFor: "5m",
-      severity: "warning",
-      text: `${AT} and {{ $labels.peer_id }} have had different records for {{ $value | humanizeDuration }}: arctic cluster status`,
-    },
-  }),
+  peer_clock_skew_seconds: gauge("The peer's clock minus ours", PEER),
+  peer_hashes_differ_seconds: gauge("How long its registry has differed from ours; 0 if equal", PEER),
   peer_link_bytes_total: counter("Bytes over the present link", [...PEER, "direction"]),
   peers_unreachable_total: counter("Peers that this peer stopped dialling after several attempts"),
   uplink_state: gauge("1 at the state that the uplink is in", [...UPLINK, "state"], {
@@ -208,13 +124,6 @@ export const METRICS = {
       unit: "none",
       expression: 'sum by (instance, uplink) (METRIC{state=~"down|missing"})',
       legend: "{{instance}} {{uplink}}",
-    },
-    alert: {
-      name: "ArcticUplinkDown",
-      when: 'sum by (instance, uplink) (METRIC{state=~"down|missing"}) > 0',
-      pendingFor: "2m",
-      severity: "warning",
-      text: `The uplink {{ $labels.uplink }} of ${AT} does not work: arctic peers get says why.`,
     },
   }),
   uplink_carries: gauge("1 at what the uplink carries: all, tcp or nothing", [...UPLINK, "carries"]),
@@ -233,15 +142,7 @@ export const METRICS = {
     },
   }),
   service_info: gauge("The name of a service that has an end here", ["service_id", "name"]),
-  service_active: gauge("1 if everything that the service needs is in place", SERVICE, {
-    alert: {
-      name: "ArcticServiceNotActive",
-      when: "METRIC == 0",
-      pendingFor: "5m",
-      severity: "critical",
-      text: `The {{ $labels.role }} of {{ $labels.service_id }} at ${AT} does not work: arctic services get {{ $labels.service_id }}`,
-    },
-  }),
+  service_active: gauge("1 if everything that the service needs is in place", SERVICE),
   service_flows_open: gauge("TCP flows that are open", SERVICE, {
     panel: {
       group: "Services",
