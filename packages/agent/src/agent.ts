@@ -57,7 +57,7 @@ export function createAgent(config: AgentConfig, parts: AgentParts = {}): Agent 
     },
     reload(next) {
       const waiting = settingsForNextStart(present, next);
-      present = { ...present, advertise: next.advertise, logLevel: next.logLevel };
+      present = { ...present, advertise: next.advertise, logLevel: next.logLevel, webhookUrl: next.webhookUrl };
       log.setLevel(next.logLevel);
       running?.configChanged();
       log.info("config.reloaded", { log_level: next.logLevel, advertise: next.advertise });

@@ -18,6 +18,7 @@ import { recordHistory } from "./api/history/recorder.ts";
 import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
+import { notifierSource } from "./api/monitoring/notifications.ts";
 import { createApi } from "./api/pipeline/app.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
@@ -31,9 +32,10 @@ import { HashWatch } from "./metrics/hash-watch.ts";
 import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
 import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
+import { Notifier } from "./notifications/notifier.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
 import { watchMeteredPeers } from "./peer/metered-peers.ts";
-import { historyPath, ticketsPath } from "./state/agent-files.ts";
+import { historyPath, notificationsPath, ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
 import { openState } from "./state/open-state.ts";
@@ -84,6 +86,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const store = createJournalingStore(state.store);
   const tickets = new Tickets(ticketsPath(fixed.stateDir), log);
   const history = new HistoryStore(historyPath(fixed.stateDir), log);
+  const notifier = new Notifier({ clock, log, path: notificationsPath(fixed.stateDir) });
   const { tlsFingerprint } = state.tls;
   const cancelForgetting = clock.every(60_000, () => peer && endLapsedTickets(peer, tickets, clock.now()));
   let server: ApiServer | undefined;
@@ -106,6 +109,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const loopWatch = new LoopWatch(clock);
   const stopAll = async () => {
     cancelForgetting();
+    notifier.stop();
     peer?.stop();
     transport.stop();
     hashWatch.stop();
@@ -133,6 +137,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       connectDataplane: () => connectDataplane(fixed.dataplaneSocket),
       answerCall: api.answerRelayed,
       invalidRecords: () => integrityScan?.invalid ?? [],
+      webhookFailure: () => notifier.failure,
     });
     peer.subscribe((notice) => {
       if (notice.type === "services_observed" || notice.type === "stopped") return;
@@ -145,6 +150,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     reportStates(peer, dependencies, tickets);
     watchMeteredPeers(peer, clock);
     peer.start();
+    notifier.start(notifierSource(peer, { tickets, clock }), config().webhookUrl);
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
   };
   const bootstrap = (request: Bootstrap, isTrusted: boolean, isOldClient: boolean): Bootstrapped => {
@@ -188,6 +194,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     join,
     tickets,
     history,
+    notifier,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,
     resolve,
@@ -238,7 +245,10 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   }
 
   return {
-    configChanged: () => peer?.hostChanged(),
+    configChanged: () => {
+      peer?.hostChanged();
+      notifier.setUrl(config().webhookUrl);
+    },
     stop: () => stopAll().then(() => log.info("agent.stopped")),
     status: () => ({
       phase: peer === undefined ? "fresh" : "bootstrapped",

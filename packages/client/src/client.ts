@@ -138,6 +138,9 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Follows a connection over the peer. */
     trace: (body: BodyOf<"trace">) => call("trace", { body }),
 
+    /** Has the peer post a test message to its webhook. Throws ApiError `CONFLICT` if it has none. */
+    testWebhook: () => call("testWebhook"),
+
     getLicense: () => call("getLicense"),
     /** Installs a successor of the present license. Installing the same one again changes nothing. */
     putLicense: (license: object) => call("putLicense", { body: { license } }),

@@ -9,6 +9,8 @@ export interface SettingsFile {
   readonly entries: ReadonlyMap<string, { readonly text: string; readonly place: string }>;
   /** One line for each problem, with its place. */
   readonly problems: readonly string[];
+  /** Whether every user of the host may read the file. */
+  readonly isPublic?: boolean;
 }
 
 const FILE_BYTES = 64 * 1024;
@@ -18,10 +20,11 @@ export function readSettingsFile(path: string, keys: ReadonlySet<string>): Setti
   try {
     const { uid, mode, size } = statSync(path);
     if (uid !== 0 && uid !== process.getuid?.()) return problem(`${path} must belong to root or to the agent's user`);
-    if ((mode & 0o022) !== 0) return problem(`other users can write ${path}: run chmod 644 ${path}`);
+    if ((mode & 0o022) !== 0) return problem(`other users can write ${path}: run chmod go-w ${path}`);
     if (size > FILE_BYTES) return problem(`${path} is larger than ${FILE_BYTES / 1024} KiB`);
     const text = textFromFile(readFileSync(path));
-    return text.ok ? parseSettings(path, withPlainSpaces(text.value), keys) : problem(`${path} ${text.problem}`);
+    if (!text.ok) return problem(`${path} ${text.problem}`);
+    return { ...parseSettings(path, withPlainSpaces(text.value), keys), isPublic: (mode & 0o004) !== 0 };
   } catch (error) {
     return problem(`${path} cannot be read: ${messageOf(error)}`);
   }

@@ -17,7 +17,15 @@ export function configFromEnvironment(environment: Environment = process.env): C
 
 /** Reads the settings from a file and the environment. The environment wins. */
 export function configFromFile(path: string, environment: Environment = process.env): ConfigResult {
-  return configFrom(environment, readSettingsFile(path, new Set(SETTINGS.map(fileKeyOf))));
+  const file = readSettingsFile(path, new Set(SETTINGS.map(fileKeyOf)));
+  const secretKeys = SETTINGS.filter(({ isSecret }) => isSecret).map(fileKeyOf);
+  const exposed = secretKeys
+    .filter((key) => file.isPublic && file.entries.get(key)?.text)
+    .map(
+      (key) =>
+        `other users can read ${path}, which has the secret ${key}: run chgrp arctic ${path} && chmod 640 ${path}`,
+    );
+  return configFrom(environment, { ...file, problems: [...file.problems, ...exposed] });
 }
 
 /** The service manager's environment variables (sd_notify(3), sd_watchdog_enabled(3)). */
@@ -43,16 +51,22 @@ function configFrom(environment: Environment, file: SettingsFile): ConfigResult 
   const problems = [...misspelt(environment), ...file.problems];
   const config: Record<string, unknown> = {};
   for (const field of FIELDS) {
-    const { name, fallback, read } = ROWS[field];
+    const { name, fallback, read, isSecret } = ROWS[field];
     // Validate a value in the file even if the environment overrides it, because the variable may go away.
     for (const { text, place } of [{ text: fallback, place: name }, ...givenFor(ROWS[field], environment, file)]) {
       const reading = read(text, config);
       if (reading.ok) config[field] = reading.value;
-      else problems.push(`${place}=${text} ${reading.problem}`);
+      else problems.push(`${isSecret ? place : `${place}=${text}`} ${reading.problem}`);
     }
   }
-  // If there is no problem, each field's own reader has accepted it.
-  return problems.length > 0 ? { ok: false, problems } : { ok: true, config: config as unknown as AgentConfig };
+  if (problems.length > 0) return { ok: false, problems: problems.map(withoutUrls) };
+  // Each field's own reader has accepted it.
+  return { ok: true, config: config as unknown as AgentConfig };
+}
+
+/** A webhook's URL on the wrong line would otherwise be quoted as the key or the value of another setting. */
+function withoutUrls(problem: string): string {
+  return problem.replace(/(https?:\/\/)\S+/gi, "$1[hidden]");
 }
 
 /** The values for a setting. A later one overrides an earlier one. */

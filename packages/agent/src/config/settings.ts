@@ -22,6 +22,8 @@ export interface AgentConfig {
   readonly allowLoopbackPeers: boolean;
   /** Answer plain HTTP from other hosts too. */
   readonly plainHttp: boolean;
+  /** The webhook for notifications about problems. It is a secret. */
+  readonly webhookUrl?: string | undefined;
 }
 
 type Field = keyof AgentConfig;
@@ -37,6 +39,8 @@ export interface Setting {
   readonly expected: string;
   /** `reload`: SIGHUP applies a change. `restart`: a change needs a restart. */
   readonly appliesAt: "reload" | "restart";
+  /** True if errors must not quote the value, and if other users must not be able to read a file that sets it. */
+  readonly isSecret?: true;
 }
 
 interface Row<T> extends Setting {
@@ -142,6 +146,15 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
     appliesAt: "restart",
     read: readBoolean,
   },
+  webhookUrl: {
+    name: "ARCTIC_WEBHOOK_URL",
+    fallback: "",
+    text: "secret URL that gets notifications about problems",
+    expected: "an http or https URL",
+    appliesAt: "reload",
+    isSecret: true,
+    read: readWebhookUrl,
+  },
 };
 
 export const FIELDS = Object.keys(ROWS) as Field[];
@@ -168,6 +181,12 @@ function readSeconds(text: string): Reading<number> {
 
 function readAbsolutePath(text: string): Reading<string> {
   return text.startsWith("/") ? { ok: true, value: text } : { ok: false, problem: "is not an absolute path" };
+}
+
+function readWebhookUrl(text: string): Reading<string | undefined> {
+  if (text === "") return { ok: true, value: undefined };
+  const url = /^https?:\/\/\S+$/i.test(text.trim()) ? URL.parse(text) : null;
+  return url === null ? { ok: false, problem: "is not an http or https URL" } : { ok: true, value: url.href };
 }
 
 /** An address without a port has the agent's own. */

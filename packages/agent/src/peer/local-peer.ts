@@ -55,6 +55,8 @@ export interface LocalPeerOptions extends NodeOptions {
   readonly connectDataplane: () => Promise<DataplaneLink>;
   /** Stored records whose signature was not valid in the check after the start. */
   readonly invalidRecords?: () => readonly RecordKey[];
+  /** Why this host's notifications are not delivered. */
+  readonly webhookFailure?: () => string | undefined;
   /** Answers a call from another member. */
   readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
@@ -150,6 +152,10 @@ export class LocalPeer {
 
   invalidRecords(): readonly RecordKey[] {
     return this.#options.invalidRecords?.() ?? [];
+  }
+
+  get webhookFailure(): string | undefined {
+    return this.#options.webhookFailure?.();
   }
 
   /** The roots that may sign licenses on this host. */

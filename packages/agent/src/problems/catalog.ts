@@ -100,6 +100,10 @@ export const CATALOG = {
   lan_not_probed: warning(found),
   uplink_down: warning(atHost(({ uplink, state, detail }) => `the uplink ${uplink} is ${state}: ${detail}`)),
   no_bbr: warning(found),
+  webhook_failed: warning(
+    (facts) =>
+      `${found(facts)}. Check webhook_url there, then run arctic notifications test --peer ${/^[\w.-]+$/.test(facts.name ?? "") ? facts.name : facts.id}`,
+  ),
   port_filtered: note(found),
   uplink_open: note(found),
   peer_behind_vpn: note(found),

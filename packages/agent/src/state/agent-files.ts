@@ -9,6 +9,7 @@ export const reservePath = (stateDir: string): string => join(stateDir, "reserve
 export const recoveryTokenPath = (stateDir: string): string => join(stateDir, "recovery.token");
 export const ticketsPath = (stateDir: string): string => join(stateDir, "tickets.json");
 export const historyPath = (stateDir: string): string => join(stateDir, "history.sqlite");
+export const notificationsPath = (stateDir: string): string => join(stateDir, "notifications.json");
 export const peerKeyPath = (stateDir: string): string => join(stateDir, "peer.key");
 
 /** Keeps a damaged file that the agent can run without under another name, and logs what follows from its loss. */

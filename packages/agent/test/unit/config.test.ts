@@ -156,6 +156,35 @@ describe("the configuration file", () => {
     expect(read(text)).toEqual({ ok: false, problems: [`${path}:${problem}`] });
   });
 
+  it("takes a webhook only if other users cannot read the file", () => {
+    const url = "https://chat.example/hooks/s3cr3t?a=1,2";
+    expect(read(`webhook_url: ${url}\n`)).toEqual({
+      ok: false,
+      problems: [
+        `other users can read ${path}, which has the secret webhook_url: run chgrp arctic ${path} && chmod 640 ${path}`,
+      ],
+    });
+    chmodSync(path, 0o640);
+    expect(configFromFile(path, {})).toMatchObject({ ok: true, config: { webhookUrl: url } });
+  });
+
+  it.each([
+    "webhook_url: chat.example/hooks/s3cr3t\n",
+    "webhook_url: ftp://chat.example/s3cr3t\n",
+    "webhook_url: https://chat.example/hooks/ s3cr3t\n",
+    "webhook_url:https://chat.example/s3cr3t\n",
+    "{webhook_url:https://chat.example/s3cr3t}\n",
+    "webhook: https://chat.example/s3cr3t\n",
+    "log_level: info\n  https://chat.example/s3cr3t\n",
+    "advertise: https://chat.example/s3cr3t\n",
+  ])("refuses %j without quoting the secret", (text) => {
+    read(text);
+    chmodSync(path, 0o600);
+    const result = configFromFile(path, {});
+    expect(result.ok).toBe(false);
+    expect(JSON.stringify(result)).not.toContain("s3cr3t");
+  });
+
   it("checks values even if the environment overrides them", () => {
     expect(read("api_port: x\n", { API_PORT: "1" })).toMatchObject({ ok: false });
   });
@@ -165,7 +194,7 @@ describe("the configuration file", () => {
     chmodSync(path, 0o666);
     expect(configFromFile(path, {})).toEqual({
       ok: false,
-      problems: [`other users can write ${path}: run chmod 644 ${path}`],
+      problems: [`other users can write ${path}: run chmod go-w ${path}`],
     });
     expect(configFromFile("/nonexistent/agent.yaml", {})).toMatchObject({
       ok: false,

@@ -43,6 +43,7 @@ export function ownFaults(peer: LocalPeer): Fault[] {
     ...dataplaneFaults(peer),
     ...uplinks(peer),
     ...lossyLines(peer),
+    ...webhook(peer),
   ];
 }
 
@@ -112,6 +113,13 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
 function isUp({ node }: LocalPeer, id: PeerId): boolean {
   const view = node.peers.get(id);
   return view?.standing === "member" && !isDown(view);
+}
+
+/** Peers that do not know the code show only `detail`, so it is a whole sentence. */
+function webhook({ webhookFailure }: LocalPeer): Fault[] {
+  return webhookFailure === undefined
+    ? []
+    : [fault("webhook_failed", { detail: `its webhook fails: ${webhookFailure}` })];
 }
 
 function uplinks({ dataplane }: LocalPeer): Fault[] {

@@ -16,6 +16,7 @@ import type { Log } from "../../host/log.ts";
 import type { HashWatch } from "../../metrics/hash-watch.ts";
 import type { LoopWatch } from "../../metrics/loop-delay.ts";
 import type { Meters } from "../../metrics/meters.ts";
+import type { Notifier } from "../../notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Tickets } from "../../state/tickets.ts";
 import type { JournalingStore } from "../../store/idempotency-journal.ts";
@@ -41,6 +42,7 @@ export interface ApiContext {
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
   readonly history: HistoryStore;
+  readonly notifier: Pick<Notifier, "test">;
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;

@@ -1,0 +1,129 @@
+/** Posts the cluster's problems to this host's webhook. It gives the state machine a clock, a file and HTTP. */
+import type { Clock } from "../host/clock.ts";
+import { type Log, messageOf } from "../host/log.ts";
+import type { ClusterView } from "../problems/cluster-problems.ts";
+import {
+  type Batch,
+  type Input,
+  initialState,
+  lastingFailure,
+  NOTHING_SAVED,
+  type Now,
+  type State,
+  savedPart,
+  step,
+} from "./machine.ts";
+import { eventsMessage, type Site, testMessage } from "./message.ts";
+import { observe } from "./observation.ts";
+import { StateFile } from "./state-file.ts";
+import { type Outcome, postJson } from "./webhook.ts";
+
+const OBSERVE_EVERY_MS = 5_000;
+
+export interface NotifierOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The file for the notifier's state. */
+  readonly path: string;
+}
+
+/** The running peer. */
+export interface NotifierSource {
+  site(): Site;
+  view(): ClusterView;
+}
+
+export class Notifier {
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #file: StateFile;
+  #source: NotifierSource | undefined;
+  #url: string | undefined;
+  #state: State;
+  /** Cancels the posts to the present URL. */
+  #posts = new AbortController();
+  #cancelTimer: (() => void) | undefined;
+
+  constructor({ clock, log, path }: NotifierOptions) {
+    this.#clock = clock;
+    this.#log = log;
+    this.#file = new StateFile(path, log);
+    this.#state = initialState(this.#file.read(), this.#now());
+  }
+
+  /** Why messages are not delivered, or `undefined` if they are. */
+  get failure(): string | undefined {
+    return lastingFailure(this.#state);
+  }
+
+  start(source: NotifierSource, url: string | undefined): void {
+    this.#source = source;
+    this.#use(url);
+  }
+
+  /** Sends the waiting and all later messages to another URL. Without a URL, the notifier forgets its state. */
+  setUrl(url: string | undefined): void {
+    if (this.#source !== undefined && url !== this.#url) this.#use(url);
+  }
+
+  /** Posts a test message at once, without retries. Returns `undefined` if no URL is set. */
+  async test(): Promise<Outcome | undefined> {
+    if (this.#source === undefined || this.#url === undefined) return undefined;
+    const { signal } = this.#posts;
+    const outcome = await postJson(this.#url, testMessage(this.#source.site()), this.#clock, signal);
+    if (outcome.failure === undefined && !signal.aborted) this.#feed({ type: "test_delivered" });
+    return outcome;
+  }
+
+  stop(): void {
+    this.#source = undefined;
+    this.#cancelTimer?.();
+    this.#posts.abort();
+  }
+
+  #use(url: string | undefined): void {
+    this.#url = url;
+    this.#cancelTimer?.();
+    this.#posts.abort();
+    this.#posts = new AbortController();
+    if (url === undefined) {
+      this.#state = initialState(NOTHING_SAVED, this.#now());
+      this.#file.write(NOTHING_SAVED);
+      return;
+    }
+    this.#feed({ type: "url_changed" });
+    this.#observeLater();
+  }
+
+  #observeLater(): void {
+    this.#cancelTimer = this.#clock.after(OBSERVE_EVERY_MS, () => {
+      this.#observeLater();
+      try {
+        if (this.#source !== undefined) this.#feed({ type: "observed", observation: observe(this.#source.view()) });
+      } catch (error) {
+        this.#log.error("webhook.observation_failed", { reason: messageOf(error) });
+      }
+    });
+  }
+
+  #feed(input: Input): void {
+    const { state, post } = step(this.#state, input, this.#now());
+    this.#state = state;
+    this.#file.write(savedPart(state));
+    if (post !== undefined) void this.#post(post);
+  }
+
+  async #post(batch: Batch): Promise<void> {
+    if (this.#source === undefined || this.#url === undefined) return;
+    const { signal } = this.#posts;
+    const { failure } = await postJson(this.#url, eventsMessage(this.#source.site(), batch), this.#clock, signal);
+    if (signal.aborted) return;
+    this.#feed(failure === undefined ? { type: "delivered" } : { type: "failed", failure });
+    if (failure === undefined) this.#log.info("webhook.delivered", { events: batch.events.length });
+    else this.#log.warn("webhook.failed", { events: batch.events.length, reason: failure.reason });
+  }
+
+  #now(): Now {
+    return { elapsedMs: this.#clock.elapsedMs(), wallMs: this.#clock.now() };
+  }
+}

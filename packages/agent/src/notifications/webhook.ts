@@ -1,0 +1,113 @@
+/** Posts one message to a webhook. The URL is a secret, so the outcome contains no part of it. */
+import { request as httpRequest, type IncomingMessage, STATUS_CODES } from "node:http";
+import { request as httpsRequest } from "node:https";
+import { unescape as percentDecoded } from "node:querystring";
+import type { Clock } from "../host/clock.ts";
+import { AGENT_VERSION } from "../host/version.ts";
+import type { Failure } from "./machine.ts";
+
+export interface Outcome {
+  /** Absent if the receiver accepted the message. */
+  readonly failure?: Failure;
+  /** Absent if the receiver did not answer. `text` is the start of its body. */
+  readonly answer?: { readonly status: number; readonly text: string };
+}
+
+/** The limit for the whole exchange, including the name lookup and the answer's body. */
+const TIME_LIMIT_MS = 10_000;
+const ANSWER_BYTES = 4_096;
+const ANSWER_CHARS = 200;
+const HIDDEN = "[hidden]";
+
+/** Posts the body as JSON. Follows no redirect, because its target would get the message without being configured. Never rejects. */
+export function postJson(url: string, body: object, clock: Clock, signal: AbortSignal): Promise<Outcome> {
+  return new Promise((resolve) => {
+    const exchange = new AbortController();
+    let response: IncomingMessage | undefined;
+    let received = Buffer.alloc(0);
+    // Once the status has arrived, it decides the outcome, however the body ends.
+    const finish = (reason: string): void => {
+      cancelTimer();
+      signal.removeEventListener("abort", cancel);
+      exchange.abort();
+      resolve(response ? outcomeOf(response, received, url, clock.now()) : { failure: { reason, wasAnswered: false } });
+    };
+    const cancel = (): void => finish("the post was cancelled");
+    const cancelTimer = clock.after(TIME_LIMIT_MS, () =>
+      finish(`the receiver did not answer within ${TIME_LIMIT_MS / 1000} seconds`),
+    );
+    signal.addEventListener("abort", cancel);
+    const onResponse = (incoming: IncomingMessage): void => {
+      response = incoming;
+      incoming.on("data", (chunk: Buffer) => {
+        received = Buffer.concat([received, chunk]).subarray(0, ANSWER_BYTES);
+        if (received.length === ANSWER_BYTES) cancel();
+      });
+      incoming.on("error", cancel).on("end", cancel);
+    };
+    try {
+      const headers = { "content-type": "application/json", "user-agent": `arctic-agent/${AGENT_VERSION}` };
+      const request = url.startsWith("https:") ? httpsRequest : httpRequest;
+      request(url, { method: "POST", headers, agent: false, signal: exchange.signal }, onResponse)
+        .on("error", (error) => finish(reasonOf(error)))
+        .end(JSON.stringify(body));
+    } catch (error) {
+      finish(reasonOf(error));
+    }
+  });
+}
+
+const REASON_BY_CODE: Readonly<Record<string, string>> = {
+  ENOTFOUND: "the receiver's name does not resolve",
+  EAI_AGAIN: "no name server answers",
+  ECONNREFUSED: "the receiver refused the connection",
+  ECONNRESET: "the receiver closed the connection without an answer",
+  ENETUNREACH: "this host has no route to the receiver",
+  EHOSTUNREACH: "the receiver is unreachable",
+};
+
+/** Uses only the error's code, because Node's messages name the host. */
+function reasonOf(error: unknown): string {
+  const { code = "unknown error" } = error as NodeJS.ErrnoException;
+  if (/CERT|SIGNATURE/.test(code)) return `the receiver's certificate is not trusted (${code})`;
+  return REASON_BY_CODE[code] ?? `the connection to the receiver failed (${code})`;
+}
+
+function outcomeOf(
+  { statusCode: status = 0, headers }: IncomingMessage,
+  body: Buffer,
+  url: string,
+  now: number,
+): Outcome {
+  const oneLine = body.toString().replace(/[\p{Cc}\p{Cf}\s]+/gu, " ");
+  const answer = { status, text: withoutUrl(oneLine, new URL(url)).trim().slice(0, ANSWER_CHARS).toWellFormed() };
+  if (status >= 200 && status < 300) return { answer };
+  const statusText = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
+  const note = status >= 300 && status < 400 ? ", and the agent follows no redirects" : "";
+  const reason = `the receiver answered ${statusText}${note}`;
+  return { answer, failure: { reason, wasAnswered: true, retryAfterMs: retryAfterMs(headers["retry-after"], now) } };
+}
+
+/** Reads a number of seconds or a date (RFC 9110 section 10.2.3). */
+function retryAfterMs(header: string | undefined, now: number): number | undefined {
+  if (header === undefined) return undefined;
+  const delayMs = /^\d+(\.\d+)?$/.test(header) ? Number(header) * 1000 : Date.parse(header) - now;
+  return Number.isNaN(delayMs) ? undefined : delayMs;
+}
+
+/** Hides the parts of the URL in an answer. Error pages often quote the request, and may escape or shorten it. */
+function withoutUrl(text: string, { hostname, pathname, search, searchParams, username, password }: URL): string {
+  const basicAuth =
+    username || password ? Buffer.from(percentDecoded(`${username}:${password}`)).toString("base64") : "";
+  const queryValues = [...searchParams].map(([key, value]) => value || key);
+  const parts = [pathname, search.slice(1), hostname, username, password, basicAuth].filter(({ length }) => length > 1);
+  const withoutParts = parts.reduce((rest, part) => rest.replaceAll(part, HIDDEN), text);
+  const decoded = [
+    ...parts.filter((part) => part !== search.slice(1)).map((part) => percentDecoded(part)),
+    ...queryValues,
+  ];
+  const secrets = decoded.flatMap((part) => part.toLowerCase().match(/[\p{L}\p{N}]{4,}/gu) ?? []);
+  const isSecret = (word: string): boolean =>
+    secrets.some((secret) => word.includes(secret) || (word.length >= 8 && secret.includes(word)));
+  return withoutParts.replace(/[\p{L}\p{N}]+/gu, (word) => (isSecret(word.toLowerCase()) ? HIDDEN : word));
+}

@@ -1,0 +1,34 @@
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { onTestFinished } from "vitest";
+import type { Message } from "../../../src/notifications/message.ts";
+
+export const WEBHOOK_SECRET = "Xq7vT9wLm2Zp4RbN";
+
+/** An HTTP server on loopback that records the messages that it gets. */
+export interface Receiver {
+  readonly url: string;
+  readonly messages: Message[];
+  /** Answers each message. By default it accepts the message, as Slack does. */
+  answer: (response: ServerResponse, request: IncomingMessage) => void;
+  close(): void;
+}
+
+/** Starts a receiver that ends with the running test. */
+export async function startReceiver(): Promise<Receiver> {
+  const server = createServer(async (request, response) => {
+    receiver.messages.push((await json(request)) as Message);
+    receiver.answer(response, request);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const receiver: Receiver = {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${WEBHOOK_SECRET}`,
+    messages: [],
+    answer: (response) => response.end("ok"),
+    close: () => server.close().closeAllConnections(),
+  };
+  onTestFinished(receiver.close);
+  return receiver;
+}

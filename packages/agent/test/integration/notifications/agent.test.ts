@@ -1,0 +1,129 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { runArctic } from "../../../../cli/test/support/arctic.ts";
+import { problemsOf } from "../../../src/problems/cluster-problems.ts";
+import { notificationsPath } from "../../../src/state/agent-files.ts";
+import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
+import { createAuthority } from "../../helpers/authority.ts";
+import { startCluster } from "../../helpers/cluster.ts";
+import { createMovedClock } from "../../helpers/moved-clock.ts";
+import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
+
+/** A real agent on a clock that the test moves. It has no data plane, which is its problem. */
+async function startSite(webhookUrl: string) {
+  const authority = createAuthority();
+  // The client signs its requests by the real clock, so this one must not get far ahead.
+  const clock = createMovedClock(Date.now() - 120_000);
+  const test = await startTestAgent(authority.rootsPath, { webhookUrl }, { clock });
+  const client = clientOf(test, await bootstrapped(test, authority.issue(), "hq"));
+  onTestFinished(async () => {
+    client.close();
+    await test.remove();
+    authority.remove();
+  });
+  const logged = (event: string, count = 1) =>
+    until(event, () => test.logLines.filter((line) => line.includes(`"${event}"`)).length >= count);
+  return { test, clock, client, logged };
+}
+
+it("posts a problem once, even across a restart", async () => {
+  const receiver = await startReceiver();
+  const { test, clock, client, logged } = await startSite(receiver.url);
+  clock.pass(75_000);
+  await logged("webhook.delivered");
+  expect(receiver.messages).toMatchObject([{ site: { name: "hq" }, text: expect.stringContaining("no data plane") }]);
+  expect(receiver.messages[0]?.events).toContainEqual(
+    expect.objectContaining({ status: "started", code: "no_dataplane" }),
+  );
+  await test.restart();
+  clock.pass(80_000);
+  await client.testWebhook();
+  expect(receiver.messages.map(({ is_test }) => is_test)).toEqual([false, true]);
+});
+
+it("repeats a message after a restart if its answer had not arrived", async () => {
+  const receiver = await startReceiver();
+  const { test, clock, logged } = await startSite(receiver.url);
+  receiver.answer = () => undefined;
+  clock.pass(75_000);
+  await until("the message has arrived", () => receiver.messages.length === 1);
+  // After kill -9, the file is as it was during the post.
+  const path = notificationsPath(test.config.stateDir);
+  const duringPost = readFileSync(path);
+  receiver.answer = (response) => response.end();
+  await test.restart(() => writeFileSync(path, duringPost));
+  await logged("webhook.delivered");
+  expect(receiver.messages[1]).toEqual(receiver.messages[0]);
+});
+
+it("notifies although its state file is damaged and cannot be written", async () => {
+  const receiver = await startReceiver();
+  const { test, clock, logged } = await startSite(receiver.url);
+  const path = notificationsPath(test.config.stateDir);
+  await test.restart(() => {
+    writeFileSync(path, '{"format":1,"op', { mode: 0o600 });
+    mkdirSync(`${path}.new`);
+  });
+  clock.pass(75_000);
+  for (const event of ["storage.file_damaged", "webhook.state_not_saved", "webhook.delivered"]) await logged(event);
+  expect(receiver.messages).toHaveLength(1);
+});
+
+it("reports a failing webhook without its URL, and delivers to the URL of a reload", async () => {
+  const broken = await startReceiver();
+  broken.answer = (response, request) => response.writeHead(404).end(`Cannot POST ${request.url}`);
+  const { test, clock, client, logged } = await startSite(broken.url);
+  const texts = async () =>
+    problemsOf({ peers: await client.allPeers(), networks: [], rules: [], services: [] }).map(({ text }) => text);
+  clock.pass(75_000);
+  await logged("webhook.failed");
+  clock.pass(5_000);
+  await logged("webhook.failed", 2);
+  expect(await texts()).toContainEqual(expect.stringMatching(/^hq: .*webhook.*404 Not Found/));
+
+  const { stateDir } = test.config;
+  const visible = [
+    await client.testWebhook(),
+    await client.getReport("texts"),
+    await client.getMetrics(),
+    test.logLines,
+    readdirSync(stateDir).map((name) => readFileSync(join(stateDir, name), "latin1")),
+  ];
+  expect(JSON.stringify(visible).includes(WEBHOOK_SECRET)).toBe(false);
+
+  const working = await startReceiver();
+  test.agent.reload({ ...test.config, webhookUrl: working.url });
+  await logged("webhook.delivered");
+  expect(working.messages).toEqual([broken.messages[0]]);
+  expect((await texts()).join()).not.toContain("webhook");
+});
+
+it("arctic notifications test reports the answer of any peer's receiver", async () => {
+  const receiver = await startReceiver();
+  const cluster = await startCluster(2, undefined, (index) => (index === 1 ? { webhookUrl: receiver.url } : {}));
+  onTestFinished(cluster.remove);
+  const { agent, made, client } = cluster.at(0);
+  const { cluster_id } = await client.getIdentity();
+  const { customer_id } = cluster.license;
+  const { peer_id, client_id, client_secret } = made;
+  const tls_fingerprint = agent.agent.status().tlsFingerprint;
+  const peers = [{ peer_id, name: "peer-0", endpoints: [`https://${agent.address()}`], tls_fingerprint }];
+  const clusters = { test: { cluster_id, customer_id, client_id, client_secret, peers } };
+  const config = join(agent.config.stateDir, "cli.yaml");
+  writeFileSync(config, JSON.stringify({ current_cluster: "test", clusters }), { mode: 0o600 });
+  const run = (...args: string[]) =>
+    runArctic(["notifications", "test", "--config", config, "--timeout", "45", ...args]);
+
+  expect(await run()).toMatchObject({ code: 1, stderr: expect.stringContaining("peer-0 has no webhook") });
+  expect(await run("--peer", "peer-1")).toMatchObject({
+    code: 0,
+    stdout: "peer-1 delivered a test message: the receiver answered 200.\nAnswer: ok\n",
+  });
+  expect(receiver.messages).toContainEqual(expect.objectContaining({ is_test: true, events: [] }));
+  receiver.answer = (response) => response.writeHead(403).end("invalid_token");
+  expect(await run("--peer", "peer-1")).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/could not deliver.*403 Forbidden.*\nAnswer: invalid_token/),
+  });
+});

@@ -1,0 +1,101 @@
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import { expect, it } from "vitest";
+import { postJson } from "../../../src/notifications/webhook.ts";
+import { until } from "../../helpers/agents.ts";
+import { createMovedClock } from "../../helpers/moved-clock.ts";
+import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
+
+const post = (url: string, clock = createMovedClock(Date.parse("2027-01-05T10:00:00Z"))) =>
+  postJson(url, { text: "Köln" }, clock, new AbortController().signal);
+
+it("posts JSON with its length, and with the credentials of the URL", async () => {
+  const receiver = await startReceiver();
+  let headers = {};
+  receiver.answer = (response, request) => {
+    headers = request.headers;
+    response.end("ok");
+  };
+  expect(await post(receiver.url.replace("//", "//me:p%40ss@"))).toEqual({ answer: { status: 200, text: "ok" } });
+  expect(receiver.messages).toEqual([{ text: "Köln" }]);
+  expect(headers).toMatchObject({
+    "content-type": "application/json",
+    "content-length": "16",
+    authorization: `Basic ${btoa("me:p@ss")}`,
+  });
+});
+
+it.each([
+  ["30", 30_000],
+  ["Tue, 05 Jan 2027 10:02:00 GMT", 120_000],
+  ["soon", undefined],
+])("reads Retry-After: %s", async (header, retryAfterMs) => {
+  const receiver = await startReceiver();
+  receiver.answer = (response) => response.writeHead(429, { "retry-after": header }).end();
+  const reason = "the receiver answered 429 Too Many Requests";
+  expect((await post(receiver.url)).failure).toEqual({ reason, wasAnswered: true, retryAfterMs });
+});
+
+it("follows no redirect", async () => {
+  const receiver = await startReceiver();
+  const other = await startReceiver();
+  receiver.answer = (response) => response.writeHead(307, { location: other.url }).end();
+  expect((await post(receiver.url)).failure?.reason).toContain("follows no redirects");
+  expect(other.messages).toEqual([]);
+});
+
+it("gives up on a receiver that hangs, and closes the connection", async () => {
+  const receiver = await startReceiver();
+  let closed: Promise<unknown> | undefined;
+  receiver.answer = (response) => {
+    closed = once(response, "close");
+  };
+  const clock = createMovedClock();
+  const outcome = post(receiver.url, clock);
+  await until("the message has arrived", () => closed !== undefined);
+  clock.pass(10_000);
+  const reason = "the receiver did not answer within 10 seconds";
+  expect(await outcome).toEqual({ failure: { reason, wasAnswered: false } });
+  await closed;
+});
+
+it("reads only the start of an endless answer, and closes the connection", async () => {
+  const receiver = await startReceiver();
+  let closed: Promise<unknown> | undefined;
+  const pour = (response: ServerResponse): void => {
+    response.write("more ".repeat(1000), (error) => error || setImmediate(pour, response));
+  };
+  receiver.answer = (response) => {
+    closed = once(response, "close");
+    pour(response);
+  };
+  expect(await post(receiver.url)).toEqual({ answer: { status: 200, text: "more ".repeat(40) } });
+  await closed;
+});
+
+it.each<[string, (path: string) => string]>([
+  ["as it is", (path) => path],
+  ["percent-encoded", encodeURIComponent],
+  ["in JSON", (path) => path.replaceAll("/", "\\/")],
+  ["in lower case", (path) => path.toLowerCase()],
+  ["shortened", (path) => path.slice(0, 20)],
+])("hides the URL if the receiver quotes it %s", async (_, quote) => {
+  const receiver = await startReceiver();
+  receiver.answer = (response, request) =>
+    response.writeHead(404, request.url).end(`Cannot POST ${quote(request.url ?? "")}`);
+  const outcome = await post(`${receiver.url}?key=k3yk3y`);
+  expect(outcome.answer?.text).toMatch(/^Cannot POST .*\[hidden\]/);
+  expect(JSON.stringify(outcome)).not.toMatch(new RegExp(`${WEBHOOK_SECRET.slice(0, 6)}|k3yk3y`, "i"));
+});
+
+it("names no part of the URL if the connection fails", async () => {
+  const receiver = await startReceiver();
+  const outcomes = [
+    await post(receiver.url.replace("http:", "https:")),
+    await post(receiver.url.replace("//", "//%@")),
+  ];
+  receiver.answer = (response) => response.destroy();
+  outcomes.push(await post(receiver.url));
+  for (const outcome of outcomes) expect(outcome).toMatchObject({ failure: { wasAnswered: false } });
+  expect(JSON.stringify(outcomes)).not.toMatch(new RegExp(`127|${WEBHOOK_SECRET}`));
+});
