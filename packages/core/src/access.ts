@@ -86,7 +86,7 @@ export {
   signNoProxy,
   signPolicy,
 } from "./access/policy.ts";
-export { readAddressOrName, readDomain, readName, readPorts, readSelector } from "./access/readers.ts";
+export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
 export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";

@@ -1,6 +1,6 @@
 /** The flags that describe networks and rules. */
 import type { NetworkInput, Peer, RuleInput } from "@arctic/agent/client";
-import { readName, readPorts, readSelector } from "@arctic/core/access";
+import { readName, readPortList, readSelector } from "@arctic/core/access";
 import { listReader, type Reader, readNetwork } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure, valueFrom } from "../host/failure.ts";
@@ -46,7 +46,7 @@ export const siteFlags = {
 export const ruleFlags = (required: boolean) => ({
   from: listFlag("NETWORKS", "The clients: networks, groups, CIDRs inside networks, or all.", { required }),
   to: listFlag("NETWORKS", "The servers: networks, groups, CIDRs inside networks, or all.", { required }),
-  ports: listFlag("PORTS", "Such as tcp/443,udp/5000-5100,icmp,gre, or all. Default: all."),
+  ports: listFlag("PORTS", "Such as tcp/80,443,udp/5000-5100,ssh,ping,gre, or all. Default: all."),
   proxy: Flags.boolean({
     allowNo: true,
     summary:
@@ -77,17 +77,16 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
 export function ruleFieldsFrom(
   flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> & Pick<RuleInput, "proxy">,
 ): Partial<RuleInput> {
-  const filled = (name: string, texts: readonly string[], reader: Reader<string>): string[] => {
-    const values = listFrom(`--${name}`, texts, reader);
+  const filled = (name: string, texts: readonly string[]): string[] => {
+    const values = listFrom(`--${name}`, texts, readSelector);
     if (values.length > 0) return values;
     throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
   };
   const { from, to, ports, proxy } = flags;
-  const isAll = /^\s*(all|any)\s*$/i.test(ports?.join() ?? "");
   return {
-    ...(from === undefined ? {} : { from: filled("from", from, readSelector) }),
-    ...(to === undefined ? {} : { to: filled("to", to, readSelector) }),
-    ...(ports === undefined ? {} : { ports: isAll ? undefined : filled("ports", ports, readPorts) }),
+    ...(from === undefined ? {} : { from: filled("from", from) }),
+    ...(to === undefined ? {} : { to: filled("to", to) }),
+    ...(ports === undefined ? {} : { ports: valueFrom("--ports", ports.join(), readPortList) }),
     ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
   };
 }

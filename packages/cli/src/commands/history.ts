@@ -3,7 +3,7 @@ import { entriesOf, type HistoryEntry } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { conflictLines } from "../access/conflicts.ts";
-import { timeFrom } from "../flags/time-flag.ts";
+import { sinceFlag } from "../flags/time-flag.ts";
 import { readHistory, unlessUnavailable } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { integerFlag } from "../oclif/read-flags.ts";
@@ -18,6 +18,7 @@ export default class History extends ClusterCommand {
   static override examples = [
     "arctic history",
     "arctic history web --limit 5",
+    "arctic history --since yesterday",
     "arctic history --by bob --since 2026-03-01",
   ];
   static override args = {
@@ -26,13 +27,16 @@ export default class History extends ClusterCommand {
   static override flags = {
     limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many entries. Default: 20." }),
     by: Flags.string({ helpValue: "CLIENT", summary: "Show only the changes by the client with this name or id." }),
-    since: Flags.string({ helpValue: "TIME", summary: "Show only the changes from this time on." }),
+    since: sinceFlag({
+      helpValue: "TIME",
+      summary: "Show only the changes from this time on, such as 24h, yesterday or 2026-03-01.",
+    }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(History);
     const { limit = 20 } = flags;
-    const from = Date.parse(timeFrom(flags, "since") ?? "1970-01-01T00:00:00Z");
+    const from = Date.parse(flags.since ?? "1970-01-01T00:00:00Z");
     const matches = (text: string | undefined, id: string | undefined, name: string) =>
       text === undefined || text === id || withName([{ name }], text).length > 0;
     const isWanted = ({ at, subject_id, name, by, by_name }: Change) =>

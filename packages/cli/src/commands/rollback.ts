@@ -13,7 +13,7 @@ import {
 } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { timeFrom } from "../flags/time-flag.ts";
+import { instantFlag } from "../flags/time-flag.ts";
 import { historyReader, readConfiguration, readHistory } from "../history/configuration.ts";
 import { carryOut } from "../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
@@ -39,13 +39,16 @@ export default class Rollback extends ClusterCommand {
     change: Args.string({ ignoreStdin: true, description: "The oldest change to undo, from arctic history." }),
   };
   static override flags = {
-    to: Flags.string({ helpValue: "TIME", summary: "Undo all changes after this time." }),
+    to: instantFlag({
+      helpValue: "TIME",
+      summary: "Undo all changes after this time, such as 2h or 'yesterday 18:00'.",
+    }),
     "dry-run": Flags.boolean({ summary: "Show the difference and change nothing." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Rollback);
-    const to = timeFrom(flags, "to");
+    const { to } = flags;
     if (to !== undefined && args.change !== undefined) throw usageFailure("give either a change or --to, not both.");
     const { client } = await this.connect(flags);
     // In this order, a change between the two reads makes its step fail.

@@ -30,6 +30,7 @@ import {
   type ComposeDevice,
   type ComposeNetwork,
   type ComposeRule,
+  hasAccessSections,
   networkOf,
   networksOfDevices,
 } from "./access-schema.ts";
@@ -138,15 +139,7 @@ export function planAccess(
   idOf: (peer: string) => string | undefined,
   isPruning: boolean,
 ): AccessPlan {
-  if (
-    (compose.networks ??
-      compose.access ??
-      compose.failovers ??
-      compose.devices ??
-      compose.device_range ??
-      compose.device_defaults) === undefined
-  )
-    return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
+  if (!hasAccessSections(compose)) return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
   const { networks: wantedNetworks = [], access: listedRules = [], device_range: range = deviceRange } = compose;
   const otherNetworks = unnamed(networks, wantedNetworks);
   const otherRules = unnamed(rules, listedRules);
@@ -272,8 +265,7 @@ function planDevices(
     const current = present.find(({ name }) => name === given.name);
     const isKeyMoved = releasedKeys.has(given.public_key);
     if (current !== undefined && current.public_key !== given.public_key) releasedKeys.add(current.public_key);
-    const expires_at = given.expires_at && new Date(given.expires_at).toISOString();
-    return { current, isKeyMoved, device: { ...given, expires_at, address: given.address ?? current?.address } };
+    return { current, isKeyMoved, device: { ...given, address: given.address ?? current?.address } };
   });
   return {
     deletions: gone.map(({ name, etag }): AccessStep => ({ type: "delete_device", name, etag })),

@@ -81,19 +81,22 @@ export function networksOfDevices(
   );
 }
 
-const isEveryPort = (given: unknown): boolean => /^(all|any)$/i.test(String(given));
-
 export const ruleSchema = z.strictObject({
   name,
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
-  ports: z
-    .preprocess((given) => (isEveryPort(given) ? undefined : given), listOr(ruleInputSchema.shape.ports))
-    .optional(),
+  ports: ruleInputSchema.shape.ports,
   // An agent of 0.3 refuses the field, so the default is left out.
   proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;
+
+const ACCESS_SECTIONS = ["networks", "access", "failovers", "devices", "device_range", "device_defaults"] as const;
+
+/** A file without any of these sections leaves the cluster's networks and rules alone. */
+export function hasAccessSections(compose: Partial<Record<(typeof ACCESS_SECTIONS)[number], unknown>>): boolean {
+  return ACCESS_SECTIONS.some((section) => compose[section] !== undefined);
+}
 
 /** The network with its gateways' ids. A peer that has no id yet keeps its name. */
 export function networkOf({ peers, ...network }: ComposeNetwork, idOf: (peer: string) => string | undefined): Network {

@@ -8,8 +8,13 @@ import { TOO_DEEP, TOO_MANY, YAML_LIMITS, YamlError, type YamlFile } from "../co
 const SECTIONS = new Set([
   "server",
   "features",
+  "peers",
+  "addresses",
   "networks",
+  "groups",
   "device_defaults",
+  "failovers",
+  "devices",
   "access",
   "services",
   "interface",

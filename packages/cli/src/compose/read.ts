@@ -1,22 +1,21 @@
+import { foldedWord } from "@arctic/core/readers";
+import { isMap, isScalar } from "yaml";
 import { parseYaml, YamlError } from "../config/yaml-file.ts";
 import { issueText, type Position, positionOf } from "../config/yaml-issue.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
+import { hasAccessSections } from "./access-schema.ts";
 import { expand } from "./expand.ts";
 import { type Compose, checkCompose } from "./schema.ts";
 import { substitute, type Variables } from "./variables.ts";
 
 const MISTAKES_SHOWN = 50;
 
-/** Reads a compose file. Throws a Failure that lists its mistakes with their lines and columns. */
-export function readCompose(path: string, variables: Variables = {}): Compose {
-  return parseCompose(readComposeText(path), path, variables);
-}
-
 export function readComposeText(path: string): string {
   return readText(path, "the compose file", configFailure);
 }
 
+/** Throws a Failure that lists the mistakes of the file with their lines and columns. */
 export function parseCompose(text: string, path: string, variables: Variables = {}): Compose {
   const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
   const { document, lines } = file;
@@ -29,6 +28,19 @@ export function parseCompose(text: string, path: string, variables: Variables = 
     ...positionOf(document, lines, issue.path),
     text: issueText(issue),
   }));
+}
+
+/**
+ * The sections that the file names but leaves empty, and from which `--prune` therefore deletes nothing. Their author may
+ * have removed the last entry, and expect it to be deleted.
+ */
+export function unprunedSections(text: string, compose: Compose): string[] {
+  const { contents } = parseYaml(text, "failsafe").document;
+  const named = isMap(contents) ? contents.items.map(({ key }) => foldedWord(isScalar(key) ? key.value : "")) : [];
+  const sections = hasAccessSections(compose)
+    ? (["failovers", "devices"] as const)
+    : (["networks", "failovers", "devices", "access"] as const);
+  return sections.filter((section) => named.includes(section) && compose[section] === undefined);
 }
 
 /** Turns a YamlError of `read` into a Failure. */

@@ -1,7 +1,7 @@
 /** The flags that describe a device. */
 import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } from "@arctic/agent/client";
+import { localMomentReader } from "@arctic/agent/client/portable";
 import { readDomain } from "@arctic/core/access";
-import { readTime } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { networkFieldsFrom } from "../access/flags.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
@@ -43,7 +43,11 @@ export const deviceFlags = (required: boolean) => ({
     summary: "Its groups, with commas between them. Rules can name a group.",
   }),
   network: Flags.string({ helpValue: "CIDR", summary: "The IPv4 LAN behind it, if it is a router." }),
-  expires: Flags.string({ helpValue: "TIME", summary: "When it is locked out: a time, or a span such as 12h or 30d." }),
+  expires: Flags.string({
+    helpValue: "TIME",
+    summary:
+      "When it is locked out: after a span such as 30d, after a day such as 2027-03-31, at a local time, or never.",
+  }),
   "public-key": Flags.string({ helpValue: "KEY", summary: "The public key of a device that has made its own key." }),
   ...settingsFlags,
   address: Flags.string({ helpValue: "ADDRESS", summary: "Its IPv4 address. Default: a free one of the range." }),
@@ -92,7 +96,9 @@ function fieldFrom(
 ): object {
   const text = flags[flag]?.trim();
   if (text === undefined) return {};
-  const parsed = deviceInputSchema.shape[field].safeParse(text === "" || text === "never" ? undefined : read(text));
+  const parsed = deviceInputSchema.shape[field].safeParse(
+    text === "" || text.toLowerCase() === "never" ? undefined : read(text),
+  );
   if (parsed.success) return { [field]: parsed.data };
   // The text is not repeated, because it may be a private key.
   throw usageFailure(`--${flag} ${parsed.error.issues[0]?.message}.`);
@@ -107,20 +113,12 @@ function listUnless(word: string): (text: string) => string[] {
   return (text) => (text.toLowerCase() === word ? [] : itemsOf(text));
 }
 
-const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
-
 /** A typed expiry in the past is a mistake. The agent accepts such an expiry, because a rollback or a compose file may restore it. */
 function futureTime(text: string): string {
-  const time = timeAfter(text);
+  const time = valueFrom("--expires", text, localMomentReader("expiry"));
   if (Date.parse(time) > Date.now()) return time;
   throw usageFailure(
     `--expires ${text} has passed.`,
     "Give a later time, or lock the device out with arctic devices delete.",
   );
-}
-
-function timeAfter(text: string): string {
-  const [, count, unit = ""] = /^(\d{1,5}) ?([smhdw])$/i.exec(text) ?? [];
-  if (count === undefined) return valueFrom("--expires", text, readTime);
-  return new Date(Date.now() + Number(count) * (UNIT_SECONDS[unit.toLowerCase()] ?? 0) * 1000).toISOString();
 }

@@ -1,6 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { readCompose } from "../compose/read.ts";
+import { parseCompose, readComposeText, unprunedSections } from "../compose/read.ts";
 import type { Compose } from "../compose/schema.ts";
 import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { environmentOf } from "../host/environment.ts";
@@ -27,8 +27,16 @@ export function composePath(...given: readonly { readonly file?: string | undefi
 }
 
 /** Reads the compose file, and writes to stderr what its author should know. */
-export function composeAt(path: string, flags: { readonly "env-file"?: string | undefined }): Compose {
-  const compose = readCompose(path, variablesFrom(flags));
+export function composeAt(
+  path: string,
+  flags: { readonly "env-file"?: string | undefined; readonly prune?: boolean | undefined },
+): Compose {
+  const text = readComposeText(path);
+  const compose = parseCompose(text, path, variablesFrom(flags));
+  for (const section of flags.prune ? unprunedSections(text, compose) : [])
+    say(
+      `Note: the section ${section} is empty, so --prune leaves it alone. To delete all its entries, write ${section}: []`,
+    );
   if (compose.services.some(({ transport_type }) => transport_type === "kcp")) say(`Note: ${KCP_NOTICE}.`);
   return compose;
 }

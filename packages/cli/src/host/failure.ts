@@ -47,7 +47,7 @@ export function usageFailure(message: string, next?: string): Failure {
 export function valueFrom<T>(name: string, text: string, reader: Reader<T>): T {
   const read = reader(text);
   if (read.ok) return read.value;
-  throw usageFailure(`${name} ${text} ${read.problem}.`);
+  throw usageFailure(`${text === "" ? name : `${name} ${text}`} ${read.problem}.`);
 }
 
 export function configFailure(message: string, next?: string): Failure {

@@ -1,3 +1,4 @@
+import { localMomentReader } from "@arctic/agent/client/portable";
 import {
   complaintOfLicense,
   issueLicense,
@@ -5,16 +6,13 @@ import {
   type LicenseTerms,
   licenseStateAt,
   nobleCrypto,
-  rfc3339FromMs,
 } from "@arctic/core";
-import { foldedWord, readTime } from "@arctic/core/readers";
-import { usageFailure } from "../host/failure.ts";
+import { foldedWord } from "@arctic/core/readers";
+import { usageFailure, valueFrom } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { expiryText, limitText, NEVER_EXPIRES } from "../view/format.ts";
 import { fields } from "../view/table.ts";
 import { jsonOf, type RootKey } from "./root-key.ts";
-
-const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** Reads a license. The signature is not verified. */
 export function readLicense(path: string): License {
@@ -45,17 +43,13 @@ export function licenseText(license: License): string {
   return `${JSON.stringify(license, null, 2)}\n`;
 }
 
-/** Parses `never`, `365d` or a future time. */
+/** Parses `never`, or a future moment such as `365d` or `2030-01-31`. */
 export function expiryFrom(text: string, now: number): string {
-  const word = foldedWord(text);
-  if (word === "never") return NEVER_EXPIRES;
-  const days = /^([1-9]\d{0,4}) ?d(ays?)?$/.exec(word)?.[1];
-  const time = readTime(text);
-  const at = time.ok ? Date.parse(time.value) : now + Number(days) * DAY_MS;
-  if (!time.ok && days === undefined)
-    throw usageFailure(`--expires ${text} ${time.problem}.`, "Use never, 365d or 2030-01-31T00:00:00Z.");
-  if (at <= now) throw usageFailure(`--expires ${text} is in the past.`);
-  return rfc3339FromMs(at);
+  if (foldedWord(text) === "never") return NEVER_EXPIRES;
+  const readExpiry = localMomentReader("expiry", () => now);
+  const time = valueFrom("--expires", text, readExpiry);
+  if (Date.parse(time) <= now) throw usageFailure(`--expires ${text} is in the past.`);
+  return time;
 }
 
 export function licenseFields(license: License, now: number): string {

@@ -1,6 +1,7 @@
-/** Flags whose values go through the readers that files and the API use, too. */
+/** Flags and arguments whose values go through the readers that files and the API use, too. */
 
 import { choiceReader, integerReader, type Reader } from "@arctic/core/readers";
+import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { valueFrom } from "../host/failure.ts";
 
@@ -11,6 +12,11 @@ export function flagReadBy<T extends string | number>(reader: Reader<T>) {
     parse: async (text: string, _context: unknown, { name }: { name: string }) =>
       valueFrom(`--${name}`, text, reader) as never,
   });
+}
+
+/** A kind of argument, like `Args.string`. An error begins with `name`, such as "the network". */
+export function argReadBy(name: string, reader: Reader<string>) {
+  return Args.custom<string>({ parse: async (text) => valueFrom(name, text, reader) });
 }
 
 export const integerFlag = Flags.custom<number, { min: number; max?: number }>({

@@ -2,8 +2,8 @@
 import { type MomentUse, momentReader, type Reader } from "@arctic/core/readers";
 
 /** Reads a moment by this machine's clock and time zone. */
-export function localMomentReader(use: MomentUse): Reader<string> {
-  return (given) => momentReader(use, { now: Date.now(), offsetMinutesAt })(given);
+export function localMomentReader(use: MomentUse, clock: () => number = () => Date.now()): Reader<string> {
+  return (given) => momentReader(use, { now: clock(), offsetMinutesAt })(given);
 }
 
 function offsetMinutesAt(at: number): number {

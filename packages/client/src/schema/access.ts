@@ -1,4 +1,4 @@
-import { MOST, readPorts, readSelector } from "@arctic/core/access";
+import { MOST, readPortList, readPorts, readSelector } from "@arctic/core/access";
 import { interfaceAddressReader } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
@@ -55,8 +55,8 @@ export const ruleInputSchema = z.strictObject({
   /** Networks, groups, CIDRs inside networks, or `all`. */
   from: selectors,
   to: selectors,
-  /** Such as `tcp/443`, `udp/5000-5100` or `icmp`. Absent: every protocol. */
-  ports: z.array(readBy(readPorts, z.string())).min(1).max(MOST.ports).optional(),
+  /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. */
+  ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** False: its TCP takes the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
 });

@@ -1,6 +1,6 @@
 /** Devices, the settings of their WireGuard files, and whether the file that a device has is still good. */
 import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
-import { hostPortReader, readHost } from "@arctic/core/readers";
+import { foldedWord, hostPortReader, momentReader, type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { faultSchema } from "./common/fault.ts";
 import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "./common/fields.ts";
@@ -128,6 +128,11 @@ const wireguardKey = z
 
 const ipv4Network = cidr.refine((text) => !text.includes(":") && !text.endsWith("/0"), "is not an IPv4 network");
 
+/** Refuses spans such as `30d`: the signer and the agent must read the same time, and so must each apply of a compose file. */
+function readExpiry(given: unknown): Reading<string | undefined> {
+  return foldedWord(given) === "never" ? { ok: true, value: undefined } : momentReader("expiry", {})(given);
+}
+
 export const deviceInputSchema = z.strictObject({
   /** Its gateway. */
   peer_id: peerId,
@@ -137,7 +142,8 @@ export const deviceInputSchema = z.strictObject({
   /** The LAN behind it. */
   network: ipv4Network.optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
-  expires_at: z.iso.datetime().optional(),
+  /** A time with its offset, a day that ends in UTC, or `never`. */
+  expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
   // Each of these overrides the cluster's default.
   ...deviceSettingsSchema.shape,
 });

@@ -5,10 +5,10 @@ import { accepted, ambiguous, plainText, type Reader, type Reading, refused } fr
 import { readTime } from "./words.ts";
 
 /**
- * The purpose of a moment. Spans and weekdays point back for `since` and `until`, and ahead for `expiry`.
- * A day without a time is included: `since` takes its start, and `until` and `expiry` take its end.
+ * The purpose of a moment. Spans and weekdays point ahead for `expiry`, and otherwise back. A day without a time is included:
+ * `since` takes its start, and `until` and `expiry` take its end. An `instant`, such as the target of a rollback, needs a time.
  */
-export type MomentUse = "since" | "until" | "expiry";
+export type MomentUse = "since" | "until" | "expiry" | "instant";
 
 export interface MomentContext {
   /** The present. If it is absent, as in a file that is read many times, relative moments are refused. */
@@ -86,6 +86,8 @@ function momentOfDay(text: string, use: MomentUse, context: MomentContext): Read
   if (dayText === undefined && time === undefined) return notAMoment(use, context);
   const day = readDay(dayText ?? "today", use, context);
   if (!day.ok) return day;
+  if (time === undefined && use === "instant")
+    return ambiguous(`${dateOf(day.value)}T00:00`, `${dateOf(day.value)}T23:59:59`);
   if (time === undefined)
     return accepted(use === "since" ? startOfDay(day.value, context) : startOfDay(day.value + DAY_MS, context) - 1);
 
@@ -140,6 +142,7 @@ function dateOf(day: Millis): string {
 }
 
 function notAMoment(use: MomentUse, { now }: MomentContext): Reading<never> {
+  if (use === "instant") return refused('is not a time, such as 2h, "yesterday 18:00" or 2027-03-31T14:00+01:00');
   const relative = use === "expiry" ? "12h, 30d, friday, " : "24h, 7d, yesterday, tuesday, ";
   return refused(`is not a time, such as ${now === undefined ? "" : relative}2027-03-31 or 2027-03-31T14:00+01:00`);
 }

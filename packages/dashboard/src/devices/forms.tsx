@@ -1,5 +1,6 @@
 /** The forms for one device and for the cluster's defaults. The agent checks the values, so most are sent as they were typed. */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
+import { localMomentReader } from "@arctic/agent/client/portable";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { RequestError, request, unchangedSince } from "../api/request.ts";
@@ -34,7 +35,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
     groups: wordsIn(form.text("groups")),
     network: form.text("network") || undefined,
     // The field has no seconds, so an untouched one would move the time.
-    expires_at: form.text("expires_at") === oldExpiry ? old.expires_at : futureTime(form.text("expires_at")),
+    expires_at: form.text("Expires") === oldExpiry ? old.expires_at : expiryIn(form),
   });
   const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
   return (
@@ -55,8 +56,8 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
               <Field label="Groups" problem={refusal?.problemOf("groups")}>
                 <input name="groups" defaultValue={old.groups.join(", ")} />
               </Field>
-              <Field label="Expires" hint="Your local time. Empty for never">
-                <input name="expires_at" type="datetime-local" defaultValue={oldExpiry} />
+              <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Empty for never">
+                <input name="Expires" defaultValue={oldExpiry} />
               </Field>
               <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
                 <input name="network" defaultValue={old.network} />
@@ -179,17 +180,17 @@ function settingsIn(form: TypedForm): object {
 
 const wordsIn = (text: string): string[] => text.match(/[^,\s]+/g) ?? [];
 
-/** An instant as the value of a `datetime-local` field. */
+/** An instant in local time, such as `2027-03-31 14:00`. */
 function localTime(instant: string): string {
   const date = new Date(instant);
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16).replace("T", " ");
 }
 
 /** The agent accepts a past expiry, because a rollback may restore one. A typed one is a mistake. */
-function futureTime(local: string): string | undefined {
-  if (local === "") return undefined;
-  const date = new Date(local);
-  if (date.getTime() > Date.now()) return date.toISOString();
+function expiryIn(form: TypedForm): string | undefined {
+  if (/^(never)?$/i.test(form.text("Expires"))) return undefined;
+  const time = form.one("Expires", localMomentReader("expiry"));
+  if (Date.parse(time) > Date.now()) return time;
   throw new RequestError(
     0,
     "INVALID_REQUEST",

@@ -1,7 +1,7 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, Rule } from "@arctic/agent/client";
 import { previewOf } from "@arctic/agent/client/portable";
-import { readName, readPorts, readSelector } from "@arctic/core/access";
+import { readName, readPortList, readSelector } from "@arctic/core/access";
 import { readNetwork } from "@arctic/core/readers";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
@@ -102,12 +102,12 @@ function PolicyForm({ state, title, etag, read, children }: FormProps) {
 export function RuleForm({ state, name }: { readonly state: State; readonly name: string }) {
   const old = useRef(state.rules.find((one) => one.name === name)).current;
   const read = (form: TypedForm): Draft => {
-    const ports = form.list("Ports", readPorts);
+    const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const [from, to] = [form.list("From", readSelector), form.list("To", readSelector)];
     const body = {
       from,
       to,
-      ...(ports.length > 0 && { ports }),
+      ...(ports !== undefined && { ports }),
       ...(old?.proxy === false && { proxy: false as const }),
     };
     const rule = { ...body, name: form.one("Name", readName) };
@@ -125,7 +125,7 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
         <input name="To" required defaultValue={old?.to.join(", ")} />
       </Field>
       <Field label="Ports" hint="Empty for every protocol">
-        <input name="Ports" placeholder="tcp/443, icmp" defaultValue={old?.ports?.join(", ")} />
+        <input name="Ports" placeholder="tcp/80,443, ssh, ping" defaultValue={old?.ports?.join(", ")} />
       </Field>
     </PolicyForm>
   );

@@ -10,7 +10,7 @@ export default class AccessAllow extends ClusterCommand {
     "Answers pass by themselves. Rules only allow, so their order does not matter. `all` is every network, also those added later, " +
     "except the internet.";
   static override examples = [
-    "arctic access allow --name web --from branches --to hq --ports tcp/443,udp/53,icmp",
+    "arctic access allow --name web --from branches --to hq --ports tcp/80,443,dns,ping",
     "arctic access allow --name mesh --from all --to all",
     "arctic access allow --name telnet --from branches --to hq --ports tcp/23 --no-proxy",
   ];

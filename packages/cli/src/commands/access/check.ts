@@ -1,10 +1,10 @@
 import { ApiError } from "@arctic/agent/client";
 import { hasPorts, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
-import * as Args from "@oclif/core/args";
-import { EXIT, usageFailure, valueFrom } from "../../host/failure.ts";
+import { EXIT, usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { argReadBy } from "../../oclif/read-flags.ts";
 
-const required = (description: string) => Args.string({ required: true, ignoreStdin: true, description });
+const required = (description: string) => ({ required: true as const, ignoreStdin: true, description });
 
 export default class AccessCheck extends ClusterCommand {
   static override summary = "Say whether a connection is allowed, and by which rule.";
@@ -16,18 +16,19 @@ export default class AccessCheck extends ClusterCommand {
     "arctic access check laptop-1 10.1.0.5 icmp",
   ];
   static override args = {
-    source: required("Address of the client, or name of a device."),
-    destination: required("Address of the server, or name of a device."),
-    port: required("Protocol and port, such as tcp/22, udp/53 or icmp."),
+    source: argReadBy("the source", readAddressOrName)(required("Address of the client, or name of a device.")),
+    destination: argReadBy(
+      "the destination",
+      readAddressOrName,
+    )(required("Address of the server, or name of a device.")),
+    port: argReadBy("the port", readPorts)(required("Protocol and port, such as tcp/22, udp/53, https or ping.")),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(AccessCheck);
-    const source = valueFrom("the source", args.source, readAddressOrName);
-    const destination = valueFrom("the destination", args.destination, readAddressOrName);
+    const { source, destination, port } = args;
     if (source.includes(":") !== destination.includes(":"))
       throw usageFailure(`${source} and ${destination} belong to two families.`);
-    const port = valueFrom("the port", args.port, readPorts);
     const range = parsePorts(port);
     if (range !== undefined && hasPorts(range.protocol) && range.first !== range.last)
       throw usageFailure(`${port} is more than one port.`, "Name one, such as tcp/443.");

@@ -11,7 +11,7 @@ import {
 } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
 import { OLD_NAMES } from "../../flags/deprecated.ts";
-import { timeFrom } from "../../flags/time-flag.ts";
+import { instantFlag } from "../../flags/time-flag.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ask, confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -40,15 +40,16 @@ export default class CredentialsDelete extends ClusterCommand {
   static override flags = {
     "with-created": Flags.boolean({ summary: "Also revoke the clients that it created, and theirs." }),
     "with-devices": Flags.boolean({ summary: "Also delete the devices that the revoked clients added or re-keyed." }),
-    "decisions-until": Flags.string({
+    "decisions-until": instantFlag({
       helpValue: "TIME",
-      summary: "Also undo what the client decided after this time (RFC 3339, UTC). Default: undo nothing.",
+      summary:
+        "Also undo what the client decided after this time, such as 2h or 'yesterday 18:00'. Default: undo nothing.",
     }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CredentialsDelete);
-    const until = timeFrom(flags, "decisions-until");
+    const until = flags["decisions-until"];
     const { client } = await this.connect(flags);
     const [all, tickets] = await Promise.all([
       client.allCredentials({ include_revoked: "true" }),

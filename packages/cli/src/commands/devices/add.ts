@@ -1,14 +1,14 @@
 import type { DeviceInput } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { readName } from "@arctic/core/access";
-import * as Args from "@oclif/core/args";
 import { shareKeyIfSeveral } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { warnIfReinstated } from "../../devices/warnings.ts";
-import { EXIT, Failure, valueFrom } from "../../host/failure.ts";
+import { EXIT, Failure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class DevicesAdd extends ClusterCommand {
   static override summary = "Let a laptop, a phone or a router join with stock WireGuard.";
@@ -20,14 +20,14 @@ export default class DevicesAdd extends ClusterCommand {
     "arctic devices add kiosk --peer hq --network 10.9.0.0/24 --out kiosk.conf",
   ];
   static override args = {
-    name: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
+    name: argReadBy("the device", readName)({ required: true, ignoreStdin: true, description: "Name of the device." }),
   };
   static override flags = deviceFlags(true);
 
   async run(): Promise<void> {
     const { args, flags: given } = await this.parse(DevicesAdd);
     const flags = { ...given, peer: undefined };
-    const name = valueFrom("the device", args.name, readName);
+    const { name } = args;
     const { client } = await this.connect(flags);
     const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
     if (devices.some((one) => one.name === name))

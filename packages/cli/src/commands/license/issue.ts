@@ -32,7 +32,7 @@ export default class LicenseIssue extends BaseCommand {
     expires: Flags.string({
       required: true,
       helpValue: "WHEN",
-      summary: "never, days from now (365d) or a time (RFC 3339, UTC).",
+      summary: "never, a span such as 365d, its last day such as 2030-01-31, or a time.",
     }),
     feature: Flags.string({
       multiple: true,

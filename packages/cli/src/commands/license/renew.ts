@@ -1,6 +1,6 @@
 import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { timeFrom } from "../../flags/time-flag.ts";
+import { instantFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, readLicense, signLicense } from "../../license/license-file.ts";
@@ -26,7 +26,7 @@ export default class LicenseRenew extends BaseCommand {
     expires: Flags.string({
       required: true,
       helpValue: "WHEN",
-      summary: "never, days from now (365d) or a time (RFC 3339, UTC).",
+      summary: "never, a span such as 365d, its last day such as 2030-01-31, or a time.",
     }),
     "max-nodes": integerFlag({ min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
     "max-services": integerFlag({ min: 0, helpValue: "COUNT", summary: "Maximum number of services." }),
@@ -42,7 +42,7 @@ export default class LicenseRenew extends BaseCommand {
       helpValue: "ID",
       summary: "Id of a peer or client to revoke permanently. Can be repeated.",
     }),
-    "decisions-until": Flags.string({
+    "decisions-until": instantFlag({
       helpValue: "TIME",
       dependsOn: ["end"],
       summary:
@@ -68,7 +68,7 @@ export default class LicenseRenew extends BaseCommand {
       );
     }
     const { signature: _signature, key_id: _keyId, ...terms } = old;
-    const ends = withRevocations(old.ends, flags.end ?? [], timeFrom(flags, "decisions-until") ?? rfc3339FromMs(now));
+    const ends = withRevocations(old.ends, flags.end ?? [], flags["decisions-until"] ?? rfc3339FromMs(now));
     const license = signLicense(key, {
       ...terms,
       ...(ends.length === 0 ? {} : { ends }),

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Network, NetworkInput } from "@arctic/agent/client";
 import { readNetwork } from "@arctic/core/readers";
-import * as Args from "@oclif/core/args";
 import { inputOf } from "../../access/changes.ts";
 import { freeName, gatewayFlag, nameFlag, nameFrom, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
-import { EXIT, Failure, valueFrom } from "../../host/failure.ts";
+import { EXIT, Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class NetworksAdd extends ClusterCommand {
   static override summary = "Name a LAN and its gateway.";
@@ -18,7 +18,10 @@ export default class NetworksAdd extends ClusterCommand {
     "arctic networks add 192.168.1.0/24 --peer lyon --group branches --as 10.201.1.0/24",
   ];
   static override args = {
-    cidr: Args.string({ required: true, ignoreStdin: true, description: "The addresses of the LAN." }),
+    cidr: argReadBy(
+      "the network",
+      readNetwork,
+    )({ required: true, ignoreStdin: true, description: "The addresses of the LAN." }),
   };
   static override flags = {
     name: nameFlag({ helpValue: "NAME", summary: "Name of the network. Default: that of its gateway, or internet." }),
@@ -29,7 +32,7 @@ export default class NetworksAdd extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags: given } = await this.parse(NetworksAdd);
     const flags = { ...given, peer: undefined };
-    const cidr = valueFrom("the network", args.cidr, readNetwork);
+    const { cidr } = args;
     const { client } = await this.connect(flags);
     const [peers, networks] = await Promise.all([client.allPeers(), client.allNetworks()]);
     const input = { peer_ids: [], ...networkFieldsFrom(given, peers), cidr };

@@ -1,11 +1,10 @@
 import type { FoundPeer } from "@arctic/agent/client";
 import { hostPortReader } from "@arctic/core/readers";
-import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { clusterAt } from "../../config/config.ts";
-import { valueFrom } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { argReadBy } from "../../oclif/read-flags.ts";
 import { isEnded, warnOfNamesakes } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
@@ -22,7 +21,10 @@ export default class PeersAdd extends ClusterCommand {
     "arctic peers add [fd00::2]:8080 --expect-key KEY",
   ];
   static override args = {
-    address: Args.string({ required: true, ignoreStdin: true, description: "Address of the agent, as HOST:PORT." }),
+    address: argReadBy(
+      "the address",
+      hostPortReader(8080),
+    )({ required: true, ignoreStdin: true, description: "Address of the agent, as HOST:PORT." }),
   };
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "New name of the peer." }),
@@ -31,7 +33,7 @@ export default class PeersAdd extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeersAdd);
-    const address = valueFrom("the address", args.address, hostPortReader(8080));
+    const { address } = args;
     const session = await this.connect(flags);
     const expected = flags["expect-key"] ?? clusterAt(session.config, address)?.peer.public_key;
     const wanted = { address, name: flags.name, expect_key: expected };

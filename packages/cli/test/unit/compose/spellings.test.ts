@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { formatCompose } from "../../../src/compose/format.ts";
-import { parseCompose, readCompose } from "../../../src/compose/read.ts";
+import { parseCompose, readComposeText, unprunedSections } from "../../../src/compose/read.ts";
 import { EXIT } from "../../../src/host/failure.ts";
 import { failureOf } from "../../support/failure-of.ts";
 
@@ -49,6 +49,33 @@ test("an empty network does not widen a route", () => {
     expect(() => parseCompose(PLAIN.replace("priority: 10", empty), "f")).toThrow("source_cidr is not a network");
 });
 
+const SECTIONS = ["server", "networks", "device_defaults", "failovers", "devices", "access", "services"];
+
+test.each(SECTIONS)("an empty section %s counts as absent, also after formatting", (section) => {
+  for (const empty of ["", " ~", " null", " # none yet", "\n  # - { name: phone }", "\r"]) {
+    const text = `${PEERS}${section}:${empty}\n`;
+    expect(parseCompose(text, "f")).toEqual(parseCompose(PEERS, "f"));
+    expect(parseCompose(formatCompose(text, "f"), "f")).toEqual(parseCompose(PEERS, "f"));
+  }
+});
+
+test.each([
+  ["devices:\nfailovers: ~", ["failovers", "devices"]],
+  ["Networks:\naccess:", ["networks", "access"]],
+  ["networks: []\naccess:\ndevices:", ["devices"]],
+  ["devices: []", []],
+  ["services:", []],
+])("with %j, pruning leaves the empty sections %j alone", (sections, expected) => {
+  expect(unprunedSections(PEERS + sections, parseCompose(PEERS + sections, "f"))).toEqual(expected);
+});
+
+test("empty ports do not widen a rule", () => {
+  for (const empty of ["ports: ", "ports: []", 'ports: ","', `ports: "\${PORTS:-}"`])
+    expect(() => parseCompose(`${PEERS}access: [{name: a, from: all, to: all, ${empty}}]`, "f")).toThrow(
+      "ports is empty",
+    );
+});
+
 test("one anchor serves hundreds of services", () => {
   const head = "x-a: &a {source_peer: Paris, target_peer: 007, routes: [{dest_cidr: 10.0.0.0/8}]}\nservices:\n";
   const services = (count: number) => Array.from({ length: count }, (_, at) => `- {<<: *a, name: s${at}}\n`).join("");
@@ -76,7 +103,7 @@ test.each([
 });
 
 test("a file without an end is refused at the limit", () => {
-  expect(failureOf(() => readCompose("/dev/zero"))).toMatchObject({
+  expect(failureOf(() => readComposeText("/dev/zero"))).toMatchObject({
     exitCode: EXIT.configuration,
     message: "the compose file /dev/zero is over 4 MiB.",
   });

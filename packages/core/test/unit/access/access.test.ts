@@ -7,6 +7,7 @@ import {
   type Network,
   parsePorts,
   type Rule,
+  readPortList,
   readPorts,
   readSelector,
   without,
@@ -121,6 +122,8 @@ describe("ports and names as people write them", () => {
     ["tcp/80-80", "tcp/80"],
     ["ICMPv6", "icmp"],
     ["proto/47", "gre"],
+    ["HTTPS", "tcp/443"],
+    ["ping", "icmp"],
     ["proto/89", "proto/89"],
   ])("%s is %s", (text, value) => expect(readPorts(text)).toEqual({ ok: true, value }));
 
@@ -138,6 +141,34 @@ describe("ports and names as people write them", () => {
     "",
     "tcp/080",
   ])("%j is refused", (text) => expect(readPorts(text).ok).toBe(false));
+
+  it.each<[unknown, string[] | undefined]>([
+    ["tcp/80,443,8000-8100,udp/53,123", ["tcp/80", "tcp/443", "tcp/8000-8100", "udp/53", "udp/123"]],
+    [
+      ["tcp/80", 443],
+      ["tcp/80", "tcp/443"],
+    ],
+    ["53,123/udp; 80 tcp", ["udp/53", "udp/123", "tcp/80"]],
+    ["tcp 80, 443,", ["tcp/80", "tcp/443"]],
+    ["tcp/443 icmp tcp udp", ["tcp/443", "icmp", "tcp", "udp"]],
+    ["dns ssh, tcp/22", ["udp/53", "tcp/53", "tcp/22"]],
+    [["Any"], undefined],
+  ])("the list %j is %j", (given, value) => expect(readPortList(given)).toEqual({ ok: true, value }));
+
+  it.each<[unknown, string]>([
+    ["tcp/80,443,53/udp", "can mean tcp/443 or udp/443"],
+    ["https,8443", "can mean tcp/8443 or udp/8443"],
+    ["tcp,443", "can mean tcp/443 or udp/443"],
+    ["proto/89,47", "can mean tcp/47 or udp/47"],
+    ["tcp https", "needs a port"],
+    ["tcp/80,70000", "has the item 70000"],
+    ["constructor", "is not a protocol"],
+    [["ssh", null], "is not a list"],
+    [[], "is empty"],
+    [Array.from({ length: 65 }, (_, at) => `tcp/${at + 1}`), "more than 64"],
+  ])("the list %j is refused: %s", (given, problem) => {
+    expect(readPortList(given)).toEqual({ ok: false, problem: expect.stringContaining(problem) });
+  });
 
   it("a side of a rule is a name or a network", () => {
     const read = ["HQ", "10.1.0.5", "10.1.0.5/24", "a b"].map(readSelector);
