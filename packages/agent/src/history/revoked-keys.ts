@@ -15,7 +15,7 @@ export function skippedDeviceText(name: string, revocation: Revocation): string 
   // A base64url key may begin with a hyphen, and would then be read as a flag.
   const base64Key = `${revocation.public_key.replaceAll("-", "+").replaceAll("_", "/")}=`;
   return (
-    `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name}. ` +
+    `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name} --peer GATEWAY. ` +
     `If the old key is safe, add --public-key=${base64Key}`
   );
 }

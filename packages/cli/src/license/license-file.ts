@@ -19,7 +19,7 @@ export function readLicense(path: string): License {
   const document = jsonOf(readText(path, "the license"), path);
   const complaint = complaintOfLicense(document);
   if (complaint === undefined) return document as License;
-  throw usageFailure(`${path} is not a license (${complaint}).`, "To create one: arctic license issue");
+  throw usageFailure(`${path} is not a license (${complaint}).`, "To create one, see arctic license issue --help");
 }
 
 /** Signs a license. Throws a usage failure if agents would not accept this root for the customer. */
@@ -28,7 +28,7 @@ export function signLicense(key: RootKey, terms: LicenseTerms): License {
   if (customer_id !== undefined && customer_id !== terms.customer_id) {
     throw usageFailure(
       `the license root ${key_id} signs for ${customer_id} only, not for ${terms.customer_id}.`,
-      "To create a root for all customers: arctic license keygen --any-customer",
+      "To create a root for all customers: arctic license keygen --out FILE --roots FILE --any-customer",
     );
   }
   try {

@@ -47,7 +47,10 @@ export function rootsText(roots: readonly LicenseRoot[]): string {
 export function readRootKey(path: string): RootKey {
   const text = readPrivate(path, "the key file");
   if (text === undefined) {
-    throw usageFailure(`the key file ${path} does not exist.`, "To create one: arctic license keygen");
+    throw usageFailure(
+      `the key file ${path} does not exist.`,
+      "To create one: arctic license keygen --out FILE --roots FILE",
+    );
   }
   const parsed = rootKeySchema.safeParse(jsonOf(text, path));
   const secretKey = parsed.success ? bytesFromBase64url(parsed.data.secret_key) : undefined;

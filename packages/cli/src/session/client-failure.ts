@@ -63,7 +63,7 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
     "public key of the peer that adds it (arctic cluster identity).",
   LICENSE_MISMATCH: "Both hosts need a license of the same customer.",
   LICENSE_EXPIRED:
-    "Renew the license: arctic license renew, then arctic license update. Until then, you can still delete devices, rules, networks, services, clients and peers.",
+    "Renew the license: arctic license renew --key FILE --license FILE --expires 365d --out NEW_FILE, then arctic license update NEW_FILE. Until then, you can still delete devices, rules, networks, services, clients and peers.",
   CANNOT_REVOKE_CURRENT:
     "Use the client that created it. To replace the secret of the shared client: arctic credentials rotate",
   SIGNATURE_NEEDED:

@@ -11,16 +11,17 @@ const FAILURES = {
 export function loginTicketFrom(text: string): Ticket {
   if (text.includes(LOGIN_PREFIX)) return ticketFrom(text.replaceAll(LOGIN_PREFIX, "arctic"));
   if (readTicket(text) !== "missing")
-    throw usageFailure("this ticket is for a host.", "Run arctic join with it there.");
+    throw usageFailure("this ticket is for a host.", "On that host, run: arctic join TICKET");
   throw usageFailure(
     `this is not a ticket: tickets begin with ${LOGIN_PREFIX}1:`,
-    "Ask for one: arctic credentials invite",
+    "Ask for one: arctic credentials invite --name NAME",
   );
 }
 
 /** Finds a host's ticket in a text. Throws a usage failure if there is none. */
 export function ticketFrom(text: string): Ticket {
-  if (text.includes(LOGIN_PREFIX)) throw usageFailure("this ticket is for an operator.", "Run arctic login with it.");
+  if (text.includes(LOGIN_PREFIX))
+    throw usageFailure("this ticket is for an operator.", "To use it, run: arctic login TICKET");
   const found = readTicket(text);
   if (typeof found !== "string") return found;
   const [message, next] = FAILURES[found];

@@ -170,7 +170,7 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
   if (isDown(peer)) return [`${name} is down`];
   if (problem !== undefined || hopAt(peer).isFullyKnown) return [];
   return [
-    `${name} has not reported all its addresses and exit settings, so its own verdict may differ: arctic trace tries the connection`,
+    `${name} has not reported all its addresses and exit settings, so its own verdict may differ; arctic trace tries the connection`,
   ];
 }
 

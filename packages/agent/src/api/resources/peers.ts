@@ -144,7 +144,7 @@ function joinProblem(address: string, rejection: Parameters<typeof problemFromRe
   if (code === "NODE_LIMIT_EXCEEDED") return new Problem(code, `${address} was not added: ${rejection.message}`);
   return new Problem(
     "HANDSHAKE_FAILED",
-    `the peer at ${address} was not added: ${rejection.message}. It needs a license of the same customer, and its owner must allow this cluster to take it over: arctic bootstrap with --accept-key, or later with --reopen`,
+    `the peer at ${address} was not added: ${rejection.message}. It needs a license of the same customer, and its owner must allow this cluster to take it over: see --accept-key and --reopen in arctic bootstrap --help`,
     { rejection: rejection.code },
   );
 }

@@ -8,7 +8,7 @@ import { say } from "../../view/output.ts";
 export default class PeersInvite extends ClusterCommand {
   static override summary = "Create a ticket with which a new host can join this cluster.";
   static override description =
-    "Run arctic join with the ticket on the new host. It must be able to reach the answering peer. The ticket works once, within " +
+    "Run arctic join TICKET on the new host. It must be able to reach the answering peer. The ticket works once, within " +
     "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that the answering peer " +
     "announces. To change them, use arctic peers update --address.";
   static override examples = ["arctic peers invite", "arctic peers invite --network 10.2.0.0/24 --group branches"];
