@@ -137,6 +137,10 @@ function clientOver(session: Session, extra: CallHeaders) {
     },
     /** Follows a connection over the peer. */
     trace: (body: BodyOf<"trace">) => call("trace", { body }),
+    /** Measures the traffic through the peer for a second, and returns its busiest clients, servers and ports. */
+    getTop: (query: QueryOf<"getTop"> = {}) => call("getTop", { query }),
+    /** Searches the peer's flow log. */
+    listFlows: (query: QueryOf<"listFlows"> = {}) => call("listFlows", { query }),
 
     /** Has the peer post a test message to its webhook. Throws ApiError `CONFLICT` if it has none. */
     testWebhook: () => call("testWebhook"),

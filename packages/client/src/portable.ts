@@ -4,3 +4,7 @@ export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
 export * from "./portable/local-moment.ts";
 export * from "./portable/ticket.ts";
+export * from "./portable/traffic/gateway-poll.ts";
+export * from "./portable/traffic/merge-flows.ts";
+export * from "./portable/traffic/merge-top.ts";
+export * from "./portable/traffic/texts.ts";

@@ -11,6 +11,8 @@ export * from "./schema/device.ts";
 export * from "./schema/event.ts";
 export * from "./schema/health.ts";
 export * from "./schema/license.ts";
+export * from "./schema/monitoring/flows.ts";
+export * from "./schema/monitoring/top.ts";
 export * from "./schema/operations.ts";
 export * from "./schema/peer.ts";
 export * from "./schema/report.ts";

@@ -3,6 +3,7 @@ import "./styles/page.css";
 import "./styles/content.css";
 import "./styles/forms.css";
 import "./styles/matrix.css";
+import "./styles/traffic.css";
 import "./styles/phone.css";
 import { render } from "preact";
 import { followCluster } from "./state/live.ts";

@@ -4,7 +4,7 @@ import { type GlobalFlags, outputFormat } from "../oclif/base-command.ts";
 import { integerFlag } from "../oclif/read-flags.ts";
 
 const DEFAULT_INTERVAL_SECONDS = 2;
-const CLEAR_SCREEN = "\u001b[2J\u001b[H";
+export const CLEAR_SCREEN = "\u001b[2J\u001b[H";
 
 export const watchFlags = {
   watch: Flags.boolean({ char: "w", summary: "Repeat until Ctrl-C." }),

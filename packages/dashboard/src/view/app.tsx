@@ -7,6 +7,8 @@ import { NetworkForm, RuleForm } from "../edit/policy.tsx";
 import { signOut } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import { type State, useCluster } from "../state/store.ts";
+import { FlowsPage } from "../traffic/flows.tsx";
+import { TopPage } from "../traffic/top.tsx";
 import { AccessPage } from "./access.tsx";
 import { HistoryPage } from "./history.tsx";
 import { Invite } from "./invite.tsx";
@@ -25,6 +27,8 @@ const NAVIGATION: readonly (readonly [string, string, string?])[] = [
   ["#/devices", "Devices", "access.read"],
   ["#/services", "Services"],
   ["#/peers", "Peers"],
+  ["#/traffic", "Traffic", "access.read"],
+  ["#/flows", "Flows", "access.read"],
   ["#/trace", "Trace", "access.read"],
   ["#/history", "History"],
 ];
@@ -113,6 +117,8 @@ function pageAt(path: string, state: State): Page {
     return { title: verb, content: <DevicePage key={verb} state={state} device={device} /> };
   if (topic === "devices" && id === "") return { title: "Devices", content: <DevicesPage state={state} /> };
   if (topic === "access") return { title: "Access", content: <AccessPage state={state} /> };
+  if (topic === "traffic") return { title: "Traffic", content: <TopPage state={state} /> };
+  if (topic === "flows") return { title: "Flows", content: <FlowsPage state={state} /> };
   if (topic === "trace") return { title: "Trace", content: <TracePage state={state} /> };
   if (topic === "history" || topic === "changes") return { title: "History", content: <HistoryPage state={state} /> };
   if (topic === "") return { title: "Overview", content: <Overview state={state} /> };

@@ -1,6 +1,15 @@
 import { createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import type { DeviceReport, GatewayReport, NetworkPlan, PathRepair, ProbedMachines, Trace } from "@arctic/dataplane";
+import type {
+  DeviceReport,
+  FlowSearch,
+  GatewayReport,
+  NetworkPlan,
+  PathRepair,
+  ProbedMachines,
+  TopReport,
+  Trace,
+} from "@arctic/dataplane";
 
 /** A control socket that answers as a data plane does, and changes no kernel. */
 export interface ScriptedDataplane {
@@ -13,6 +22,9 @@ export interface ScriptedDataplane {
   deviceReport?: Partial<DeviceReport>;
   /** Its answer to every trace. */
   trace?: Trace | undefined;
+  /** Its answers to `top` and `flows`. Without them it refuses these requests, as 0.4 does. */
+  top?: TopReport;
+  flows?: FlowSearch;
   /** The last ones that the agent sent. */
   deviceKey?: string;
   plan: NetworkPlan | undefined;
@@ -54,6 +66,7 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
     if (method === "devices" && dataplane.devicePort !== undefined)
       return { port: dataplane.devicePort, peers: [], ...dataplane.deviceReport };
     if (method === "trace") return dataplane.trace;
+    if (method === "top" || method === "flows") return dataplane[method];
     if (method !== "gateway") return undefined;
     dataplane.twins = params.twins;
     return dataplane.report;

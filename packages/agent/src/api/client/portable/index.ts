@@ -2,18 +2,36 @@
 
 export type { Settings } from "@arctic/client/portable";
 export {
+  type BusyMachine,
   clientSecretOf,
+  createGatewayPoll,
+  type FlowsView,
+  flowDurationText,
+  flowNotes,
+  type GatewayPoll,
+  type GatewayReply,
   hostTagOf,
   type IssuedTicket,
   invitedIdentity,
+  isMissing,
   issuedFileOf,
   LOGIN_PREFIX,
   localMomentReader,
+  type MergedFlow,
+  machineAddressText,
+  machineNameText,
+  mergeFlows,
+  mergeTop,
   prepareTicket,
   proofOf,
   readTicket,
   type Ticket,
+  type TopView,
+  type TrafficNote,
+  type TrafficRate,
   ticketText,
+  topNotes,
+  topRowsToAsk,
 } from "@arctic/client/portable";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {

@@ -1,0 +1,24 @@
+/** Asks the data plane's traffic meter, and reads the terms of its answers. */
+import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
+import { ControlError, type DataplaneClient, type FlowSide } from "@arctic/dataplane";
+import type { ApiContext } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
+
+/** Throws Problem if the data plane does not run, or is too old to measure traffic. */
+export function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
+  return askDataplane({ context }, (dataplane) =>
+    ask(dataplane).catch((error: unknown) => {
+      if (!(error instanceof ControlError && error.code === "INVALID_REQUEST")) throw error;
+      throw new Error("it is older than the agent: upgrade and restart arctic-dataplane");
+    }),
+  );
+}
+
+export const hasLocalClient = (side: FlowSide): boolean => side === "entry" || side === "both";
+export const hasLocalServer = (side: FlowSide): boolean => side === "exit" || side === "both";
+
+/** The text that a rule would have for a protocol and a server's port. */
+export function portText(protocol: number, port: number | undefined): string {
+  if (port !== undefined && hasPorts(protocol)) return formatPorts({ protocol, first: port, last: port });
+  return formatPorts({ protocol: protocol === ICMPV6 ? PROTOCOLS.icmp : protocol, first: 0, last: 65_535 });
+}

@@ -1,0 +1,63 @@
+import type { PeerId } from "@arctic/core";
+import { Access, type Network, networksOfDevice } from "@arctic/core/access";
+import { formatCidr } from "@arctic/core/cidr";
+import { expect, it } from "vitest";
+import { AddressBook } from "../../../src/api/monitoring/address-book.ts";
+
+const SELF = "peer_self" as PeerId;
+const OTHER = "peer_other" as PeerId;
+const HOUR = 3_600_000;
+const network = (name: string, peer: PeerId, cidr: string, as?: string): Network => ({
+  name,
+  cidr,
+  as,
+  peer_ids: [peer],
+  groups: [],
+  masquerade: false,
+});
+const access = new Access(
+  [
+    network("here", SELF, "192.168.1.0/24", "10.77.1.0/24"),
+    network("there", OTHER, "192.168.1.0/24"),
+    network("internet", OTHER, "0.0.0.0/0"),
+    ...networksOfDevice({ name: "new", peer_id: SELF, address: "10.213.0.1", network: "10.9.0.0/24", groups: [] }),
+  ],
+  [],
+);
+const book = new AddressBook(access, SELF, [
+  { name: "new", address: "10.213.0.1", since: 5 * HOUR },
+  { name: "lost", address: "10.213.0.1", since: HOUR },
+]);
+
+it("tells a machine of this site from one that has the same address at another site", () => {
+  const own = book.machineAt("192.168.1.5", true, 0);
+  const remote = book.machineAt("192.168.1.5", false, 0);
+  expect(own).toEqual({ address: "10.77.1.5", local_address: "192.168.1.5", network: "here" });
+  expect(remote).toEqual({ address: "192.168.1.5", network: "there" });
+  const matches = (selector: string) => [own, remote].map((machine) => book.select(selector)?.includes(machine));
+  expect(["here", "there", "10.77.1.5/32", "192.168.1.5/32"].map(matches)).toEqual([
+    [true, false],
+    [false, true],
+    [true, false],
+    [true, true],
+  ]);
+});
+
+it("searches a mapped network under its real addresses too", () => {
+  const searched = (selector: string) => book.select(selector)?.addresses.map(formatCidr);
+  expect(searched("10.77.1.5/32")).toEqual(["10.77.1.5/32", "192.168.1.5/32"]);
+  expect(searched("10.0.0.0/8")).toEqual(["10.0.0.0/8", "192.168.1.0/24"]);
+  expect(searched("nowhere")).toBeUndefined();
+});
+
+it("names the device that had an address at the time", () => {
+  const machines = [0, 2 * HOUR, 6 * HOUR].map((at) => book.machineAt("10.213.0.1", true, at));
+  expect(machines.map(({ device }) => device)).toEqual([undefined, "lost", "new"]);
+  expect(machines.map((machine) => book.select("lost")?.includes(machine))).toEqual([false, true, false]);
+  expect(book.select("new")?.includes(book.machineAt("10.9.0.7", true, 6 * HOUR))).toBe(true);
+});
+
+it("takes only public addresses for the internet", () => {
+  const networks = ["203.0.114.1", "172.16.0.1"].map((address) => book.machineAt(address, false, 0).network);
+  expect(networks).toEqual(["internet", undefined]);
+});

@@ -1,0 +1,22 @@
+import type { Client, Peer } from "@arctic/agent/client";
+import { createGatewayPoll, type GatewayPoll, isAgent } from "@arctic/agent/client/portable";
+import { pickPeer } from "../session/pick.ts";
+
+/** One agent relays all requests, and keeps 200 connections of callers open. */
+const CONCURRENCY = 64;
+
+/** Returns the peer with this name or id, or else every member that runs an agent. */
+export async function gatewaysToAsk(client: Client, only: string | undefined): Promise<Peer[]> {
+  const peers = await client.viaPeer(undefined).allPeers();
+  if (only !== undefined) return [pickPeer(peers, only)];
+  return peers.filter(isAgent).sort((a, b) => a.name.localeCompare(b.name));
+}
+
+/** A poll whose requests the called agent relays. */
+export function pollThrough<T>(
+  client: Client,
+  patienceMs: number,
+  ask: (gateway: Client) => Promise<T>,
+): GatewayPoll<T> {
+  return createGatewayPoll({ ask: ({ id }) => ask(client.viaPeer(id)), concurrency: CONCURRENCY, patienceMs });
+}

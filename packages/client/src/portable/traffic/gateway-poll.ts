@@ -1,0 +1,127 @@
+/** Asks all gateways the same question, and says which of them could not be asked. */
+import type { Peer } from "../../schema/peer.ts";
+
+export type GatewayPeer = Pick<Peer, "id" | "name" | "is_down" | "is_agent_down" | "has_dataplane">;
+
+export type GatewayReply<T> =
+  | { readonly peer: GatewayPeer; readonly state: "answered"; readonly value: T }
+  | { readonly peer: GatewayPeer; readonly state: "down" | "no_dataplane" | "no_answer" | "outdated" }
+  | { readonly peer: GatewayPeer; readonly state: "failed"; readonly error: Error };
+
+/** Whether a gateway's data is part of a result. A peer without a data plane has no data. */
+export interface GatewayStatus {
+  readonly peer_id: Peer["id"];
+  readonly name: string;
+  readonly state: GatewayReply<unknown>["state"];
+  /** Why it did not answer, and what to do. */
+  readonly reason?: string;
+}
+
+export interface GatewayPollOptions<T> {
+  /** Rejects with an Error. If an agent refused the request, the error has the HTTP `status`. */
+  readonly ask: (peer: GatewayPeer) => Promise<T>;
+  /** The most gateways to wait for at a time. */
+  readonly concurrency: number;
+  /** After this time, a round continues without the gateway. */
+  readonly patienceMs: number;
+}
+
+/**
+ * Runs one round, and returns a reply for each peer, in their order. `onProgress` gets the replies so far.
+ * If no gateway answers and one has found fault with the request or the caller, the round rejects with that error.
+ */
+export type GatewayPoll<T> = (
+  peers: readonly GatewayPeer[],
+  onProgress?: (replies: readonly GatewayReply<T>[]) => void,
+) => Promise<GatewayReply<T>[]>;
+
+/** A late request stays open. Later rounds neither repeat it nor wait for it, but take its answer once it has come. */
+export function createGatewayPoll<T>({ ask, concurrency, patienceMs }: GatewayPollOptions<T>): GatewayPoll<T> {
+  const requestByPeer = new Map<string, Promise<GatewayReply<T>>>();
+  const replyInTime = async (peer: GatewayPeer): Promise<GatewayReply<T>> => {
+    const late = requestByPeer.get(peer.id);
+    const request = late ?? replyOf(peer, ask);
+    requestByPeer.set(peer.id, request);
+    const reply = await within(request, late === undefined ? patienceMs : 0);
+    if (reply === undefined) return { peer, state: "no_answer" };
+    requestByPeer.delete(peer.id);
+    return reply;
+  };
+  return async (peers, onProgress) => {
+    const queue = peers.entries();
+    const replies: GatewayReply<T>[] = [];
+    const work = async (): Promise<void> => {
+      for (const [index, peer] of queue) {
+        replies[index] = await replyInTime(peer);
+        onProgress?.(replies.filter((reply) => reply !== undefined));
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+    const errors = replies.flatMap((reply) => (reply.state === "failed" ? reply.error : []));
+    const refusal = errors.find((error) => [400, 401, 403].includes(statusOf(error)));
+    if (refusal !== undefined && !replies.some(({ state }) => state === "answered")) throw refusal;
+    return replies;
+  };
+}
+
+async function replyOf<T>(peer: GatewayPeer, ask: GatewayPollOptions<T>["ask"]): Promise<GatewayReply<T>> {
+  if (!peer.has_dataplane) return { peer, state: "no_dataplane" };
+  if (peer.is_down === true) return { peer, state: "down" };
+  try {
+    return { peer, state: "answered", value: await ask(peer) };
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    return statusOf(error) === 404 ? { peer, state: "outdated" } : { peer, state: "failed", error };
+  }
+}
+
+function statusOf(error: Error): number {
+  return "status" in error ? Number(error.status) : 0;
+}
+
+/** Returns `undefined` if the promise has not settled after the delay. */
+async function within<T>(promise: Promise<T>, delayMs: number): Promise<T | undefined> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const expiry = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), delayMs);
+  });
+  try {
+    return await Promise.race([promise, expiry]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Returns the status of each gateway. `detailsOf` adds the fields of a gateway that has answered. */
+export function gatewayStatuses<T, Details extends object>(
+  replies: readonly GatewayReply<T>[],
+  detailsOf: (value: T) => Details,
+): (GatewayStatus & Partial<Details>)[] {
+  // An old agent refuses to relay a route that it does not know, so only an answer proves that the called agent is current.
+  const isRelayCurrent = replies.some(({ state }) => state === "answered");
+  return replies.map((reply) => {
+    const status = { peer_id: reply.peer.id, name: reply.peer.name, state: reply.state };
+    const more = reply.state === "answered" ? detailsOf(reply.value) : { reason: reasonOf(reply, isRelayCurrent) };
+    return { ...status, ...more } as GatewayStatus & Partial<Details>;
+  });
+}
+
+function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, isRelayCurrent: boolean): string {
+  switch (reply.state) {
+    case "down":
+      return reply.peer.is_agent_down === true ? "its agent is down" : "it is down";
+    case "no_dataplane":
+      return "it has no data plane, so it carries no traffic";
+    case "no_answer":
+      return "it has not answered in time";
+    case "outdated":
+      return `it${isRelayCurrent ? "" : " or the called agent"} runs an older release: upgrade Arctic there`;
+    case "failed":
+      return reply.error.message.replace(/\.$/, "");
+  }
+}
+
+/** True for a gateway that may have data which the result lacks. */
+export function isMissing({ state }: GatewayStatus): boolean {
+  return state !== "answered" && state !== "no_dataplane";
+}

@@ -1,0 +1,95 @@
+/** Merges the flow logs of several gateways into the list of `arctic flows` and of the dashboard. */
+import type { FlowList, FlowLog, LoggedFlow } from "../../schema/monitoring/flows.ts";
+import { type GatewayReply, type GatewayStatus, gatewayStatuses } from "./gateway-poll.ts";
+import { isEntry } from "./merge-top.ts";
+
+/** A flow as the gateway nearest to its client has logged it. */
+export interface MergedFlow extends Omit<LoggedFlow, "side"> {
+  /** The names of the gateways that have logged the flow, from the client's side to the server's. */
+  readonly gateways: readonly string[];
+}
+
+export interface FlowsView {
+  /** The flow that began last comes first. */
+  readonly flows: readonly MergedFlow[];
+  /** Whether the limit ended the search. */
+  readonly has_more: boolean;
+  readonly gateways: readonly (GatewayStatus & { readonly log?: FlowLog })[];
+}
+
+/** Gateways whose clocks differ by more than this do not accept the same token, so they cannot both have answered. */
+const CLOCK_TOLERANCE_MS = 120_000;
+
+const PATH_ORDER = ["entry", "both", "transit", "exit"];
+
+/** Lists each flow once, whether one gateway has logged it or several. */
+export function mergeFlows(replies: readonly GatewayReply<FlowList>[], limit: number): FlowsView {
+  const answers = replies.filter((reply) => reply.state === "answered");
+  const records = answers
+    .flatMap(({ peer, value }) => value.flows.map((flow) => recordOf(flow, peer)))
+    .sort((a, b) => PATH_ORDER.indexOf(a.flow.side) - PATH_ORDER.indexOf(b.flow.side) || a.start - b.start);
+  const byEnds = Map.groupBy(records, ({ flow }) => `${flow.client.address} ${flow.port}`);
+  const flows = [...byEnds.values()]
+    .flatMap((group) => {
+      const paths = group.map((record): Path => [record]);
+      // The proxy at the exit takes another source port if the client's port is in use there.
+      return joinPaths(joinPaths(paths, hasSameClientPort), isTcp);
+    })
+    .sort((a, b) => b[0].start - a[0].start);
+  return {
+    flows: flows.slice(0, limit).map(mergedFlowOf),
+    has_more: flows.length > limit || answers.some(({ value }) => value.has_more),
+    gateways: gatewayStatuses(replies, ({ log }) => ({ log })),
+  };
+}
+
+interface FlowRecord {
+  readonly flow: LoggedFlow;
+  readonly gateway: { readonly id: string; readonly name: string };
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The records of one flow, in the order of its gateways. */
+type Path = [FlowRecord, ...FlowRecord[]];
+
+function recordOf(flow: LoggedFlow, gateway: FlowRecord["gateway"]): FlowRecord {
+  const end = flow.ended_at === undefined ? Infinity : Date.parse(flow.ended_at);
+  return { flow, gateway, start: Date.parse(flow.started_at), end };
+}
+
+const hasSameClientPort = (one: LoggedFlow, other: LoggedFlow): boolean => one.client_port === other.client_port;
+const isTcp = ({ port }: LoggedFlow): boolean => port.startsWith("tcp/");
+
+/** Appends each path that lacks its entry to the earlier path that fits it, and whose start is the nearest. */
+function joinPaths(paths: readonly Path[], fits: (one: LoggedFlow, other: LoggedFlow) => boolean): Path[] {
+  const joined: Path[] = [];
+  for (const path of paths) {
+    const [head] = path;
+    const distanceTo = ([{ start }]: Path): number => Math.abs(start - head.start);
+    const candidates = isEntry(head.flow.side)
+      ? []
+      : joined.filter((earlier) => fits(earlier[0].flow, head.flow) && canContinue(earlier, path));
+    const [nearest] = candidates.sort((a, b) => distanceTo(a) - distanceTo(b));
+    if (nearest === undefined) joined.push([...path]);
+    else nearest.push(...path);
+  }
+  return joined;
+}
+
+function canContinue(earlier: Path, later: Path): boolean {
+  const [first] = earlier;
+  const [next] = later;
+  return (
+    earlier.every(({ flow }) => flow.side === "entry" || flow.side === "transit") &&
+    earlier.every(({ gateway }) => later.every((record) => record.gateway.id !== gateway.id)) &&
+    [next.flow.server.address, next.flow.dialled].includes(first.flow.server.address) &&
+    first.start <= next.end + CLOCK_TOLERANCE_MS &&
+    next.start <= first.end + CLOCK_TOLERANCE_MS
+  );
+}
+
+function mergedFlowOf(path: Path): MergedFlow {
+  const { side: _side, ...flow } = path[0].flow;
+  return { ...flow, gateways: path.map(({ gateway }) => gateway.name) };
+}

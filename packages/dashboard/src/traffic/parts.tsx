@@ -1,0 +1,46 @@
+/** The parts that the pages for traffic and for flows share. */
+import type { Machine, Peer } from "@arctic/agent/client";
+import {
+  createGatewayPoll,
+  type GatewayPoll,
+  isAgent,
+  machineAddressText,
+  machineNameText,
+  type TrafficNote,
+} from "@arctic/agent/client/portable";
+import { request } from "../api/request.ts";
+
+/** A browser opens six connections to a host, and the other requests need some of them. */
+const CONCURRENCY = 4;
+
+export function pollOf<T>(path: string, patienceMs: number): GatewayPoll<T> {
+  const ask = ({ id }: Pick<Peer, "id">) => request<T>("GET", path, { peer: id });
+  return createGatewayPoll({ ask, concurrency: CONCURRENCY, patienceMs });
+}
+
+/** Returns the members that run an agent, by name. */
+export function gatewaysAmong(peers: readonly Peer[]): Peer[] {
+  return peers.filter(isAgent).sort((a, b) => a.name.localeCompare(b.name));
+}
+
+export function MachineCell({ machine }: { readonly machine: Machine }) {
+  return (
+    <>
+      {machineAddressText(machine)}
+      <small class="detail">{machineNameText(machine)}</small>
+    </>
+  );
+}
+
+export function Notes({ notes }: { readonly notes: readonly TrafficNote[] }) {
+  if (notes.length === 0) return null;
+  return (
+    <ul class="problems" aria-label="Gateways">
+      {notes.map(({ isWarning, text }) => (
+        <li key={text} class={isWarning ? "warning" : "calm"}>
+          {text}
+        </li>
+      ))}
+    </ul>
+  );
+}
