@@ -28,6 +28,8 @@ import { HistoryStore } from "./history/history-store.ts";
 import type { Clock } from "./host/clock.ts";
 import type { Log } from "./host/log.ts";
 import { AGENT_VERSION } from "./host/version.ts";
+import { LinkRecorder } from "./link-history/link-recorder.ts";
+import { LinkStore } from "./link-history/link-store.ts";
 import { HashWatch } from "./metrics/hash-watch.ts";
 import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
@@ -35,7 +37,7 @@ import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.t
 import { Notifier } from "./notifications/notifier.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
 import { watchMeteredPeers } from "./peer/metered-peers.ts";
-import { historyPath, notificationsPath, ticketsPath } from "./state/agent-files.ts";
+import { historyPath, linkHistoryPath, notificationsPath, ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
 import { loadLicenseRoots } from "./state/license-roots.ts";
 import { openState } from "./state/open-state.ts";
@@ -87,6 +89,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const tickets = new Tickets(ticketsPath(fixed.stateDir), log);
   const history = new HistoryStore(historyPath(fixed.stateDir), log);
   const notifier = new Notifier({ clock, log, path: notificationsPath(fixed.stateDir) });
+  const linkHistory = new LinkRecorder(new LinkStore(linkHistoryPath(fixed.stateDir), log), clock, log);
   const { tlsFingerprint } = state.tls;
   const cancelForgetting = clock.every(60_000, () => peer && endLapsedTickets(peer, tickets, clock.now()));
   let server: ApiServer | undefined;
@@ -109,6 +112,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   const loopWatch = new LoopWatch(clock);
   const stopAll = async () => {
     cancelForgetting();
+    linkHistory.stop();
     notifier.stop();
     peer?.stop();
     transport.stop();
@@ -116,6 +120,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan?.stop();
     loopWatch.stop();
     await server?.stop(STOP_GRACE_MS);
+    linkHistory.close();
     history.close();
     store.close();
   };
@@ -149,6 +154,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     recordHistory(peer, history, dependencies);
     reportStates(peer, dependencies, tickets);
     watchMeteredPeers(peer, clock);
+    linkHistory.start(peer);
     peer.start();
     notifier.start(notifierSource(peer, { tickets, clock }), config().webhookUrl);
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
@@ -194,6 +200,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     join,
     tickets,
     history,
+    linkHistory,
     notifier,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,

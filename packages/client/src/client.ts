@@ -135,6 +135,8 @@ function clientOver(session: Session, extra: CallHeaders) {
       });
       return { url: session.currentEndpoint + link.path, expires_at: link.expires_at };
     },
+    /** The history of the peer's uplinks, or of its path to `peer_id`. `viaPeer` asks another gateway. */
+    getLinkHistory: (query: QueryOf<"getLinkHistory"> = {}) => call("getLinkHistory", { query }),
     /** Follows a connection over the peer. */
     trace: (body: BodyOf<"trace">) => call("trace", { body }),
     /** Measures the traffic through the peer for a second, and returns its busiest clients, servers and ports. */

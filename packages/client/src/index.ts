@@ -54,6 +54,13 @@ export type { Change, ClusterEvent, History } from "./schema/event.ts";
 export type { Fault, Readiness } from "./schema/health.ts";
 export type { LicenseReply } from "./schema/license.ts";
 export type { FlowFilter, FlowList, FlowLog, LoggedFlow } from "./schema/monitoring/flows.ts";
+export type {
+  LinkHistory,
+  LinkHistoryQuery,
+  LinkOutage,
+  LinkPoint,
+  LinkRecord,
+} from "./schema/monitoring/link-history.ts";
 export type { Machine, Top } from "./schema/monitoring/top.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";

@@ -12,6 +12,7 @@ export * from "./schema/event.ts";
 export * from "./schema/health.ts";
 export * from "./schema/license.ts";
 export * from "./schema/monitoring/flows.ts";
+export * from "./schema/monitoring/link-history.ts";
 export * from "./schema/monitoring/top.ts";
 export * from "./schema/operations.ts";
 export * from "./schema/peer.ts";

@@ -4,9 +4,7 @@ import type { DatabaseSync } from "node:sqlite";
 import type { Change } from "@arctic/client/schema";
 import type { Millis } from "@arctic/core";
 import type { Log } from "../host/log.ts";
-import { removeFile } from "../host/secret-file.ts";
-import { setAside } from "../state/agent-files.ts";
-import { openDatabaseFile, UnusableDatabase } from "../store/database-file.ts";
+import { openExpendableDatabase } from "../state/expendable-database.ts";
 import type { Migration } from "../store/migrations.ts";
 
 /** The oldest changes are deleted when all together have more than this. */
@@ -149,20 +147,9 @@ export class HistoryStore {
   }
 
   get #database(): DatabaseSync {
-    this.#opened ??= this.#open();
+    const consequence = "this peer's history begins anew; the other peers still have theirs";
+    this.#opened ??= openExpendableDatabase(this.#path, MIGRATIONS, consequence, this.#log);
     return this.#opened;
-  }
-
-  #open(): DatabaseSync {
-    try {
-      return openDatabaseFile(this.#path, MIGRATIONS);
-    } catch (error) {
-      if (!(error instanceof UnusableDatabase)) throw error;
-      for (const ending of ["-wal", "-shm"]) removeFile(this.#path + ending);
-      if (error.state === "damaged")
-        setAside(this.#path, "this peer's history begins anew; the other peers still have theirs", this.#log);
-      return openDatabaseFile(this.#path, MIGRATIONS);
-    }
   }
 
   #transaction(work: (database: DatabaseSync) => void): void {

@@ -10,6 +10,7 @@ export const recoveryTokenPath = (stateDir: string): string => join(stateDir, "r
 export const ticketsPath = (stateDir: string): string => join(stateDir, "tickets.json");
 export const historyPath = (stateDir: string): string => join(stateDir, "history.sqlite");
 export const notificationsPath = (stateDir: string): string => join(stateDir, "notifications.json");
+export const linkHistoryPath = (stateDir: string): string => join(stateDir, "link-history.sqlite");
 export const peerKeyPath = (stateDir: string): string => join(stateDir, "peer.key");
 
 /** Keeps a damaged file that the agent can run without under another name, and logs what follows from its loss. */

@@ -1,6 +1,7 @@
 import type { Peer, Report } from "@arctic/agent/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { LinkHistoryCard } from "../links/history-card.tsx";
 import { bytesText, lossText, millisText, rateText } from "../parts/format.ts";
 import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf, peerState, rateOf } from "../state/findings.ts";
@@ -50,6 +51,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
           />
         </Card>
       )}
+      {!peer.is_follower && <LinkHistoryCard peer={peer} peers={peers} />}
       {own.length > 0 && (
         <Card title="Services">
           <ServiceTable state={state} services={own.slice(0, 50)} />

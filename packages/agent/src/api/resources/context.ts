@@ -13,6 +13,7 @@ import type { DataplaneClient } from "@arctic/dataplane";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
+import type { LinkRecorder } from "../../link-history/link-recorder.ts";
 import type { HashWatch } from "../../metrics/hash-watch.ts";
 import type { LoopWatch } from "../../metrics/loop-delay.ts";
 import type { Meters } from "../../metrics/meters.ts";
@@ -42,6 +43,7 @@ export interface ApiContext {
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
   readonly history: HistoryStore;
+  readonly linkHistory: LinkRecorder;
   readonly notifier: Pick<Notifier, "test">;
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;

@@ -77,6 +77,16 @@ export {
   reachText,
   wireguardKeyText,
 } from "./device-file.ts";
+export {
+  type AskLinkHistory,
+  type LinkEvent,
+  type LinkSurvey,
+  linkEventsOf,
+  SURVEYED_GATEWAYS,
+  type SurveyedLink,
+  secondsText,
+  surveyLinks,
+} from "./link-survey.ts";
 export { accessOf, atSessionGateway, type Preview, previewOf } from "./preview.ts";
 export { isUnknownField } from "./refusals.ts";
 export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

@@ -1,0 +1,23 @@
+import { rfc3339FromMs } from "@arctic/core";
+import { messageOf } from "../../host/log.ts";
+import { DAY_MS } from "../../link-history/measurements.ts";
+import { Problem } from "../http/problem.ts";
+import { type Handlers, reply } from "../resources/context.ts";
+
+export const linkHistoryHandlers: Pick<Handlers, "getLinkHistory"> = {
+  getLinkHistory: ({ context, query }) => {
+    const now = context.clock.now();
+    const until = query.until === undefined ? now : Math.min(Date.parse(query.until), now);
+    const since = query.since === undefined ? until - DAY_MS : Date.parse(query.since);
+    if (since > until) {
+      const end = `${until === now ? "this peer's present time" : "until"}, ${rfc3339FromMs(until)}`;
+      throw new Problem("INVALID_REQUEST", `query.since: ${query.since} is after ${end}: choose an earlier start`);
+    }
+    const selection = { peerId: query.peer_id, uplink: query.uplink, withPoints: query.points === "true" };
+    try {
+      return reply(context.linkHistory.query({ since, until, ...selection }));
+    } catch (error) {
+      throw new Problem("CONFLICT", `the link history of this host cannot be read: ${messageOf(error)}`);
+    }
+  },
+};

@@ -1,0 +1,126 @@
+/** Adds up periodic readings of the links into batches of a minute. Pure: the caller tells the time. */
+
+import type { Millis } from "@arctic/core";
+import { type CounterPair, Counters } from "./counters.ts";
+import { appendSpan, type Batch, emptyTotals, floorTo, type LinkKey, MINUTE_MS, type Totals } from "./measurements.ts";
+
+/** What is known of a link at one moment. A link whose state is unknown has no reading. */
+export interface Reading {
+  readonly key: LinkKey;
+  readonly isDown: boolean;
+  /** The round trip of the latest ping or probe. */
+  readonly rttMs?: number | undefined;
+  /** The share of the latest probes that were lost. It takes precedence over TCP's retransmissions. */
+  readonly probeLoss?: number | undefined;
+  /** The kernel's figures for the TCP connections on the link. */
+  readonly tcp?: { readonly rttMs: number; readonly sent: number; readonly resent: number } | undefined;
+  /** The bytes sent and received, by source. Absent if the counters were not read since the previous reading. */
+  readonly bytes?: ReadonlyMap<string, CounterPair> | undefined;
+}
+
+export interface Moment {
+  readonly wallMs: Millis;
+  /** By the monotonic clock. */
+  readonly elapsedMs: number;
+}
+
+export const SAMPLE_EVERY_MS = 5_000;
+/** After a longer pause between two readings, the state in between is unknown. */
+export const MAX_PAUSE_MS = 30_000;
+/** If the two clocks advance by amounts that differ more, the wall clock was set or the host was suspended. */
+const MAX_DRIFT_MS = 2_000;
+/** The weight of a loss rate from probes, which is their usual rate on an uplink. */
+const PROBES_PER_SECOND = 2;
+/** The kernel updates its round trip only while data flows, so fewer segments may leave an old value. */
+const MIN_SEGMENTS_FOR_RTT = 10;
+
+interface LinkCounters {
+  readonly bytes: Counters;
+  readonly segments: Counters;
+}
+
+export class Batcher {
+  #previous: Moment | undefined;
+  #countersByKey = new Map<LinkKey, LinkCounters>();
+  #batch: Batch | undefined;
+
+  /** The time of the latest readings. */
+  get sampledAt(): Millis | undefined {
+    return this.#previous?.wallMs;
+  }
+
+  /** Takes the readings that stand for the time since the previous call. Returns the previous batch if it is complete. */
+  add(readings: readonly Reading[], now: Moment): Batch | undefined {
+    const previous = this.#previous;
+    this.#previous = now;
+    const start = previous !== undefined && isContinuous(previous, now) ? previous.wallMs : undefined;
+    const isSameMinute =
+      start !== undefined && floorTo(start, MINUTE_MS) === floorTo(this.#batch?.start ?? start, MINUTE_MS);
+    const complete = isSameMinute ? undefined : this.take();
+
+    const known = start === undefined ? undefined : this.#countersByKey;
+    this.#countersByKey = new Map();
+    for (const reading of readings) {
+      const counters = known?.get(reading.key) ?? { bytes: new Counters(), segments: new Counters() };
+      this.#countersByKey.set(reading.key, counters);
+      // After a break, the readings only set the counters' baselines.
+      const totals = start === undefined ? emptyTotals() : this.#extend(reading, start, now.wallMs);
+      addTraffic(totals, reading, counters, now);
+      addQuality(totals, reading, counters, now, now.wallMs - (start ?? now.wallMs));
+    }
+    return complete;
+  }
+
+  /** Ends the present batch and returns it, if there is one. */
+  take(): Batch | undefined {
+    const batch = this.#batch;
+    this.#batch = undefined;
+    return batch;
+  }
+
+  /** Notes the link's state in the present batch, and returns its totals there. */
+  #extend({ key, isDown }: Reading, start: Millis, end: Millis): Totals {
+    this.#batch ??= { start, end, links: new Map() };
+    this.#batch.end = end;
+    const link = this.#batch.links.get(key) ?? { totals: emptyTotals(), spans: [] };
+    this.#batch.links.set(key, link);
+    appendSpan(link.spans, { start, end, isDown });
+    return link.totals;
+  }
+}
+
+function isContinuous(previous: Moment, now: Moment): boolean {
+  const wallMs = now.wallMs - previous.wallMs;
+  const elapsedMs = now.elapsedMs - previous.elapsedMs;
+  return wallMs > 0 && elapsedMs <= MAX_PAUSE_MS && Math.abs(wallMs - elapsedMs) <= MAX_DRIFT_MS;
+}
+
+function addTraffic(totals: Totals, { bytes }: Reading, counters: LinkCounters, now: Moment): void {
+  const increase = bytes && counters.bytes.advance(bytes, now.elapsedMs);
+  if (increase === undefined) return;
+  totals.trafficMs += Math.round(increase.durationMs);
+  totals.bytesSent += increase.amounts[0];
+  totals.bytesReceived += increase.amounts[1];
+}
+
+/** Adds the round trip and the loss. A link that is down has neither. */
+function addQuality(totals: Totals, reading: Reading, counters: LinkCounters, now: Moment, durationMs: number): void {
+  const { tcp, probeLoss } = reading;
+  const increase = tcp && counters.segments.advance(new Map([["tcp", [tcp.sent, tcp.resent]]]), now.elapsedMs);
+  if (reading.isDown) return;
+  const [sent, resent] = increase?.amounts ?? [0, 0];
+
+  const rttMs = sent >= MIN_SEGMENTS_FOR_RTT ? tcp?.rttMs : reading.rttMs;
+  if (rttMs !== undefined) {
+    const micros = Math.round(rttMs * 1000);
+    totals.rttSamples += 1;
+    totals.rttSumMicros += micros;
+    totals.rttMaxMicros = Math.max(totals.rttMaxMicros, micros);
+  }
+
+  const probes = Math.round((PROBES_PER_SECOND * durationMs) / 1000);
+  const packets = probeLoss === undefined ? sent : Math.max(sent, probes);
+  const lost = probeLoss === undefined ? resent : probeLoss * packets;
+  totals.packets += packets;
+  totals.lostMillipackets += Math.round(1000 * Math.min(lost, packets));
+}
