@@ -29,7 +29,7 @@ export function momentReader(use: MomentUse, context: MomentContext): Reader<str
     const text = plainText(given).toLowerCase();
     const exact = readTime(text);
     if (exact.ok) return exact;
-    const moment = momentOfSpan(text, use, context) ?? momentOfDay(text, use, context);
+    const moment = momentOfSpan(text, use, context) ?? momentOfDay(withIsoDate(text), use, context);
     if (!moment.ok) return moment;
     return moment.value >= 0 && moment.value < YEAR_10000
       ? accepted(rfc3339FromMs(moment.value))
@@ -65,6 +65,23 @@ function momentOfSpan(text: string, use: MomentUse, { now }: MomentContext): Rea
   if (saysAhead && saysBack) return undefined;
   if (now === undefined) return refused(RELATIVE);
   return accepted(saysAhead || (use === "expiry" && !saysBack) ? now + spanMs : now - spanMs);
+}
+
+const MONTHS = "january february march april may june july august september october november december";
+/** The spellings of a date in which day and month cannot be confused. */
+const DATES = [
+  /^(?<year>\d{4})[./-](?<month>\d\d?)[./-](?<day>\d\d?)(?!\d)/,
+  /^(?<day>\d\d?)\.?[ -](?<month>[a-z]{3,9})\.?[ -](?<year>\d{4})(?!\d)/,
+  /^(?<month>[a-z]{3,9})\.? (?<day>\d\d?),? (?<year>\d{4})(?!\d)/,
+];
+
+/** Respells a leading date such as `2027/3/31` or `31 march 2027` as `2027-03-31`. */
+function withIsoDate(text: string): string {
+  const match = DATES.map((date) => date.exec(text)).find((found) => found !== null);
+  if (match?.groups === undefined) return text;
+  const { year, month = "", day = "" } = match.groups;
+  const monthNumber = Number(month) || MONTHS.split(" ").findIndex((name) => name.startsWith(month)) + 1;
+  return `${year}-${String(monthNumber).padStart(2, "0")}-${day.padStart(2, "0")}${text.slice(match[0].length)}`;
 }
 
 const DAY_AND_TIME =
