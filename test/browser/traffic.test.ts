@@ -1,6 +1,6 @@
 import type { FlowSearch, FlowSide, TopReport } from "@arctic/dataplane";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
@@ -54,8 +54,8 @@ describeInBrowser("traffic and flows, for a viewer, in a cluster with one old da
     Object.assign(dataplanes[0] ?? {}, { top: topAt("exit"), flows: flowsAt("exit") });
     Object.assign(dataplanes[1] ?? {}, { top: topAt("entry"), flows: flowsAt("entry") });
     await client.putNetwork("lab", { cidr: "10.2.0.0/24", peer_ids: [cluster.at(1).made.peer_id] });
-    await expect.poll(async () => (await client.allPeers()).every((peer) => peer.has_dataplane), PATIENT).toBe(true);
-    await expect.poll(() => cluster.at(1).client.allNetworks(), PATIENT).toHaveLength(2);
+    await vi.waitUntil(async () => (await client.allPeers()).every((peer) => peer.has_dataplane), PATIENT);
+    await vi.waitUntil(async () => (await cluster.at(1).client.allNetworks()).length === 2, PATIENT);
     const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 390, height: 800 } });
     context.setDefaultTimeout(PATIENT.timeout);
     page = await context.newPage();

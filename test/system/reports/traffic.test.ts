@@ -1,5 +1,5 @@
 import type { FlowsView, TopView } from "@arctic/agent/client/portable";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "../manual/sites.ts";
@@ -40,7 +40,7 @@ describeUnlessMissing(await missingForWorld(), "top and flows in a real cluster"
     await must("laptop", `umask 077; cat >wg0.conf <<'END'\n${await must("site-a", "cat wg0.conf")}END`);
     await must("laptop", "wg-quick up ./wg0.conf; ip route replace 10.77.2.0/24 dev wg0");
     await must("server", `head -c ${FILE_BYTES} /dev/urandom >/run/file; busybox httpd -p 8000 -h /run`);
-    for (const machine of ["client", "laptop"]) await expect.poll(() => pings(machine), PATIENT).toBe(true);
+    for (const machine of ["client", "laptop"]) await vi.waitUntil(() => pings(machine), PATIENT);
   });
   afterAll(() => sites?.destroy());
 

@@ -1,17 +1,20 @@
 /** Asks the data plane's traffic meter, and reads the terms of its answers. */
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
 import { ControlError, type DataplaneClient, type FlowSide } from "@arctic/dataplane";
+import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 
 /** Throws Problem if the data plane does not run, or is too old to measure traffic. */
-export function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
-  return askDataplane({ context }, (dataplane) =>
+export async function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
+  const answer = await askDataplane({ context }, (dataplane) =>
     ask(dataplane).catch((error: unknown) => {
-      if (!(error instanceof ControlError && error.code === "INVALID_REQUEST")) throw error;
-      throw new Error("it is older than the agent: upgrade and restart arctic-dataplane");
+      if (error instanceof ControlError && error.code === "INVALID_REQUEST") return undefined;
+      throw error;
     }),
   );
+  if (answer !== undefined) return answer;
+  throw new Problem("CONFLICT", "the data plane is older than the agent: upgrade and restart arctic-dataplane");
 }
 
 export const hasLocalClient = (side: FlowSide): boolean => side === "entry" || side === "both";
