@@ -32,8 +32,8 @@ export function FlowsPage({ state }: { readonly state: State }) {
   };
   const problemOf = (field: string) => refusal?.issues?.find(({ path }) => path === `query.${field}`)?.message;
   const fields = [
-    { name: "from", label: "Client", placeholder: "address, device or network" },
-    { name: "to", label: "Server", placeholder: "address, device or network" },
+    { name: "from", label: "Client", placeholder: "address or name" },
+    { name: "to", label: "Server", placeholder: "address or name" },
     { name: "ports", label: "Ports", placeholder: "tcp/80,443 or ssh" },
     { name: "since", label: "Since", placeholder: "7d or yesterday" },
     { name: "until", label: "Until", placeholder: "now" },

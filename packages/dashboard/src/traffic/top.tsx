@@ -50,7 +50,7 @@ function Busiest({ view: { scope, total, clients, servers, ports } }: { readonly
     scope === "cluster" ? [{ head: "Gateway", cell: ({ gateways }) => gateways.join(", "), isExtra: true }] : [];
   return (
     <>
-      <ul class="tiles">
+      <ul class="tiles rates">
         <Tile title="Download" value={rateText(total.download_bps)} hint="servers to clients" />
         <Tile title="Upload" value={rateText(total.upload_bps)} hint="clients to servers" />
         <Tile title="Active flows" value={total.flows.toLocaleString("en")} hint="in the last second" />
