@@ -152,7 +152,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     });
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
-    reportStates(peer, dependencies, tickets);
+    notifier.onFailureChange = reportStates(peer, dependencies, tickets);
     watchMeteredPeers(peer, clock);
     linkHistory.start(peer);
     peer.start();

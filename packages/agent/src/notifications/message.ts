@@ -56,7 +56,7 @@ function eventLines(events: readonly ProblemEvent[]): string[] {
 }
 
 function headingOf({ status, severity, started_at, ended_at }: ProblemEvent): string {
-  if (ended_at !== undefined) return `Ended at ${timeText(ended_at)}`;
+  if (ended_at !== undefined) return `Resolved at ${timeText(ended_at)}. The problem was`;
   if (status === "changed") return severity === "failing" ? "Now failing" : "Now a warning";
   return `${severity === "failing" ? "Failing" : "Warning"} since ${timeText(started_at)}`;
 }

@@ -34,6 +34,8 @@ export interface NotifierSource {
 }
 
 export class Notifier {
+  /** Called after `failure` has changed. */
+  onFailureChange: () => void = () => undefined;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #file: StateFile;
@@ -87,8 +89,7 @@ export class Notifier {
     this.#posts.abort();
     this.#posts = new AbortController();
     if (url === undefined) {
-      this.#state = initialState(NOTHING_SAVED, this.#now());
-      this.#file.write(NOTHING_SAVED);
+      this.#setState(initialState(NOTHING_SAVED, this.#now()));
       return;
     }
     this.#feed({ type: "url_changed" });
@@ -108,9 +109,15 @@ export class Notifier {
 
   #feed(input: Input): void {
     const { state, post } = step(this.#state, input, this.#now());
+    this.#setState(state);
+    if (post !== undefined) void this.#post(post);
+  }
+
+  #setState(state: State): void {
+    const failureBefore = this.failure;
     this.#state = state;
     this.#file.write(savedPart(state));
-    if (post !== undefined) void this.#post(post);
+    if (this.failure !== failureBefore) this.onFailureChange();
   }
 
   async #post(batch: Batch): Promise<void> {

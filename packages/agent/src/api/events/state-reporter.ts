@@ -21,8 +21,8 @@ const REFILL_MS = 5_000;
 /** A data plane that answers this long after its agent was last seen has outlived it. */
 const OUTLIVED_MS = 2_000;
 
-/** Keeps this peer's reports up to date until the peer stops. */
-export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }, tickets?: Tickets): void {
+/** Keeps this peer's reports up to date until the peer stops. Returns a function to call if a fault changes without a notice. */
+export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }, tickets?: Tickets): () => void {
   if (tickets !== undefined)
     tickets.onChange = keepRecord(peer, clock, TICKET_REPORT, (held) => {
       endLapsedTickets(peer, tickets, clock.now());
@@ -30,7 +30,7 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
       return held === undefined && report.tickets.length === 0 ? undefined : report;
     });
   const downSinceByPeer = new Map<PeerId, number>();
-  keepRecord(peer, clock, STATE_REPORT, (held) => {
+  const updateStateReport = keepRecord(peer, clock, STATE_REPORT, (held) => {
     const report = currentReport(peer, peersWithoutAgent(peer, downSinceByPeer, clock.now()));
     const { newest, problems, faults = [], networks = {}, without_agent } = report;
     const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(
@@ -50,6 +50,7 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     if (held === undefined && !devices.isShared) return undefined;
     return policy.sessions.nextBody(identity.peerId, policy.devices, ({ public_key }) => devices.isHeard(public_key));
   });
+  return updateStateReport;
 }
 
 /**

@@ -1,7 +1,9 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Notice } from "@arctic/core";
 import { expect, it, onTestFinished } from "vitest";
 import { runArctic } from "../../../../cli/test/support/arctic.ts";
+import { STATE_REPORT } from "../../../src/peer/state-report.ts";
 import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { notificationsPath } from "../../../src/state/agent-files.ts";
 import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
@@ -15,7 +17,15 @@ async function startSite(webhookUrl: string) {
   const authority = createAuthority();
   // The client signs its requests by the real clock, so this one must not get far ahead.
   const clock = createMovedClock(Date.now() - 120_000);
-  const test = await startTestAgent(authority.rootsPath, { webhookUrl }, { clock });
+  const changedKinds: string[] = [];
+  const onNotice = (notice: Notice): void => {
+    if (notice.type === "applied") changedKinds.push(...notice.records.map(({ kind }) => kind));
+  };
+  const test = await startTestAgent(
+    authority.rootsPath,
+    { webhookUrl, heartbeatEveryMs: 3_600_000 },
+    { clock, onNotice },
+  );
   const client = clientOf(test, await bootstrapped(test, authority.issue(), "hq"));
   onTestFinished(async () => {
     client.close();
@@ -24,7 +34,7 @@ async function startSite(webhookUrl: string) {
   });
   const logged = (event: string, count = 1) =>
     until(event, () => test.logLines.filter((line) => line.includes(`"${event}"`)).length >= count);
-  return { test, clock, client, logged };
+  return { test, clock, client, logged, changedKinds };
 }
 
 it("posts a problem once, even across a restart", async () => {
@@ -73,7 +83,7 @@ it("notifies although its state file is damaged and cannot be written", async ()
 it("reports a failing webhook without its URL, and delivers to the URL of a reload", async () => {
   const broken = await startReceiver();
   broken.answer = (response, request) => response.writeHead(404).end(`Cannot POST ${request.url}`);
-  const { test, clock, client, logged } = await startSite(broken.url);
+  const { test, clock, client, logged, changedKinds } = await startSite(broken.url);
   const texts = async () =>
     problemsOf({ peers: await client.allPeers(), networks: [], rules: [], services: [] }).map(({ text }) => text);
   clock.pass(75_000);
@@ -81,6 +91,10 @@ it("reports a failing webhook without its URL, and delivers to the URL of a relo
   clock.pass(5_000);
   await logged("webhook.failed", 2);
   expect(await texts()).toContainEqual(expect.stringMatching(/^hq: .*webhook.*404 Not Found/));
+  // The other peers learn of it from this peer's state report.
+  changedKinds.length = 0;
+  clock.pass(1_000);
+  expect(changedKinds).toContain(STATE_REPORT);
 
   const { stateDir } = test.config;
   const visible = [

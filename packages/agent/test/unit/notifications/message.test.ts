@@ -20,7 +20,7 @@ it("has a line and the data of each event", () => {
   expect(message.text.split("\n")).toEqual([
     "Arctic, as seen from `hq`:",
     "Failing since 2027-01-05 10:00 UTC: `north is down`",
-    "Ended at 2027-01-05 10:20 UTC: `north is down`",
+    "Resolved at 2027-01-05 10:20 UTC. The problem was: `north is down`",
   ]);
   expect(message).toMatchObject({ site: HQ, is_test: false, events: [started, ended] });
 });
