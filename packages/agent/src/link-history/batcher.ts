@@ -34,14 +34,16 @@ const PROBES_PER_SECOND = 2;
 /** The kernel updates its round trip only while data flows, so fewer segments may leave an old value. */
 const MIN_SEGMENTS_FOR_RTT = 10;
 
-interface LinkCounters {
+interface WatchedLink {
+  /** The time of the link's latest reading. */
+  readAt: Millis;
   readonly bytes: Counters;
   readonly segments: Counters;
 }
 
 export class Batcher {
   #previous: Moment | undefined;
-  #countersByKey = new Map<LinkKey, LinkCounters>();
+  readonly #watchedByKey = new Map<LinkKey, WatchedLink>();
   #batch: Batch | undefined;
 
   /** The time of the latest readings. */
@@ -58,15 +60,16 @@ export class Batcher {
       start !== undefined && floorTo(start, MINUTE_MS) === floorTo(this.#batch?.start ?? start, MINUTE_MS);
     const complete = isSameMinute ? undefined : this.take();
 
-    const known = start === undefined ? undefined : this.#countersByKey;
-    this.#countersByKey = new Map();
+    for (const [key, { readAt }] of this.#watchedByKey)
+      if (start === undefined || start - readAt > MAX_PAUSE_MS) this.#watchedByKey.delete(key);
     for (const reading of readings) {
-      const counters = known?.get(reading.key) ?? { bytes: new Counters(), segments: new Counters() };
-      this.#countersByKey.set(reading.key, counters);
+      const link = this.#watchedByKey.get(reading.key) ?? watch(start ?? now.wallMs);
+      this.#watchedByKey.set(reading.key, link);
       // After a break, the readings only set the counters' baselines.
-      const totals = start === undefined ? emptyTotals() : this.#extend(reading, start, now.wallMs);
-      addTraffic(totals, reading, counters, now);
-      addQuality(totals, reading, counters, now, now.wallMs - (start ?? now.wallMs));
+      const totals = start === undefined ? emptyTotals() : this.#extend(reading, link, start, now.wallMs);
+      addTraffic(totals, reading, link, now);
+      addQuality(totals, reading, link, now, now.wallMs - (start ?? now.wallMs));
+      link.readAt = now.wallMs;
     }
     return complete;
   }
@@ -79,14 +82,19 @@ export class Batcher {
   }
 
   /** Notes the link's state in the present batch, and returns its totals there. */
-  #extend({ key, isDown }: Reading, start: Millis, end: Millis): Totals {
+  #extend({ key, isDown }: Reading, { readAt }: WatchedLink, start: Millis, end: Millis): Totals {
     this.#batch ??= { start, end, links: new Map() };
     this.#batch.end = end;
     const link = this.#batch.links.get(key) ?? { totals: emptyTotals(), spans: [] };
     this.#batch.links.set(key, link);
-    appendSpan(link.spans, { start, end, isDown });
+    // A peer's state is unknown between the loss of its connection and the first failed dial. That time belongs to the outage.
+    appendSpan(link.spans, { start: isDown ? readAt : start, end, isDown });
     return link.totals;
   }
+}
+
+function watch(readAt: Millis): WatchedLink {
+  return { readAt, bytes: new Counters(), segments: new Counters() };
 }
 
 function isContinuous(previous: Moment, now: Moment): boolean {
@@ -95,8 +103,8 @@ function isContinuous(previous: Moment, now: Moment): boolean {
   return wallMs > 0 && elapsedMs <= MAX_PAUSE_MS && Math.abs(wallMs - elapsedMs) <= MAX_DRIFT_MS;
 }
 
-function addTraffic(totals: Totals, { bytes }: Reading, counters: LinkCounters, now: Moment): void {
-  const increase = bytes && counters.bytes.advance(bytes, now.elapsedMs);
+function addTraffic(totals: Totals, { bytes }: Reading, link: WatchedLink, now: Moment): void {
+  const increase = bytes && link.bytes.advance(bytes, now.elapsedMs);
   if (increase === undefined) return;
   totals.trafficMs += Math.round(increase.durationMs);
   totals.bytesSent += increase.amounts[0];
@@ -104,9 +112,9 @@ function addTraffic(totals: Totals, { bytes }: Reading, counters: LinkCounters, 
 }
 
 /** Adds the round trip and the loss. A link that is down has neither. */
-function addQuality(totals: Totals, reading: Reading, counters: LinkCounters, now: Moment, durationMs: number): void {
+function addQuality(totals: Totals, reading: Reading, link: WatchedLink, now: Moment, durationMs: number): void {
   const { tcp, probeLoss } = reading;
-  const increase = tcp && counters.segments.advance(new Map([["tcp", [tcp.sent, tcp.resent]]]), now.elapsedMs);
+  const increase = tcp && link.segments.advance(new Map([["tcp", [tcp.sent, tcp.resent]]]), now.elapsedMs);
   if (reading.isDown) return;
   const [sent, resent] = increase?.amounts ?? [0, 0];
 

@@ -52,6 +52,13 @@ function createGateway() {
       store = new LinkStore(path, silentLog, limits);
       recorder = new LinkRecorder(store, clock, silentLog);
     },
+    /** Lets time pass while the link's state is unknown. */
+    runUnknown(ms: number) {
+      for (let passed = 0; passed < ms; passed += TICK_MS) {
+        clock.pass(TICK_MS);
+        recorder.record([]);
+      }
+    },
     close: () => store.close(),
   };
 }
@@ -140,6 +147,18 @@ describe("the link history", () => {
       down_seconds: 60,
       outages: [{ start: "2027-03-01T00:04:00.000Z", is_start_known: true }],
     });
+  });
+
+  it.each([
+    [10_000, { down_seconds: 70, gap_seconds: 0 }],
+    [120_000, { down_seconds: 60, gap_seconds: 120 }],
+  ])("adds an unknown state of %d ms to the following outage only if it is as short as a dial", (ms, expected) => {
+    const gateway = createGateway();
+    gateway.record();
+    gateway.run(MINUTE_MS);
+    gateway.runUnknown(ms);
+    gateway.run(MINUTE_MS, { isDown: true });
+    expect(gateway.link()).toMatchObject(expected);
   });
 
   it("does not count the return of a counter that could not be read as traffic", () => {
