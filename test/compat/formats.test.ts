@@ -3,9 +3,13 @@ import { readFileSync } from "node:fs";
 import { base64urlFromBytes } from "@arctic/core";
 import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
+import { LinkRecorder } from "../../packages/agent/src/link-history/link-recorder.ts";
+import { LinkStore } from "../../packages/agent/src/link-history/link-store.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
 import { clientOf, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
+import { silentLog } from "../../packages/agent/test/helpers/doubles/silent-log.ts";
+import { createMovedClock } from "../../packages/agent/test/helpers/moved-clock.ts";
 import { loginTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { personWith } from "../../packages/cli/test/support/arctic.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
@@ -63,6 +67,15 @@ it("an agent opens a history of version 1, and continues it", async () => {
   const [web] = await client.allServices();
   await client.deleteService(web?.id ?? "svc_");
   await expect.poll(history).toMatchObject([{ action: "deleted", subject_id: web?.id }, ...changes]);
+});
+
+it("an agent opens a link history of version 1", () => {
+  const { at, json } = open("link-history-1");
+  const { since, now, history } = json("expected.json");
+  const store = new LinkStore(at("link-history.sqlite"), silentLog);
+  const recorder = new LinkRecorder(store, createMovedClock(now), silentLog);
+  onTestFinished(() => recorder.close());
+  expect(recorder.query({ since, withPoints: true })).toMatchObject(history);
 });
 
 it("the command reads a login ticket of version 1, and derives the same secret from it", () => {

@@ -37,7 +37,7 @@ function summaryTable(links: readonly SurveyedLink[]): string {
       number("worst", (link) => lossText(link.worst_loss)),
       number("mbit/s out/in", (link) => ratesText(link.sent_bps, link.received_bps)),
       number("peak", (link) => ratesText(link.peak_sent_bps, link.peak_received_bps)),
-      number("down", (link) => (link.outage_count === 0 ? "never" : secondsText(link.down_seconds))),
+      number("down", (link) => (link.outage_count === 0 ? "none" : secondsText(link.down_seconds))),
       number("no data", (link) => (link.gap_count === 0 ? "" : secondsText(link.gap_seconds))),
     ],
     links,

@@ -105,7 +105,7 @@ function SummaryTable(props: {
         { head: "Received", cell: (link) => rate(link.received_bps), isNumber: true, isExtra: true },
         {
           head: "Down",
-          cell: (link) => (link.outage_count === 0 ? "never" : secondsText(link.down_seconds)),
+          cell: (link) => (link.outage_count === 0 ? "none" : secondsText(link.down_seconds)),
           isNumber: true,
         },
         { head: "No data", cell: (link) => secondsText(link.gap_seconds), isNumber: true, isExtra: true },
