@@ -64,7 +64,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   });
 
   it("shows the sites, and each change as it happens", async () => {
-    for (const name of ["peer-0, this peer", "peer-1, connected"]) await page.getByRole("link", { name }).waitFor();
+    for (const name of ["peer-0, up", "peer-1, up"]) await page.getByRole("link", { name }).waitFor();
     await follow("Services");
     await page.getByText("There are no services yet.").waitFor();
     const [near, far] = [cluster.at(0), cluster.at(1)];
@@ -294,6 +294,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
       await page.locator("main :is(h1, h2)").first().waitFor();
       expect([path, await page.evaluate(() => document.documentElement.scrollWidth)]).toEqual([path, 360]);
       if (path !== "#/access") continue;
+      await page.getByRole("table", { name: "Rules" }).waitFor();
+      expect(await hiddenCells(page)).toEqual([]);
       const edits = page.getByRole("link", { name: "Edit" });
       await edits.first().waitFor();
       for (const edit of await edits.all()) {
@@ -348,3 +350,18 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByText("open the link that it prints").waitFor();
   });
 });
+
+/** The texts of the cells of rules and networks, and of the navigation's links, that are covered or lie outside the screen. */
+function hiddenCells(page: Page): Promise<(string | null)[]> {
+  return page.locator("table:not(.matrix) td, nav a").evaluateAll((cells) => {
+    const isHidden = (cell: Element): boolean => {
+      cell.scrollIntoView({ block: "center" });
+      const { left, right, top, bottom, width } = cell.getBoundingClientRect();
+      const isOnTop = (x: number) => cell.contains(document.elementFromPoint(x, (top + bottom) / 2));
+      const scroller = cell.closest(".scroll");
+      const isScrolled = scroller !== null && scroller.scrollWidth > scroller.clientWidth;
+      return width > 0 && (isScrolled || !isOnTop(left + 2) || !isOnTop(right - 2));
+    };
+    return cells.filter(isHidden).map((cell) => cell.textContent);
+  });
+}

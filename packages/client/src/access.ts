@@ -210,6 +210,8 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
+    /** Who reaches whom, for each pair of networks, groups and devices. Needs an agent of 0.5. */
+    getAccessMatrix: (query: QueryOf<"getAccessMatrix"> = {}) => call("getAccessMatrix", { query }),
     listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
     /** Whether each device is connected. The answering peer asks the gateways. Needs an agent of 0.5. */
     allDeviceStates: (): Promise<DeviceState[]> =>

@@ -126,6 +126,8 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Allows a cluster to take over the peer within an hour: that of the peer with the key `accept_key`, or any. */
     reopen: (body: BodyOf<"reopen"> = {}) => call("reopen", { body }),
 
+    /** The problems of the cluster, and the state of each site, network and service. Needs an agent of 0.5. */
+    getOverview: () => call("getOverview"),
     /** The peer's report about itself. `host` also checks its host, and `texts` adds rules and logs. */
     getReport: (detail?: QueryOf<"getReport">["detail"]) => call("getReport", { query: { detail } }),
     /** Gives the called agent the client's secret. Returns the address that signs one browser in there. */

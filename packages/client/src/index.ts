@@ -61,6 +61,8 @@ export type {
   LinkPoint,
   LinkRecord,
 } from "./schema/monitoring/link-history.ts";
+export type { AccessMatrix } from "./schema/monitoring/matrix.ts";
+export type { Overview } from "./schema/monitoring/overview.ts";
 export type { Machine, Top } from "./schema/monitoring/top.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";

@@ -13,6 +13,8 @@ export * from "./schema/health.ts";
 export * from "./schema/license.ts";
 export * from "./schema/monitoring/flows.ts";
 export * from "./schema/monitoring/link-history.ts";
+export * from "./schema/monitoring/matrix.ts";
+export * from "./schema/monitoring/overview.ts";
 export * from "./schema/monitoring/top.ts";
 export * from "./schema/operations.ts";
 export * from "./schema/peer.ts";

@@ -16,6 +16,7 @@ import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
+import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
 import { planForOldDataplane, planWithoutDevicePath, planWithoutMetered } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
@@ -43,7 +44,7 @@ export type DataplaneStatus =
   | { readonly type: "connected"; readonly identity: DataplaneIdentity; readonly refusal: string | undefined }
   | { readonly type: "absent"; readonly reason: string };
 
-/** Empty if no service of this host leads to the peer, or if there is no path now. */
+/** Empty if no link joins this host and the peer. */
 export interface TrafficPath {
   readonly path?: "direct" | "relayed";
   /** The peer that relays the path. */
@@ -76,6 +77,7 @@ export class DataplaneSync {
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
   readonly #faults = new LastingFaults();
+  #traffic = new PeerTrafficMeter();
   #flowsAtMost: number | undefined;
   #uplinks: readonly UplinkObservation[] | undefined;
   #deniedPackets: number | undefined;
@@ -149,7 +151,12 @@ export class DataplaneSync {
     return this.#repairByPeer.get(peerId);
   }
 
-  /** How this host's services reach a peer. */
+  /** The traffic of all services between this host and a peer. */
+  trafficTo(peerId: string): PeerTraffic {
+    return this.#traffic.of(peerId, this.#options.clock.elapsedMs());
+  }
+
+  /** How traffic passes between this host and a peer. */
   pathTo(peer: PeerId): TrafficPath {
     const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
     const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
@@ -275,6 +282,7 @@ export class DataplaneSync {
     this.#observationById.clear();
     this.#linkByPeer.clear();
     this.#repairByPeer.clear();
+    this.#traffic = new PeerTrafficMeter();
     this.#faults.update([], 0);
     this.#flowsAtMost = undefined;
     this.#uplinks = undefined;
@@ -308,6 +316,7 @@ export class DataplaneSync {
   #updateObservation(observation: Observation): void {
     this.#observationById = new Map(observation.services.map((service) => [service.service_id, service]));
     this.#linkByPeer = new Map(observation.peers.map((peer) => [peer.peer_id, peer]));
+    this.#traffic.update(this.#planned, this.#observationById, this.#options.clock.elapsedMs());
     this.#flowsAtMost = observation.flows_at_most;
     this.#uplinks = observation.uplinks;
     this.#deniedPackets = observation.denied_packets;

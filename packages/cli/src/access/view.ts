@@ -1,5 +1,5 @@
 import type { Client, Network, Peer, Rule } from "@arctic/agent/client";
-import { CATALOG } from "@arctic/agent/client/portable";
+import { CATALOG, networkState } from "@arctic/agent/client/portable";
 import type { Color, Paint } from "../view/color.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -18,7 +18,7 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
       { head: "masquerade", cell: ({ masquerade }) => (masquerade ? "yes" : "") },
       {
         head: "state",
-        cell: (network) => networkState(network).replace("unknown", "-"),
+        cell: (network) => networkState(network, peers).replace("unknown", "-"),
         color: (cell) => COLORS[cell],
       },
       { head: "problem", cell: problemText },
@@ -82,9 +82,4 @@ export function warnOfProblems(rules: readonly Rule[]): void {
 export async function warnOfOutdated(client: Client): Promise<void> {
   const peers = (await client.getAccess()).outdated_peers.map(({ name }) => name).join(", ");
   if (peers !== "") say(`Warning: ${CATALOG.peers_outdated.text({ peers })}`);
-}
-
-/** The state that every peer shows. If no gateway reports one, it is the answering peer's own view. */
-export function networkState({ overall_state, state }: Network): Network["state"] {
-  return overall_state ?? state;
 }

@@ -1,13 +1,16 @@
+import type { Overview } from "@arctic/agent/client";
 import * as Flags from "@oclif/core/flags";
-import { type Overview, overviewOf, type Site } from "../diagnosis/overview.ts";
+import { readOverview } from "../diagnosis/read-states.ts";
 import { watch, watchFlags } from "../flags/watch-flags.ts";
-import { missingText, readCluster } from "../history/configuration.ts";
+import { missingText } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { savePeers } from "../session/update-config.ts";
 import { colorOfState, type Paint } from "../view/color.ts";
 import { countText } from "../view/format.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
+
+type Site = Overview["sites"][number];
 
 /** Of each list, so that all fit on one screen. */
 const MAX_ROWS = 8;
@@ -34,9 +37,8 @@ export default class Status extends ClusterCommand {
     const session = await this.connect(flags);
     const { client } = session;
     await watch(flags, async () => {
-      const [report, cluster] = await Promise.all([client.getReport(), readCluster(client)]);
-      savePeers(session, cluster.peers);
-      const overview = overviewOf({ ...cluster, report });
+      const [overview, peers] = await Promise.all([readOverview(client), client.allPeers()]);
+      savePeers(session, peers);
       this.print(flags, overview, (paint) => overviewText(overview, flags.all ? Infinity : MAX_ROWS, paint));
     });
   }

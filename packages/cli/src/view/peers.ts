@@ -1,4 +1,5 @@
 import type { Peer } from "@arctic/agent/client";
+import { pathText } from "@arctic/agent/client/portable";
 import { colorOfState, type Paint } from "./color.ts";
 import { agoText } from "./format.ts";
 import { fields, table } from "./table.ts";
@@ -22,18 +23,15 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
   );
 }
 
-/** Whether the peer can carry traffic, and the path that the answering peer's services use. */
-function trafficText(
-  { state, is_down, is_follower, has_dataplane, path, relay_id, udp_over_tcp }: Peer,
-  peers: readonly Peer[],
-): string {
+/** The path between the answering peer and this one, as `arctic status` shows it, or else whether the peer can carry traffic. */
+function trafficText(peer: Peer, peers: readonly Peer[]): string {
+  const { state, is_down, is_follower, has_dataplane, udp_over_tcp } = peer;
   if (state === "left" || state === "revoked") return "no";
   if (is_follower === true) return "no: a follower";
   if (!has_dataplane) return "no data plane";
-  if (is_down === true || (state !== "connected" && state !== "idle"))
-    return state === "unreachable" && is_down !== true ? "unknown" : "no";
-  const way = path === "relayed" ? `via ${peers.find(({ id }) => id === relay_id)?.name ?? relay_id}` : (path ?? "yes");
-  return udp_over_tcp === true ? `${way}, UDP over TCP` : way;
+  if (is_down === true) return "no";
+  const unlinked = udp_over_tcp === true ? "yes, UDP over TCP" : "yes";
+  return pathText(peer, peers) ?? (state === "unreachable" ? "unknown" : unlinked);
 }
 
 /** The client that revoked the peer, and the reason. */

@@ -6,7 +6,9 @@ import { credentialOperations } from "./credential.ts";
 import { failoverOperations } from "./device.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
+import { matrixOperations } from "./monitoring/matrix.ts";
 import { monitoringOperations } from "./monitoring/operations.ts";
+import { overviewOperations } from "./monitoring/overview.ts";
 import { peerOperations } from "./peer.ts";
 import { reportOperations } from "./report.ts";
 import { revocationOperations } from "./revocation.ts";
@@ -22,6 +24,8 @@ export const OPERATIONS = {
   ...failoverOperations,
   ...revocationOperations,
   ...credentialOperations,
+  ...overviewOperations,
+  ...matrixOperations,
   ...reportOperations,
   ...historyOperations,
   ...monitoringOperations,

@@ -42,7 +42,7 @@ const peerSchema = z.object({
   is_relay: z.boolean(),
   /** Present if its agent has `ARCTIC_METERED=on`. */
   is_metered: z.boolean().optional(),
-  /** How this host's services reach the peer. Absent while they do not, or if there are none. */
+  /** How traffic passes between this host and the peer, whichever of them opens the connections. Absent without a link. */
   path: z.enum(["direct", "relayed"]).optional(),
   /** The peer that relays this path. */
   relay_id: peerId.optional(),

@@ -65,6 +65,11 @@ const reportSchema = z.object({
       bytes_sent: count,
       bytes_received: count,
       flows_open: count,
+      /** Bits per second over the last few seconds, whichever end opened the connections. Absent before 0.5. */
+      rate_sent_bps: count.optional(),
+      rate_received_bps: count.optional(),
+      /** `broken`: the peer is down, or nothing reaches it from here. `lossy`: its loss counts as a fault. Absent before 0.5. */
+      condition: z.enum(["idle", "busy", "lossy", "broken"]).optional(),
     }),
   ),
   /** Services with an end here that are not active. Needs `services.read`. */

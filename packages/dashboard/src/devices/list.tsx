@@ -3,6 +3,7 @@ import type { Device, DeviceState } from "@arctic/agent/client";
 import { readName } from "@arctic/core/access";
 import { useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
+import { GatewayField } from "../edit/gateway-field.tsx";
 import { typedForm } from "../edit/typed-form.ts";
 import { Confirm } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";
@@ -127,15 +128,7 @@ function NewDevice({ state }: { readonly state: State }) {
             <Field label="Name">
               <input name="Name" required placeholder="phone-1" />
             </Field>
-            <Field label="Gateway">
-              <select name="Gateway">
-                {state.peers.map(({ id, name }) => (
-                  <option key={id} value={id}>
-                    {name}
-                  </option>
-                ))}
-              </select>
-            </Field>
+            <GatewayField peers={state.peers} />
             <Field label="Groups">
               <input name="Groups" placeholder="staff" />
             </Field>

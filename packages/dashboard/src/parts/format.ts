@@ -1,5 +1,6 @@
 /** `1.2 Mbit/s`. */
-export function rateText(bitsPerSecond: number): string {
+export function rateText(bitsPerSecond: number | undefined): string {
+  if (bitsPerSecond === undefined) return "–";
   const units = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];
   let value = bitsPerSecond;
   let unit = 0;

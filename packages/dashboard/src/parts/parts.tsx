@@ -1,3 +1,4 @@
+import type { Overview, Peer } from "@arctic/agent/client";
 import type { ComponentChildren } from "preact";
 import type { RequestError } from "../api/request.ts";
 
@@ -9,6 +10,9 @@ const TONES: Readonly<Record<string, string>> = {
   up: "good",
   current: "good",
   "TCP only": "warn",
+  busy: "good",
+  lossy: "warn",
+  follower: "calm",
   idle: "calm",
   local: "calm",
   offline: "calm",
@@ -27,6 +31,11 @@ const TONES: Readonly<Record<string, string>> = {
 /** A state as a word with a colored mark, so that nobody depends on the color. */
 export function StateBadge({ state }: { readonly state: string }) {
   return <span class={`state ${TONES[state] ?? "bad"}`}>{state.replace("_", " ")}</span>;
+}
+
+/** The state that `arctic status` shows for a peer. A follower is not a site. */
+export function PeerBadge({ peer, site }: { peer: Peer; site: Overview["sites"][number] | undefined }) {
+  return <StateBadge state={site?.state ?? (peer.is_follower ? "follower" : "unknown")} />;
 }
 
 export function Card({
@@ -105,7 +114,7 @@ export function Table<Row>({
           {rows.map((row) => (
             <tr key={keyOf(row)}>
               {columns.map((column) => (
-                <td key={column.head} class={classOf(column)}>
+                <td key={column.head} class={classOf(column)} data-head={column.head}>
                   {column.cell(row)}
                 </td>
               ))}

@@ -5,44 +5,48 @@ import type {
   DeviceDefaults,
   LicenseReply,
   Network,
+  Overview,
   Peer,
   Report,
   Rule,
   Service,
 } from "@arctic/agent/client";
-import { events, RequestError, readPages, request } from "../api/request.ts";
+import { RequestError, readPages, request } from "../api/request.ts";
+import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";
 import { currentState, type Session, type State, update } from "./store.ts";
 
-/** Keeps the state up to date: reads everything once, then follows the agent's events, and asks the peers for reports. */
+/**
+ * Keeps the state up to date: reads everything once, then follows the agent's events, and asks the peers for reports. A hidden tab
+ * asks nothing, and catches up when it is shown.
+ */
 
 const OWN_REPORT_EVERY_MS = 2_000;
+/** No event tells when a problem begins or ends. */
+const OVERVIEW_EVERY_MS = 4_000;
 /** The other peers are asked one after the other, each about this often. */
 const OTHER_REPORTS_EVERY_MS = 10_000;
-const RETRY_MS = 2_000;
+
+/** Aborts when the session has ended. */
+const following = new AbortController();
+/** Why the link did not sign in. It does not matter if this browser is signed in already. */
+let signInRefusal: unknown;
 
 /** Signs in if the address has a link's code, then follows the cluster as long as the page is open. */
 export async function followCluster(): Promise<void> {
   const code = /^#sign-in=(.+)$/.exec(location.hash)?.[1];
-  /** Why the link did not sign in. It does not matter if this browser is signed in already. */
-  let refusal: unknown;
   if (code !== undefined) {
     // The code is used up. It should not stay in the browser's history.
     history.replaceState(null, "", "#/");
     await request("POST", "/v1/dashboard/session", { body: { code } }).catch((error) => {
-      refusal = error;
+      signInRefusal = error;
     });
   }
-  while (true) {
-    try {
-      await followOnce();
-    } catch (error) {
-      const isSignedOut = error instanceof RequestError && error.status === 401;
-      showError(isSignedOut ? (refusal ?? error) : error);
-      if (isSignedOut) return;
-    }
-    await sleep(RETRY_MS);
-  }
+  followEvents({ onEvent: applyEvent, onError: showError }, following.signal);
+  addEventListener("hashchange", () => markStale({ overview: true }));
+  void repeat(OVERVIEW_EVERY_MS, async () => markStale({ overview: true }));
+  // A visible tab reads everything when its stream has opened.
+  if (document.hidden) await refresh();
 }
 
 export async function signOut(): Promise<void> {
@@ -50,31 +54,19 @@ export async function signOut(): Promise<void> {
   location.reload();
 }
 
-/** Reads the cluster and follows its events until the stream ends. */
-async function followOnce(): Promise<void> {
-  const session = await request<Session>("GET", "/v1/dashboard/session");
-  const controller = new AbortController();
-  try {
-    const stream = events<ClusterEvent>(controller.signal);
-    // Events are not replayed, so the stream is open before the lists are read.
-    await stream.next();
-    await Promise.all([readPeers(), readServices(), readAccess(session), readLicense(), readReport(session.peer_id)]);
-    update({ session, errorText: undefined, revision: currentState().revision + 1 });
-    void pollReports(session.peer_id, controller.signal);
-    for await (const event of stream) applyEvent(event);
-  } finally {
-    controller.abort();
-  }
-}
-
 function showError(error: unknown): void {
-  const message = error instanceof Error ? error.message : String(error);
+  if (following.signal.aborted) return;
   const isSignedOut = error instanceof RequestError && error.status === 401;
-  update({ errorText: message, ...(isSignedOut ? { session: "signed_out" } : {}) });
+  if (isSignedOut) following.abort();
+  const cause = isSignedOut ? (signInRefusal ?? error) : error;
+  const errorText = cause instanceof Error ? cause.message : String(cause);
+  update({ errorText, ...(isSignedOut ? { session: "signed_out" } : {}) });
 }
 
-/** The data that events have made stale. One reload covers many events. */
-const stale = { records: false, peers: false, license: false, services: new Set<string>() };
+const NOTHING_STALE = { all: false, overview: false, records: false, peers: false, license: false };
+/** The data that has to be read again. One refresh covers many events. */
+let stale = { ...NOTHING_STALE, all: true };
+const staleServices = new Set<string>();
 let isRefreshing = false;
 const REFRESH_AFTER_MS = 200;
 /** Beyond this many changed services, the whole list is read. */
@@ -83,6 +75,10 @@ const FULL_RELOAD_ABOVE = 10;
 function applyEvent(event: ClusterEvent): void {
   const { peers, services } = currentState();
   switch (event.type) {
+    case "opened":
+      // Events are not replayed, so the lists are read after the stream has opened.
+      stale.all = true;
+      break;
     case "peer_state":
       setPeers(
         peers.map((peer) =>
@@ -94,7 +90,7 @@ function applyEvent(event: ClusterEvent): void {
     case "service_state": {
       const { local_role, state, reason } = event;
       const seen = services.find(({ id }) => id === event.service_id);
-      if (seen === undefined) stale.services.add(event.service_id);
+      if (seen === undefined) staleServices.add(event.service_id);
       else {
         const { reason: _, ...rest } = seen;
         const next = { ...rest, local_role, state, ...(reason === undefined ? {} : { reason }) };
@@ -109,7 +105,7 @@ function applyEvent(event: ClusterEvent): void {
       stale.records = true;
       if (kind !== "service") stale.peers = true;
       else if (isGone) setService(id, undefined);
-      else stale.services.add(id);
+      else staleServices.add(id);
       break;
     }
     case "license":
@@ -119,22 +115,57 @@ function applyEvent(event: ClusterEvent): void {
       location.reload();
       break;
   }
-  if (!isRefreshing && (stale.records || stale.peers || stale.license || stale.services.size > 0)) void refresh();
+  markStale({ overview: true });
 }
 
+function markStale(more: Partial<typeof stale>): void {
+  stale = { ...stale, ...more };
+  if (!document.hidden) void refresh();
+}
+
+/** Reads what is stale. Refreshes never overlap, so an older answer cannot replace a newer one. */
 async function refresh(): Promise<void> {
+  if (isRefreshing || following.signal.aborted) return;
   isRefreshing = true;
-  await sleep(REFRESH_AFTER_MS);
-  const { records, peers, license, services } = { ...stale, services: [...stale.services] };
-  Object.assign(stale, { records: false, peers: false, license: false });
-  stale.services.clear();
+  if (!stale.all) await sleep(REFRESH_AFTER_MS);
+  const wanted = stale;
+  const services = [...staleServices];
+  stale = { ...NOTHING_STALE };
+  staleServices.clear();
+  try {
+    await (wanted.all ? readEverything() : readChanges(wanted, services));
+  } catch (error) {
+    showError(error);
+    // The next poll or event tries again.
+    stale = { ...NOTHING_STALE, all: true };
+  }
   isRefreshing = false;
+  if (stale.overview) markStale({});
+}
+
+async function readEverything(): Promise<void> {
+  const session = await request<Session>("GET", "/v1/dashboard/session");
+  const lists = [readOverview(), readPeers(), readServices(), readAccess(session), readLicense()];
+  await Promise.all([...lists, readReport(session.peer_id)]);
+  if (following.signal.aborted) return;
+  const isFirst = currentState().session === "loading";
+  signInRefusal = undefined;
+  update({ session, errorText: undefined, revision: currentState().revision + 1 });
+  if (isFirst) pollReports(session.peer_id);
+}
+
+async function readChanges({ records, peers, license }: typeof stale, services: readonly string[]): Promise<void> {
   if (records) update({ revision: currentState().revision + 1 });
   await Promise.all([
+    readOverview(),
     ...(peers ? [readPeers(), readAccess(currentState().session)] : []),
     ...(license ? [readLicense()] : []),
     ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
-  ]).catch(showError);
+  ]);
+}
+
+async function readOverview(): Promise<void> {
+  update({ overview: await request<Overview>("GET", "/v1/overview") });
 }
 
 async function readPeers(): Promise<void> {
@@ -153,7 +184,6 @@ async function readServices(): Promise<void> {
   update({ services: await readList<Service>("/v1/services", "services") });
 }
 
-/** Keeps the lists that have not changed, so that the matrix is not drawn again. */
 export async function readAccess(session: State["session"]): Promise<void> {
   if (!hasScope({ session }, "access.read")) return;
   const [networks, rules, devices, deviceDefaults, access] = await Promise.all([
@@ -163,9 +193,7 @@ export async function readAccess(session: State["session"]): Promise<void> {
     request<DeviceDefaults>("GET", "/v1/access/device-defaults"),
     request<AccessStatus>("GET", "/v1/access"),
   ]);
-  update({ devices, deviceDefaults, access });
-  const known = currentState();
-  if (JSON.stringify([networks, rules]) !== JSON.stringify([known.networks, known.rules])) update({ networks, rules });
+  update({ networks, rules, devices, deviceDefaults, access });
 }
 
 /** All pages of a list, sorted by name. */
@@ -196,37 +224,29 @@ async function readReport(peer: string): Promise<void> {
   const report = await request<Report>("GET", "/v1/report", { peer });
   const { peers, reportByPeer } = currentState();
   if (peers.some(({ id, is_down, is_follower }) => id === peer && (is_down || is_follower))) return;
-  const previous = reportByPeer.get(peer)?.report;
-  update({ reportByPeer: new Map(reportByPeer).set(peer, { report, previous }) });
+  update({ reportByPeer: new Map(reportByPeer).set(peer, report) });
 }
 
-/** Asks this agent often, and all others in turn. Pauses while nobody looks at the page. */
-async function pollReports(own: string, signal: AbortSignal): Promise<void> {
-  const loop = async (act: () => Promise<void>) => {
-    while (!signal.aborted) {
-      if (!document.hidden) await act().catch(() => undefined);
-      else await sleep(OWN_REPORT_EVERY_MS);
-    }
-  };
-  void loop(async () => {
-    await sleep(OWN_REPORT_EVERY_MS);
-    await readReport(own);
-  });
-  // No event tells when the state of a network changes.
-  void loop(async () => {
-    await sleep(OTHER_REPORTS_EVERY_MS);
-    await readAccess(currentState().session);
-  });
-  let isFirstRound = true;
-  await loop(async () => {
+/** Asks this agent often, and all others in turn. */
+function pollReports(own: string): void {
+  void repeat(OWN_REPORT_EVERY_MS, () => readReport(own));
+  // No event tells when the faults of a network or a rule change.
+  void repeat(OTHER_REPORTS_EVERY_MS, () => readAccess(currentState().session));
+  const readOthers = async (roundMs: number) => {
     const others = currentState().peers.filter((peer) => peer.id !== own && !peer.is_down && !peer.is_follower);
     for (const { id } of others) {
+      if (document.hidden) return;
       await readReport(id).catch(() => undefined);
-      if (!isFirstRound) await sleep(OTHER_REPORTS_EVERY_MS / others.length);
+      await sleep(roundMs / others.length);
     }
-    isFirstRound = false;
-    if (others.length === 0) await sleep(OTHER_REPORTS_EVERY_MS);
-  });
+  };
+  void readOthers(0).then(() => repeat(OWN_REPORT_EVERY_MS, () => readOthers(OTHER_REPORTS_EVERY_MS)));
+}
+
+/** Acts after each pause while the tab is visible, until the session ends. The overview's poll reports failures. */
+async function repeat(pauseMs: number, act: () => Promise<void>): Promise<void> {
+  for (await sleep(pauseMs); !following.signal.aborted; await sleep(pauseMs))
+    if (!document.hidden) await act().catch(() => undefined);
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

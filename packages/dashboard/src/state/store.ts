@@ -4,6 +4,7 @@ import type {
   DeviceDefaults,
   LicenseReply,
   Network,
+  Overview,
   Peer,
   Report,
   Rule,
@@ -19,17 +20,13 @@ export interface Session {
   readonly expires_at: string;
 }
 
-/** A peer's latest report, and the one before it, from which rates follow. */
-export interface ReportPair {
-  readonly report: Report;
-  readonly previous: Report | undefined;
-}
-
 /** Everything that the pages show. */
 export interface State {
   readonly session: Session | "loading" | "signed_out";
   /** The problem that keeps the page from being up to date. */
   readonly errorText: string | undefined;
+  /** The problems and states that the agent has computed. */
+  readonly overview: Overview;
   readonly peers: readonly Peer[];
   readonly services: readonly Service[];
   /** Empty without the scope `access.read`. */
@@ -40,7 +37,7 @@ export interface State {
   readonly access: AccessStatus | undefined;
   readonly license: LicenseReply | undefined;
   /** Only of members that are not down. */
-  readonly reportByPeer: ReadonlyMap<string, ReportPair>;
+  readonly reportByPeer: ReadonlyMap<string, Report>;
   /** Grows after records have changed. */
   readonly revision: number;
 }
@@ -48,6 +45,7 @@ export interface State {
 let state: State = {
   session: "loading",
   errorText: undefined,
+  overview: { seen_from: "", problems: [], not_checked: [], sites: [], networks: [], devices: [], services: [] },
   peers: [],
   services: [],
   networks: [],

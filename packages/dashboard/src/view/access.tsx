@@ -1,16 +1,17 @@
 import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
+import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { PolicyButtons } from "../edit/policy.tsx";
 import { Card, type Column, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/findings.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { checkAccess } from "../state/use-refusals.ts";
 import { WhoReachesWhom } from "./matrix.tsx";
 
 /** Who reaches whom, and the networks and rules from which that follows. */
 export function AccessPage({ state }: { readonly state: State }) {
   const { networks, rules, peers } = state;
+  const stateByNetwork = new Map(state.overview.networks.map((network) => [network.name, network.state]));
   const mayWrite = hasScope(state, "access.write");
   const buttons = mayWrite
     ? [{ head: "Change", cell: (item: Network | Rule) => <PolicyButtons state={state} item={item} /> }]
@@ -53,7 +54,7 @@ export function AccessPage({ state }: { readonly state: State }) {
                 { head: "Addresses", cell: ({ cidr, as }) => (as === undefined ? cidr : `${cidr} as ${as}`) },
                 { head: "Gateways", cell: ({ peer_ids }) => peer_ids.map((id) => nameOf(peers, id)).join(", ") },
                 { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
-                { head: "State", cell: (network) => <StateBadge state={network.state} /> },
+                { head: "State", cell: ({ name }) => <StateBadge state={stateByNetwork.get(name) ?? "unknown"} /> },
                 ...buttons,
               ]}
             />
@@ -71,7 +72,8 @@ function Check() {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     const typed = (name: string) => String(form.get(name)).trim();
-    run(() => checkAccess({ source: typed("source"), destination: typed("destination"), port: typed("port") }));
+    const query = { source: typed("source"), destination: typed("destination"), port: typed("port") };
+    run(() => request("GET", `/v1/access/check?${new URLSearchParams(query)}`));
   };
   return (
     <form onSubmit={start}>

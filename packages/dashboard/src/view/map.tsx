@@ -1,50 +1,53 @@
-import type { Peer } from "@arctic/agent/client";
+import type { Overview } from "@arctic/agent/client";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { lossText, millisText, rateText } from "../parts/format.ts";
-import { nameOf, type Path, peerState } from "../state/findings.ts";
+import { countText, lossText, millisText, rateText } from "../parts/format.ts";
+import { type Path, totalRateOf } from "../state/paths.ts";
 
-/** With more peers, only paths that services use are drawn, and names turn with the circle. */
+type Site = Overview["sites"][number];
+
+/** With more sites, only paths that services use are drawn, and names turn with the circle. */
 const DENSE_ABOVE = 12;
-const HIGH_LOSS = 0.02;
+const TONES = { idle: "calm", busy: "busy", lossy: "warn", broken: "bad" } as const;
 const LABEL_MARGIN = 120;
 
 interface Position {
-  readonly peer: Peer;
+  readonly site: Site;
   readonly x: number;
   readonly y: number;
   /** In degrees, clockwise from the top. */
   readonly angle: number;
 }
 
-/** The peers on a circle, and the paths between them: thicker with more traffic, colored if something is wrong. */
-export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; readonly paths: readonly Path[] }) {
+/** The sites on a circle, and the paths between them: thicker with more traffic, colored if something is wrong. */
+export function ClusterMap({ sites, paths }: { readonly sites: readonly Site[]; readonly paths: readonly Path[] }) {
   const [frame, width] = useWidth();
-  const isDense = peers.length > DENSE_ABOVE;
+  const isDense = sites.length > DENSE_ABOVE;
   const height = Math.min(isDense ? 640 : 420, Math.max(280, width * (isDense ? 0.9 : 0.55)));
-  const positions = layOut(peers, width, height, isDense);
-  const positionById = new Map(positions.map((position) => [position.peer.id as string, position]));
-  const shown = paths.filter(
-    ({ flowsOpen, bitsPerSecond, loss }) => !isDense || flowsOpen > 0 || bitsPerSecond > 0 || (loss ?? 0) > HIGH_LOSS,
-  );
+  // A site keeps its place when its state changes.
+  const sorted = sites.toSorted((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
+  const positions = layOut(sorted, width, height, isDense);
+  const positionById = new Map<string, Position>(positions.map((position) => [position.site.id, position]));
+  const lines = paths
+    .filter(({ flows_open, condition }) => !isDense || flows_open > 0 || condition === "busy" || condition === "lossy")
+    .flatMap((path) => {
+      const ends = [path.reporter_id, path.peer_id].sort();
+      const [from, to] = ends.map((id) => positionById.get(id));
+      return from === undefined || to === undefined ? [] : { key: ends.join(" "), from, to, path };
+    });
   return (
     <figure class="map" ref={frame} aria-label="Map of the sites">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: the figure has a label, and each site and path its own. */}
       <svg width={width} height={height}>
-        {shown.map((path) => {
-          const [from, to] = [positionById.get(path.a), positionById.get(path.b)];
-          return from === undefined || to === undefined ? null : (
-            <Line key={`${path.a} ${path.b}`} from={from} to={to} path={path} hasText={!isDense && width > 560} />
-          );
-        })}
+        {lines.map(({ key, from, to, path }) => (
+          <Line key={key} from={from} to={to} path={path} hasText={!isDense && width > 560} />
+        ))}
         {positions.map((position) => (
-          <Site key={position.peer.id} position={position} isDense={isDense} />
+          <SiteMark key={position.site.id} position={position} isDense={isDense} />
         ))}
       </svg>
       <ul class="unseen" aria-label="Paths between the sites">
-        {shown.map((path) => (
-          <li
-            key={`${path.a} ${path.b}`}
-          >{`${nameOf(peers, path.a)} and ${nameOf(peers, path.b)}: ${textOf(path)}`}</li>
+        {lines.map(({ key, from, to, path }) => (
+          <li key={key}>{`${from.site.name} and ${to.site.name}: ${textOf(path)}`}</li>
         ))}
       </ul>
     </figure>
@@ -52,55 +55,51 @@ export function ClusterMap({ peers, paths }: { readonly peers: readonly Peer[]; 
 }
 
 function Line({ from, to, path, hasText }: { from: Position; to: Position; path: Path; hasText: boolean }) {
-  const isBusy = path.bitsPerSecond > 0;
-  const tone = path.state === "unreachable" ? "bad" : (path.loss ?? 0) > HIGH_LOSS ? "warn" : isBusy ? "busy" : "calm";
-  const thickness = isBusy ? Math.min(7, 1.5 + Math.log10(1 + path.bitsPerSecond / 10_000)) : 1.5;
+  const rate = totalRateOf(path);
+  const thickness = Math.min(7, 1.5 + Math.log10(1 + rate / 10_000));
   // Away from the middle, where all lines cross.
-  const [x, y] = [from.x * 0.6 + to.x * 0.4, from.y * 0.6 + to.y * 0.4];
+  const x = from.x * 0.6 + to.x * 0.4;
+  const y = from.y * 0.6 + to.y * 0.4;
   return (
-    <g class={`path ${tone}`}>
+    <g class={`path ${TONES[path.condition ?? "idle"]}`}>
       <line x1={from.x} y1={from.y} x2={to.x} y2={to.y} stroke-width={thickness}>
-        <title>{`${from.peer.name} – ${to.peer.name}: ${textOf(path)}`}</title>
+        <title>{`${from.site.name} – ${to.site.name}: ${textOf(path)}`}</title>
       </line>
-      {hasText && path.rttMs !== undefined && (
+      {hasText && path.rtt_ms !== undefined && path.condition !== "broken" && (
         <text x={x} y={y} text-anchor="middle" dominant-baseline="middle">
-          {isBusy ? `${millisText(path.rttMs)} · ${rateText(path.bitsPerSecond)}` : millisText(path.rttMs)}
+          {rate > 0 ? `${millisText(path.rtt_ms)} · ${rateText(rate)}` : millisText(path.rtt_ms)}
         </text>
       )}
     </g>
   );
 }
 
-function Site({ position: { peer, x, y, angle }, isDense }: { position: Position; isDense: boolean }) {
+function SiteMark({ position: { site, x, y, angle }, isDense }: { position: Position; isDense: boolean }) {
   const isRight = angle < 180;
   const turned = isDense
     ? { transform: `rotate(${isRight ? angle - 90 : angle + 90} ${x} ${y})`, x: x + (isRight ? 12 : -12), y: y + 4 }
     : { x, y: y + (angle > 90 && angle < 270 ? 30 : -18) };
   const anchor = isDense ? (isRight ? "start" : "end") : "middle";
   return (
-    <a
-      class={`site ${peerState(peer)}`}
-      href={`#/peers/${peer.id}`}
-      aria-label={`${peer.name}, ${peer.is_local ? "this peer" : peerState(peer)}`}
-    >
+    <a class={`site ${site.state}`} href={`#/peers/${site.id}`} aria-label={`${site.name}, ${site.state}`}>
       <circle cx={x} cy={y} r={isDense ? 5 : 9} />
       <text {...turned} text-anchor={anchor}>
-        {peer.name}
+        {site.name || site.id}
       </text>
     </a>
   );
 }
 
-function layOut(peers: readonly Peer[], width: number, height: number, isDense: boolean): Position[] {
+function layOut(sites: readonly Site[], width: number, height: number, isDense: boolean): Position[] {
   const margin = isDense ? LABEL_MARGIN : 60;
   const [radiusX, radiusY] = [Math.max(60, width / 2 - margin), Math.max(60, height / 2 - (isDense ? margin : 45))];
   const round = Math.min(radiusX, radiusY);
-  const positions = peers.map((peer, index) => {
+  const positions = sites.map((site, index) => {
     // Two sites are beside each other, and not above.
-    const angle = ((index / peers.length) * 360 + (peers.length === 2 ? 270 : 0)) % 360;
+    const angle = ((index / sites.length) * 360 + (sites.length === 2 ? 270 : 0)) % 360;
     const radians = ((angle - 90) / 180) * Math.PI;
     return {
-      peer,
+      site,
       angle,
       x: width / 2 + Math.cos(radians) * (isDense ? round : Math.min(radiusX, round * 1.9)),
       y: Math.sin(radians) * (isDense ? round : radiusY),
@@ -112,12 +111,16 @@ function layOut(peers: readonly Peer[], width: number, height: number, isDense: 
   return positions.map((position) => ({ ...position, y: position.y - middle + height / 2 }));
 }
 
-function textOf({ state, rttMs, loss, bitsPerSecond, flowsOpen }: Path): string {
+function textOf(path: Path): string {
+  const { state, condition, rtt_ms, loss, flows_open } = path;
+  if (condition === "broken") return condition;
+  const rate = totalRateOf(path);
   const parts = [
-    state,
-    ...(rttMs === undefined ? [] : [`${millisText(rttMs)} round trip`]),
+    condition ?? state,
+    ...(rtt_ms === undefined ? [] : [`${millisText(rtt_ms)} round trip`]),
     ...(loss === undefined ? [] : [`${lossText(loss)} retransmitted`]),
-    ...(flowsOpen === 0 && bitsPerSecond === 0 ? [] : [`${rateText(bitsPerSecond)}, ${flowsOpen} connections`]),
+    ...(rate === 0 ? [] : [rateText(rate)]),
+    ...(flows_open === 0 ? [] : [countText(flows_open, "connection")]),
   ];
   return parts.join(", ");
 }

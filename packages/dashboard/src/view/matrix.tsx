@@ -1,82 +1,97 @@
-/** The matrix of who reaches whom. */
-import { accessOf } from "@arctic/agent/client/portable";
-import { useMemo, useState } from "preact/hooks";
+/** Displays the agent's matrix of who reaches whom. */
+import type { AccessMatrix } from "@arctic/agent/client";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { type RequestError, request } from "../api/request.ts";
 import { countText } from "../parts/format.ts";
-import { Card, Field } from "../parts/parts.tsx";
-import { deviceCountOf, matching, type Party, partiesOf } from "../state/parties.ts";
-import { type Reach, reachBetween } from "../state/reach.ts";
+import { Card, Field, Refusal } from "../parts/parts.tsx";
 import type { State } from "../state/store.ts";
-import { useRefusals } from "../state/use-refusals.ts";
+
+type Party = AccessMatrix["rows"][number];
+type Filter = Readonly<Record<"from" | "to", string>>;
 
 /** With more columns, a cell is only a mark. */
 const DENSE_ABOVE = 8;
-/** More rows and columns would only slow the page down. The filters find the others. */
-const SHOWN = 120;
-/** The agent computes two plans for each cell that it is asked about. */
-const CHECKED = DENSE_ABOVE * DENSE_ABOVE;
+/** No event tells when a gateway's report changes, or when a device expires. */
+const ASK_EVERY_MS = 15_000;
+const TYPING_PAUSE_MS = 200;
 
 export function WhoReachesWhom({ state }: { readonly state: State }) {
-  const { networks, rules, devices, services } = state;
-  const [filter, setFilter] = useState({ from: "", to: "" });
-  // The devices' counters change all the time, and do not matter here.
-  const deviceVersions = devices.map(({ etag, is_expired }) => `${etag}${is_expired}`).join();
-  const access = useMemo(() => accessOf(networks, rules, devices), [networks, rules, deviceVersions]);
-  const { rows, columns } = useMemo(() => partiesOf(networks, access), [access]);
-  const reach = useMemo(() => reachBetween(access, services), [access, services]);
-  const matrix = useMemo(
-    () => <Matrix rows={matching(rows, filter.from)} columns={matching(columns, filter.to)} reach={reach} />,
-    [filter, reach],
-  );
+  const [filter, setFilter] = useState<Filter>({ from: "", to: "" });
+  const { matrix, refusal } = useMatrix(filter, state);
+  const table = useMemo(() => matrix && <Matrix matrix={matrix} />, [matrix]);
+  const isLarge = matrix !== undefined && Math.max(matrix.rows.length, matrix.columns.length) > DENSE_ABOVE;
+  // The fields stay once they are used, even if the filtered matrix is small.
+  const [wasFiltered, setFiltered] = useState(false);
   return (
     <Card title="Who reaches whom">
-      {Math.max(rows.length, columns.length) > DENSE_ABOVE && (
+      {(isLarge || wasFiltered) && (
         <div class="fields">
           {(["from", "to"] as const).map((side) => (
             <Field key={side} label={side === "from" ? "Clients in" : "Servers in"}>
               <input
                 type="search"
                 placeholder="Name, group or address"
-                onInput={({ currentTarget }) => setFilter({ ...filter, [side]: currentTarget.value })}
+                onInput={({ currentTarget }) => {
+                  setFiltered(true);
+                  setFilter({ ...filter, [side]: currentTarget.value });
+                }}
               />
             </Field>
           ))}
         </div>
       )}
-      {matrix}
+      <Refusal error={refusal} />
+      {table}
       <p class="hint">Clients in a row may open connections to servers in a column.</p>
     </Card>
   );
 }
 
-interface MatrixProps {
-  readonly rows: readonly Party[];
-  readonly columns: readonly Party[];
-  reach(from: Party, to: Party): Reach | undefined;
+interface Answer {
+  readonly matrix?: AccessMatrix;
+  readonly refusal?: RequestError;
 }
 
-const NO_CELLS = new Map<string, Reach>();
+/** Asks the agent while the page is visible, and at once after the records or the problems have changed. */
+function useMatrix(filter: Filter, { revision, overview }: State): Answer {
+  const [answer, setAnswer] = useState<Answer>({});
+  const query = new URLSearchParams(filter).toString();
+  useEffect(() => {
+    let isCurrent = true;
+    const ask = async () => {
+      const next = document.hidden ? undefined : await readMatrix(query);
+      if (!isCurrent) return;
+      if (next !== undefined) setAnswer(next);
+      timer = setTimeout(ask, ASK_EVERY_MS);
+    };
+    let timer = setTimeout(ask, filter.from + filter.to === "" ? 0 : TYPING_PAUSE_MS);
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+    };
+  }, [query, revision, overview.problems.map(({ code, subject }) => `${code} ${subject.id}`).join()]);
+  return answer;
+}
 
-function Matrix({ rows, columns, reach }: MatrixProps) {
-  const reachByKey = useMemo(() => {
-    const pairs = rows.slice(0, SHOWN).flatMap((from) => columns.slice(0, SHOWN).map((to) => [from, to] as const));
-    return new Map(
-      pairs.flatMap(([from, to]) => {
-        const found = reach(from, to);
-        return found === undefined ? [] : [[`${from.name} ${to.name}`, found] as const];
-      }),
-    );
-  }, [rows, columns, reach]);
-  const isChecked = reachByKey.size <= CHECKED;
-  const refusals = useRefusals(isChecked ? reachByKey : NO_CELLS);
+function readMatrix(query: string): Promise<Answer> {
+  return request<AccessMatrix>("GET", `/v1/access/matrix?${query}`).then(
+    (matrix) => ({ matrix }),
+    (refusal: RequestError) => ({ refusal }),
+  );
+}
+
+function Matrix({ matrix }: { readonly matrix: AccessMatrix }) {
+  const { rows, columns, cells } = matrix;
+  const cellByKey = useMemo(() => new Map(cells.map((cell) => [`${cell.from} ${cell.to}`, cell])), [cells]);
   const [chosen, choose] = useState<readonly [from: string, to: string]>();
   const explanationOf = (from: string, to: string): string => {
-    const found = reachByKey.get(`${from} ${to}`);
-    if (found === undefined) return `${from} to ${to}: no rule or service allows it`;
-    return refusals.get(`${from} ${to}`) ?? `${from} to ${to}: ${found.text}, by ${found.rules.join(", ")}`;
+    const cell = cellByKey.get(`${from} ${to}`);
+    if (cell === undefined) return `${from} to ${to}: no rule or service allows it`;
+    const causes = [...cell.rules, ...cell.services.map((name) => `the service ${name}`)];
+    return cell.refusal ?? `${from} to ${to}: ${cell.text}, by ${causes.join(", ")}`;
   };
   if (rows.length === 0 || columns.length === 0) return <p class="empty">Nothing matches.</p>;
   const isDense = columns.length > DENSE_ABOVE;
-  const shownColumns = columns.slice(0, SHOWN);
   return (
     <>
       <div class="scroll">
@@ -85,7 +100,7 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
           <thead>
             <tr>
               <td>{isDense ? "" : "from ↓ to →"}</td>
-              {shownColumns.map((party) => (
+              {columns.map((party) => (
                 <th key={party.name} scope="col">
                   <span>{party.name}</span>
                   {!isDense && <Kind party={party} />}
@@ -94,24 +109,23 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
             </tr>
           </thead>
           <tbody>
-            {rows.slice(0, SHOWN).map((row) => (
+            {rows.map((row) => (
               <tr key={row.name}>
                 <th scope="row">
                   {row.name}
                   {!isDense && <Kind party={row} />}
                 </th>
-                {shownColumns.map(({ name: to }) => {
+                {columns.map(({ name: to }) => {
                   const from = row.name;
+                  const cell = cellByKey.get(`${from} ${to}`);
                   // Rules also apply between the devices of one group.
-                  const isOneSite = from === to && deviceCountOf(row) < 2;
-                  const found = reachByKey.get(`${from} ${to}`);
-                  if (isOneSite || (isDense && found === undefined)) return <td key={to} />;
-                  const tone = refusals.has(`${from} ${to}`) ? "refused" : found && (found.isWhole ? "whole" : "part");
+                  const isOneSite = from === to && row.device_count < 2;
+                  if (cell === undefined && (isOneSite || isDense)) return <td key={to} />;
                   return (
-                    <td key={to} class={tone} title={explanationOf(from, to)}>
+                    <td key={to} class={cell?.state} title={explanationOf(from, to)}>
                       {!isDense && (
                         <button type="button" onClick={() => choose([from, to])}>
-                          {found?.text ?? "–"}
+                          {cell?.text ?? "–"}
                         </button>
                       )}
                     </td>
@@ -123,12 +137,14 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
         </table>
       </div>
       <p aria-live="polite">{chosen && explanationOf(...chosen)}</p>
-      {refusals.size > 0 && <p class="hint">The gateways refuse what is struck out. Click a cell to see why.</p>}
-      {!isChecked && <p class="hint">These are the rules. Filter the rows to see what the gateways refuse.</p>}
+      {cells.some(({ state }) => state === "refused") && (
+        <p class="hint">The gateways refuse what is struck out. Click a cell to see why.</p>
+      )}
+      {!matrix.is_checked && <p class="hint">These are the rules. Filter the rows to see what the gateways refuse.</p>}
+      {matrix.is_truncated && <p class="hint">Some rows or columns are left out. The filters find them.</p>}
       {isDense && (
         <p class="matrix-key">
           <span class="whole">everything</span> <span class="part">some ports or hosts</span>
-          {Math.max(rows.length, columns.length) > SHOWN && `Only the first ${SHOWN} rows and columns are shown. `}
           Filter the servers to see the ports.
         </p>
       )}
@@ -139,5 +155,5 @@ function Matrix({ rows, columns, reach }: MatrixProps) {
 /** Tells a group and a device from a network. */
 function Kind({ party }: { readonly party: Party }) {
   if (party.kind === "network") return null;
-  return <small> {party.kind === "group" ? countText(deviceCountOf(party), "device") : "device"}</small>;
+  return <small> {party.kind === "group" ? countText(party.device_count, "device") : "device"}</small>;
 }

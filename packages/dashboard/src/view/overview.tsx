@@ -1,27 +1,28 @@
+import type { Overview as AgentOverview } from "@arctic/agent/client";
 import { countText, rateText } from "../parts/format.ts";
 import { Card, StateBadge } from "../parts/parts.tsx";
-import { isFaulty, pathsBetween, problemsIn } from "../state/findings.ts";
+import { pathsIn, totalRateOf } from "../state/paths.ts";
 import type { State } from "../state/store.ts";
 import { ClusterMap } from "./map.tsx";
 
 const SHOWN_PROBLEMS = 8;
 
 export function Overview({ state }: { readonly state: State }) {
-  const { peers, services, networks, rules, license } = state;
-  const paths = pathsBetween(state);
-  const problems = problemsIn(state);
-  const down = peers.filter(({ is_down }) => is_down === true).length;
-  const faulty = services.filter(isFaulty).length;
-  const rate = paths.reduce((total, path) => total + path.bitsPerSecond, 0);
-  const flows = paths.reduce((total, path) => total + path.flowsOpen, 0);
+  const { rules, license, overview } = state;
+  const { problems, sites, networks, services } = overview;
+  const paths = pathsIn(state);
+  const down = sites.filter((site) => site.state === "down").length;
+  const faulty = services.filter((service) => service.state === "inactive" || service.state === "degraded").length;
+  const rate = paths.reduce((total, path) => total + totalRateOf(path), 0);
+  const flows = paths.reduce((total, path) => total + path.flows_open, 0);
   return (
     <>
       <h1 class="unseen">Overview</h1>
       <ul class="tiles">
         <Tile
           href="#/peers"
-          name={peers.length === 1 ? "peer" : "peers"}
-          value={peers.length}
+          name={sites.length === 1 ? "peer" : "peers"}
+          value={sites.length}
           note={down === 0 ? "all up" : `${down} down`}
           isBad={down > 0}
         />
@@ -66,8 +67,8 @@ export function Overview({ state }: { readonly state: State }) {
         ) : (
           <ul class="problems">
             {problems.slice(0, SHOWN_PROBLEMS).map((problem) => (
-              <li key={`${problem.href} ${problem.text}`} class={problem.severity}>
-                <a href={problem.href}>{problem.subject.name || "cluster"}</a>
+              <li key={`${problem.subject.id} ${problem.text}`} class={problem.severity}>
+                <a href={pageOf(problem.subject)}>{problem.subject.name || "cluster"}</a>
                 <span>{problem.text}</span>
               </li>
             ))}
@@ -78,10 +79,23 @@ export function Overview({ state }: { readonly state: State }) {
         )}
       </Card>
       <Card title="Sites">
-        <ClusterMap peers={peers} paths={paths} />
+        <ClusterMap sites={sites} paths={paths} />
       </Card>
     </>
   );
+}
+
+/** The page that shows more about the subject of a problem. */
+function pageOf({ type, id }: AgentOverview["problems"][number]["subject"]): string {
+  const pageByType = {
+    cluster: "#/peers",
+    peer: `#/peers/${id}`,
+    service: `#/services/${id}`,
+    device: "#/devices",
+    network: "#/access",
+    rule: "#/access",
+  };
+  return pageByType[type];
 }
 
 function Tile(props: { href: string; name: string; value: string | number; note: string; isBad?: boolean }) {

@@ -3,8 +3,8 @@ import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { LinkHistoryCard } from "../links/history-card.tsx";
 import { bytesText, lossText, millisText, rateText } from "../parts/format.ts";
-import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
-import { nameOf, peerState, rateOf } from "../state/findings.ts";
+import { Card, DescriptionList, PeerBadge, Refusal, StateBadge, Table } from "../parts/parts.tsx";
+import { nameOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
 import { ServiceTable } from "./services.tsx";
 
@@ -17,35 +17,35 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
       <div class="page-head">
         <h1>{peer.name}</h1>
       </div>
-      <Card title="State" side={<StateBadge state={peerState(peer)} />}>
+      <Card title="State" side={<PeerBadge peer={peer} site={state.overview.sites.find(({ id }) => id === peer.id)} />}>
         {peer.description !== "" && <p>{peer.description}</p>}
         <DescriptionList
           rows={[
             ["Addresses", peer.addresses.join(", ")],
-            ["Networks", reported?.report.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
+            ["Networks", reported?.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
             ["Agent", peer.is_follower ? "none: it embeds core, and follows the cluster" : peer.agent_version],
             ["Last seen", peer.is_down === true && peer.last_seen_at && new Date(peer.last_seen_at).toLocaleString()],
             ["Data plane", !peer.has_dataplane && "none, so it carries no traffic"],
             ["Id", <code>{peer.id}</code>],
           ]}
         />
-        {reported !== undefined && <Checks checks={reported.report.checks} />}
+        {reported !== undefined && <Checks checks={reported.checks} />}
         {peer.is_down !== true && !peer.is_follower && <HostCheck peer={peer} />}
       </Card>
-      <Uplinks uplinks={reported?.report.uplinks} />
-      {reported !== undefined && reported.report.links.length > 0 && (
+      <Uplinks uplinks={reported?.uplinks} />
+      {reported !== undefined && reported.links.length > 0 && (
         <Card title="Links">
           <Table
             caption={`Links of ${peer.name}`}
-            rows={reported.report.links}
+            rows={reported.links}
             keyOf={({ peer_id }) => peer_id}
             columns={[
               { head: "Peer", cell: ({ peer_id }) => <a href={`#/peers/${peer_id}`}>{nameOf(peers, peer_id)}</a> },
-              { head: "State", cell: (link) => <StateBadge state={link.state} /> },
+              { head: "State", cell: (link) => <StateBadge state={link.condition ?? link.state} /> },
               { head: "Round trip", cell: ({ rtt_ms }) => millisText(rtt_ms), isNumber: true },
               { head: "Retransmitted", cell: ({ loss }) => lossText(loss), isNumber: true, isExtra: true },
-              { head: "Sends", cell: (link) => rateText(rateOf(reported, link).sent), isNumber: true },
-              { head: "Receives", cell: (link) => rateText(rateOf(reported, link).received), isNumber: true },
+              { head: "Sends", cell: (link) => rateText(link.rate_sent_bps), isNumber: true },
+              { head: "Receives", cell: (link) => rateText(link.rate_received_bps), isNumber: true },
               { head: "Connections", cell: ({ flows_open }) => flows_open, isNumber: true, isExtra: true },
             ]}
           />

@@ -1,16 +1,12 @@
-import type { Peer } from "@arctic/agent/client";
 import { OpenTickets } from "../edit/tickets.tsx";
 import { millisText } from "../parts/format.ts";
-import { StateBadge, Table } from "../parts/parts.tsx";
-import { peerState } from "../state/findings.ts";
+import { PeerBadge, Table } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
-import type { ReportPair, State } from "../state/store.ts";
+import type { State } from "../state/store.ts";
 
 export function Peers({ state }: { readonly state: State }) {
-  const { peers, services, reportByPeer } = state;
-  const own = [...reportByPeer.values()].find(({ report }) =>
-    peers.some(({ id, is_local }) => is_local && id === report.peer_id),
-  );
+  const { peers, services, overview } = state;
+  const siteById = new Map(overview.sites.map((site) => [site.id, site]));
   return (
     <>
       <div class="page-head">
@@ -27,12 +23,14 @@ export function Peers({ state }: { readonly state: State }) {
         keyOf={({ id }) => id}
         columns={[
           { head: "Name", cell: ({ id, name }) => <a href={`#/peers/${id}`}>{name}</a> },
-          { head: "State", cell: (peer) => <StateBadge state={peerState(peer)} /> },
-          { head: "Round trip", cell: (peer) => roundTrip(peer, own), isNumber: true },
+          { head: "State", cell: (peer) => <PeerBadge peer={peer} site={siteById.get(peer.id)} /> },
+          { head: "Line", cell: ({ id }) => siteById.get(id)?.line },
+          { head: "Round trip", cell: ({ id }) => millisText(siteById.get(id)?.rtt_ms), isNumber: true },
           {
             head: "Services",
             cell: ({ id }) => services.filter((one) => one.source_peer_id === id || one.target_peer_id === id).length,
             isNumber: true,
+            isExtra: true,
           },
           {
             head: "LANs",
@@ -47,10 +45,4 @@ export function Peers({ state }: { readonly state: State }) {
       <OpenTickets state={state} />
     </>
   );
-}
-
-function roundTrip({ id, is_local, is_down }: Peer, own: ReportPair | undefined): string {
-  if (is_local) return "this peer";
-  if (is_down === true) return millisText(undefined);
-  return millisText(own?.report.links.find(({ peer_id }) => peer_id === id)?.rtt_ms);
 }

@@ -109,7 +109,7 @@ async function traced(
   const asked = { source, destination, port, protocol } as TraceRequest;
   const networks = peers.map((peer) => ({
     peer,
-    cidrs: reportByPeer.get(peer.id)?.report.networks.map(({ cidr }) => cidr) ?? [],
+    cidrs: reportByPeer.get(peer.id)?.networks.map(({ cidr }) => cidr) ?? [],
   }));
   const entry =
     peers.find(({ id }) => id === typed("entry")) ??

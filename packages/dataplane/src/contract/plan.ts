@@ -252,6 +252,7 @@ export const observationSchema = z.strictObject({
   peers: z.array(
     z.strictObject({
       peer_id: peerId,
+      /** Whichever side opens flows on them. */
       links_open: count,
       /** Of the open links, as the kernel measured them. Absent on the side that does not dial. */
       path: z.strictObject({ rtt_ms: z.number().min(0), segments_sent: count, segments_resent: count }).optional(),

@@ -142,6 +142,8 @@ export interface PegasusCounters {
     /** Segments that the open links have sent, and how many of them again. */
     readonly path?: { readonly roundTripMs: number; readonly sent: number; readonly resent: number };
   }[];
+  /** The links on which other peers open flows to this host. Each worker has its own entry for a peer. */
+  readonly servedLinks?: readonly { readonly peerId: string; readonly open: number; readonly relayId?: string }[];
   /** The most flows that all workers together can hold. Each flow needs a file descriptor. */
   readonly flowsAtMost?: number;
   /** The clients that have most recently exceeded their share of a worker. */

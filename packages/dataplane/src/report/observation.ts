@@ -15,9 +15,10 @@ export function observationFrom(
   now: number,
   conflicts: readonly Finding[] = [],
 ): Observation {
-  const counters = pegasus.type === "running" ? pegasus.counters : { services: [], links: [] };
+  const counters: PegasusCounters = pegasus.type === "running" ? pegasus.counters : { services: [], links: [] };
   const flowsById = new Map(counters.services.map((entry) => [entry.serviceId, entry]));
   const linksByPeer = new Map(counters.links.map((link) => [link.peerId, link]));
+  const servedByPeer = Map.groupBy(counters.servedLinks ?? [], ({ peerId }) => peerId);
   const stateOf = serviceStates({ plan, kernel, pegasus, now, conflicts });
   return {
     observed_at: new Date(now).toISOString(),
@@ -26,7 +27,7 @@ export function observationFrom(
       serviceObservation(service, kernel, flowsById.get(service.service_id), stateOf(service)),
     ),
     peers: plan.peers.map(({ peer_id, tunnel }) =>
-      peerObservation(peer_id, linksByPeer.get(peer_id), tunnel && kernel.tunnelPeers.get(tunnel.public_key)),
+      peerObservation(peer_id, linksByPeer.get(peer_id), servedByPeer.get(peer_id) ?? [], tunnel && kernel.tunnelPeers.get(tunnel.public_key)),
     ),
   };
 }
@@ -39,13 +40,14 @@ export function noObservation(now: number): Observation {
 function peerObservation(
   peerId: string,
   links: PegasusCounters["links"][number] | undefined,
+  served: NonNullable<PegasusCounters["servedLinks"]>,
   tunnel: TunnelPeerStatus | undefined,
 ): Observation["peers"][number] {
   const path = links?.path;
   return {
     peer_id: peerId,
-    links_open: links?.open ?? 0,
-    relay_id: links?.relayId,
+    links_open: served.reduce((sum, { open }) => sum + open, links?.open ?? 0),
+    relay_id: links?.relayId ?? served.find(({ relayId }) => relayId !== undefined)?.relayId,
     path: path && { rtt_ms: path.roundTripMs, segments_sent: path.sent, segments_resent: path.resent },
     tunnel: tunnel && {
       handshake_at: tunnel.handshakeAt === undefined ? undefined : new Date(tunnel.handshakeAt).toISOString(),

@@ -151,9 +151,12 @@ describe("two hosts that cannot dial each other", () => {
     expect(links?.relayId).toBe(relay.peer.peerId);
     const bytes = Buffer.alloc(3_000_000, "relayed");
     expect((await flow.ask(bytes)).equals(bytes)).toBe(true);
+    const pathAtExit = () => exit.workers[0]?.servedCounts.map(({ peerId, relayId }) => [peerId, relayId]);
+    expect(pathAtExit()).toEqual([[entry.peer.peerId, relay.peer.peerId]]);
 
     entry.apply(planOf({ services: [service("entry", exit.peer)], peers: [exit.peer, ...known] }));
     await expect.poll(() => links?.relayId, { timeout: 20_000 }).toBeUndefined();
+    await expect.poll(pathAtExit, { timeout: 60_000 }).toEqual([[entry.peer.peerId, undefined]]);
     expect((await flow.ask(bytes)).equals(bytes)).toBe(true);
     expect(flow.resets).toEqual([]);
   });

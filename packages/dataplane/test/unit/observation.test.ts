@@ -77,6 +77,17 @@ test("a service is active if all its parts are in the kernel, and the report con
   });
 });
 
+test("links that the peer has opened count for the path, but do not replace an entry's own link", () => {
+  const servedLinks = [
+    { peerId: PEER_B, open: 2 },
+    { peerId: PEER_B, open: 1, relayId: "peer_R" },
+  ];
+  const links = [{ peerId: PEER_B, open: 0, lastError: "refused" }];
+  const pegasus: PegasusReport = { type: "running", counters: { services: [], links, servedLinks } };
+  expect(observationFrom(PLAN, kernel(), pegasus, NOW).peers).toMatchObject([{ links_open: 3, relay_id: "peer_R" }]);
+  expect(stateOf(kernel(), pegasus)).toContain("no link to");
+});
+
 test("a service that is carried slowly is active and says why", () => {
   const slow = [{ code: "no_bbr", severity: "warning", text: "this kernel has no BBR" }] as const;
   expect(observationFrom(PLAN, kernel(), running(), NOW, slow).services[0]).toMatchObject({

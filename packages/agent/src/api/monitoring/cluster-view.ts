@@ -8,16 +8,24 @@ import { allPeers } from "../resources/peers.ts";
 import { liveServices, serviceStates } from "../resources/service-records.ts";
 import { serviceFrom } from "../resources/services.ts";
 
-/** The whole cluster as this peer sees it: the input of `problemsOf`. */
+/** The lists that the API would return to an administrator now. Every list of problems that the agent reports starts here. */
 export function clusterViewOf(peer: LocalPeer, context: Pick<ApiContext, "tickets" | "clock">): ClusterView {
   const scene = sceneOf(peer, context);
   const stateOf = serviceStates(peer);
+  const now = context.clock.now();
+  const { networks, rules, devices } = peer.policy;
   return {
     peers: allPeers(peer),
-    networks: peer.policy.networks.map((network) => networkFrom(scene, network)),
-    rules: peer.policy.rules.map((rule) => ruleFrom(scene, rule)),
-    services: liveServices(peer).map((record) => serviceFrom(peer, record, stateOf)),
-    devices: peer.policy.devices.map((device) => deviceFrom(peer, device, context.clock.now())),
+    networks: networks.toSorted(byName).map((network) => networkFrom(scene, network)),
+    rules: rules.map((rule) => ruleFrom(scene, rule)),
+    services: liveServices(peer)
+      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+      .map((record) => serviceFrom(peer, record, stateOf)),
+    devices: devices.toSorted(byName).map((device) => deviceFrom(peer, device, now)),
     access: accessStatusOf(peer),
   };
+}
+
+function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : 1;
 }

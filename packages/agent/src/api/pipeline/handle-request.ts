@@ -10,6 +10,7 @@ import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { monitoringHandlers } from "../monitoring/handlers.ts";
+import { overviewHandlers } from "../monitoring/overview.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
@@ -69,6 +70,7 @@ const HANDLERS: Handlers = {
   ...traceHandlers,
   ...credentialHandlers,
   ...sharedClientHandlers,
+  ...overviewHandlers,
   ...reportHandlers,
   ...dashboardHandlers,
   ...historyHandlers,

@@ -6,13 +6,8 @@ import { describedAs } from "../../metrics/meters.ts";
 import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { problemsOf } from "../../problems/cluster-problems.ts";
-import { accessStatusOf } from "../policy/approvals.ts";
-import { deviceFrom } from "../policy/devices.ts";
-import { networkFrom, ruleFrom, sceneOf } from "../policy/networks.ts";
+import { clusterViewOf } from "../monitoring/cluster-view.ts";
 import type { ApiContext } from "../resources/context.ts";
-import { allPeers } from "../resources/peers.ts";
-import { liveServices, serviceStates } from "../resources/service-records.ts";
-import { serviceFrom } from "../resources/services.ts";
 
 /** The metrics as Prometheus text: counters that the agent keeps while it runs, and values that are read now. */
 export async function metricsText(context: ApiContext): Promise<string> {
@@ -145,15 +140,7 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
 }
 
 function measureProblems(context: ApiContext, peer: LocalPeer, { gauge }: Readings): void {
-  const [scene, stateOf] = [sceneOf(peer, context), serviceStates(peer)];
-  const problems = problemsOf({
-    peers: allPeers(peer),
-    networks: peer.policy.networks.map((network) => networkFrom(scene, network)),
-    rules: peer.policy.rules.map((rule) => ruleFrom(scene, rule)),
-    services: liveServices(peer).map((record) => serviceFrom(peer, record, stateOf)),
-    devices: peer.policy.devices.map((device) => deviceFrom(peer, device, context.clock.now())),
-    access: accessStatusOf(peer),
-  });
+  const problems = problemsOf(clusterViewOf(peer, context));
   const counts = gauge("problems");
   for (const { code, severity, subject } of problems)
     counts.inc({ code, severity, subject_type: subject.type, subject: subject.name });

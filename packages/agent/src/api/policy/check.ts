@@ -46,15 +46,25 @@ function withDevices(verdict: Followed, devices: DeviceEnds | undefined): Access
 }
 
 export function checkTraffic(peer: LocalPeer, traffic: Traffic): Followed {
+  return followConnection(traffic, topologyOf(peer));
+}
+
+/** Returns a function that decides many connections, and computes the plan of each gateway only once. */
+export function connectionChecker(peer: LocalPeer): (query: Call<"checkAccess">["query"]) => Followed {
+  const topology = topologyOf(peer);
+  return (query) => followConnection(trafficFrom(query), topology);
+}
+
+function topologyOf(peer: LocalPeer): Parameters<typeof followConnection>[1] {
   const hopById = new Map<PeerId, Hop>();
   const down = peer.otherMembers().filter(isDown);
-  return followConnection(traffic, {
+  return {
     access: peer.policy.access,
     gateways: gatewaysIn(peer.planSource()),
     serviceSources: liveServices(peer).map(({ owner }) => owner as PeerId),
     hopAt: (id) => hopById.get(id) ?? (hopById.set(id, hopAt(peer, id)).get(id) as Hop),
     isDown: (id) => down.some(({ peerId }) => peerId === id),
-  });
+  };
 }
 
 function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {

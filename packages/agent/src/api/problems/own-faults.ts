@@ -137,7 +137,7 @@ export function lossTo({ dataplane }: LocalPeer, id: PeerId): number | undefined
   return repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
 }
 
-function lossyLines(peer: LocalPeer): Fault[] {
+export function lossyLines(peer: LocalPeer): Fault[] {
   return peer.otherMembers().flatMap(({ peerId: peer_id }) => {
     const segments = peer.dataplane.linkTo(peer_id)?.path?.segments_sent ?? 0;
     const isMeasured = segments >= LEAST_SEGMENTS || peer.dataplane.repairTo(peer_id)?.is_repairing === true;

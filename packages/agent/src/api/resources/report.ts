@@ -1,13 +1,14 @@
 import type { Report } from "@arctic/client/schema";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
-import type { DataplaneClient, ServiceObservation } from "@arctic/dataplane";
+import type { DataplaneClient } from "@arctic/dataplane";
 import { messageOf } from "../../host/log.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { interfaceNetworks } from "../../network/own-addresses.ts";
 import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
-import { lossTo, ownFaults } from "../problems/own-faults.ts";
+import { lossTo, lossyLines, ownFaults } from "../problems/own-faults.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
@@ -67,33 +68,25 @@ export async function askDataplane<T>(
   }
 }
 
-/** The services between this peer and each other one, summed. */
-function linksOf(peer: LocalPeer): Report["links"] {
-  const trafficByPeer = new Map<string, { bytes_sent: number; bytes_received: number; flows_open: number }>();
-  for (const { service_id, peer_id: other } of peer.dataplane.planned) {
-    const seen = peer.dataplane.observationOf(service_id);
-    if (seen === undefined) continue;
-    const sum = trafficByPeer.get(other) ?? { bytes_sent: 0, bytes_received: 0, flows_open: 0 };
-    const [sent, received] = bytesOf(seen);
-    trafficByPeer.set(other, {
-      bytes_sent: sum.bytes_sent + sent,
-      bytes_received: sum.bytes_received + received,
-      flows_open: sum.flows_open + seen.pegasus.flows_open,
-    });
-  }
-  const members = peer.otherMembers();
-  return members.map((view) => ({
+/** The path to each other member, with the traffic of all services on it. */
+export function linksOf(peer: LocalPeer): Report["links"] {
+  const lossy = new Set(lossyLines(peer).map(({ facts }) => facts.peer_id));
+  return peer.otherMembers().map((view) => ({
     peer_id: view.peerId,
     state: stateOfPeer(view),
     ...pathTo(peer, view),
-    ...(trafficByPeer.get(view.peerId) ?? { bytes_sent: 0, bytes_received: 0, flows_open: 0 }),
+    ...peer.dataplane.trafficTo(view.peerId),
+    condition: conditionOf(peer, view, lossy.has(view.peerId)),
   }));
 }
 
-/** Bytes that this host sent to the other end, and those that it received. */
-function bytesOf({ role, pegasus, tempest }: ServiceObservation): [sent: number, received: number] {
-  const [inward, outward] = [pegasus.bytes_in + tempest.bytes_in, pegasus.bytes_out + tempest.bytes_out];
-  return role === "entry" ? [inward, outward] : [outward, inward];
+/** Traffic proves that a path works, even if the agents have no link or one of them is down. */
+function conditionOf({ dataplane }: LocalPeer, view: PeerView, isLossy: boolean): Report["links"][number]["condition"] {
+  const { rate_sent_bps, rate_received_bps } = dataplane.trafficTo(view.peerId);
+  const isUnreached = view.reachability === "unreachable" && dataplane.pathTo(view.peerId).path === undefined;
+  if (rate_received_bps === 0 && (isDown(view) || isUnreached)) return "broken";
+  if (isLossy) return "lossy";
+  return rate_sent_bps + rate_received_bps > 0 ? "busy" : "idle";
 }
 
 /** Prefers the kernel's measurement of the data plane's links to the round trip of gossip. */

@@ -1,7 +1,7 @@
-import { accessOf } from "@arctic/agent/client/portable";
+import { accessOf, networkState } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
-import { gatewaysText, networkState, problemText, rulesTable } from "../../access/view.ts";
+import { gatewaysText, problemText, rulesTable } from "../../access/view.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { fields } from "../../view/table.ts";
 
@@ -29,7 +29,7 @@ export default class NetworksGet extends ClusterCommand {
         ["gateways", gatewaysText(network, peers)],
         ["groups", network.groups.join(",")],
         ["masquerade", network.masquerade ? "yes" : "no"],
-        ["state", networkState(network).replace("unknown", "no rule leads there")],
+        ["state", networkState(network, peers).replace("unknown", "no rule leads there")],
         ["problem", problemText(network)],
         ["changed", `${network.changed_at} by ${network.changed_by}`],
       ]);

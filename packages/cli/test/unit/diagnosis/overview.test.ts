@@ -1,11 +1,11 @@
 import type { Report } from "@arctic/agent/client";
+import { overviewOf } from "@arctic/agent/client/portable";
 import { expect, test } from "vitest";
-import { type Answers, overviewOf } from "../../../src/diagnosis/overview.ts";
 import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 
-const report = { name: "alpha", checks: [], links: [] } as unknown as Report;
+const report = { name: "alpha", links: [] };
 const alpha = samplePeer("alpha", { is_local: true });
-const overview = (more: Partial<Answers>) =>
+const overview = (more: Partial<Parameters<typeof overviewOf>[0]>) =>
   overviewOf({ report, peers: [alpha], services: [], networks: [], rules: [], ...more });
 
 test("a dead site is one problem, however many services it has, and comes before warnings", () => {
@@ -27,6 +27,19 @@ test("a dead site is one problem, however many services it has, and comes before
 test("a site that only others reach is up, and no problem", () => {
   const { problems, sites } = overview({ peers: [alpha, samplePeer("beta", { state: "unreachable" })] });
   expect([problems, sites[1]]).toMatchObject([[], { state: "up", line: "none from here" }]);
+});
+
+test.each<[string, Partial<Report["links"][number]>, string]>([
+  ["datagrams in one direction", { condition: "busy", bytes_received: 9 }, "in use"],
+  ["an idle connection", { condition: "idle", flows_open: 1 }, "in use"],
+  ["traffic that has ended", { condition: "idle", bytes_sent: 9 }, "unused"],
+  ["a connection at an old agent", { flows_open: 1 }, "in use"],
+  ["traffic of unknown age at an old agent", { bytes_sent: 9 }, "unknown"],
+  ["no traffic at an old agent", {}, "unused"],
+])("a path without a known link and with %s", (_, traffic, line) => {
+  const beta = samplePeer("beta");
+  const link = { peer_id: beta.id, state: beta.state, bytes_sent: 0, bytes_received: 0, flows_open: 0, ...traffic };
+  expect(overview({ peers: [alpha, beta], report: { name: "alpha", links: [link] } }).sites[1]).toMatchObject({ line });
 });
 
 test("a site that reaches no other one suspects its own line", () => {

@@ -39,6 +39,11 @@ export const workerCountsSchema = z.object({
       }),
     )
     .readonly(),
+  /** Absent in the counts of a 0.4 worker. */
+  servedLinks: z
+    .array(z.object({ peerId: z.string(), open: count, relayId: text.exactOptional() }))
+    .readonly()
+    .exactOptional(),
   unmatched: z.object({ flows: count, last: lastSchema.exactOptional() }),
   /** Absent in the counts of a 0.4 worker. */
   excessClients: z

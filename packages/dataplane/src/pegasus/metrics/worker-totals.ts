@@ -32,6 +32,7 @@ export function totalOf(workers: readonly WorkerTotals[]): PegasusCounters {
       ...(lastRefusal === undefined ? {} : { lastRefusal: lastRefusal.text }),
     })),
     links,
+    servedLinks: workers.flatMap(({ latest }) => latest.servedLinks ?? []),
     excessClients: workers.flatMap(({ latest }) => latest.excessClients ?? []),
     unmatched: { flows: unmatched.flows, ...(unmatched.last === undefined ? {} : { last: unmatched.last.text }) },
   };

@@ -140,6 +140,18 @@ export class PeerNetwork {
     return [...counts, ...others];
   }
 
+  /** An accepted link does not name its relay. So relayed links are left out unless only one relay can be the source. */
+  get servedCounts(): NonNullable<PegasusCounters["servedLinks"]> {
+    const linksByFingerprint = Map.groupBy(this.#served.linksInUse, ({ fingerprint }) => fingerprint ?? "");
+    return [...linksByFingerprint].flatMap(([fingerprint, links]) => {
+      const peerId = this.#peersByFingerprint.get(fingerprint)?.peerId;
+      if (peerId === undefined) return [];
+      if (!links.some(({ isRelayed }) => isRelayed)) return { peerId, open: links.length };
+      const [relayId, another] = [...this.#relayClients.keys()].filter((id) => id !== peerId);
+      return relayId === undefined || another !== undefined ? [] : { peerId, open: links.length, relayId };
+    });
+  }
+
   apply(plan: PegasusPlan): void {
     const isGone = (old: PegasusUplink) => plan.uplinks?.some(({ name }) => name === old.name) === false;
     for (const { addresses } of this.#plan.uplinks?.filter(isGone) ?? []) this.#served.closeLine(addresses);

@@ -71,6 +71,11 @@ export class ServedLinks {
     return this.#links;
   }
 
+  /** The links that belong to a session. The others are offers that the peer has not taken. */
+  get linksInUse(): PeerLink[] {
+    return [...this.#links].filter((link) => this.#sessionByLink.has(link));
+  }
+
   /** Closes the sessions and links of peers that have left the plan. */
   dropRemovedPeers(): void {
     const isKnown = (fingerprint = "") => this.#options.isKnown(fingerprint);

@@ -141,6 +141,7 @@ export class DataPath {
     return {
       services: this.#metrics.services,
       links: (withLinks ? this.#network?.counts : undefined) ?? [],
+      servedLinks: (withLinks ? this.#network?.servedCounts : undefined) ?? [],
       unmatched: this.#metrics.unmatched,
       excessClients: this.#shares.excessClients,
     };

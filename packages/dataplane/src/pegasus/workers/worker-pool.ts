@@ -248,8 +248,8 @@ export class WorkerPool {
         const { worker } = slot;
         const counts = await worker?.count(withLinks);
         if (counts === undefined || slot.worker !== worker) return;
-        const { links } = withLinks ? counts : slot.totals.latest;
-        slot.totals = { ...slot.totals, latest: { ...counts, links } };
+        const { links, servedLinks = [] } = withLinks ? counts : slot.totals.latest;
+        slot.totals = { ...slot.totals, latest: { ...counts, links, servedLinks } };
       }),
     );
   }

@@ -1,4 +1,5 @@
-import type { Service } from "@arctic/agent/client";
+/** Finds the rules and services that lead from one row of the access matrix to one column. Pure. */
+import type { Service } from "@arctic/client/schema";
 import {
   type Access,
   formatPorts,
@@ -15,20 +16,21 @@ import {
 import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
 import type { Party } from "./parties.ts";
 
-/** What rules and services name from one party to another. Only the agent's `checkAccess` says whether the gateways carry it. */
+/** What rules and services name from one party to another. Only `checkAccess` says whether the gateways carry it. */
 export interface Reach {
   /** Whether every host may reach every port of every host. */
   readonly isWhole: boolean;
   readonly text: string;
-  /** The rules and services that allow it. */
-  readonly rules: readonly string[];
+  /** The names of the rules and services that allow it. */
+  readonly rules: string[];
+  readonly services: string[];
   /** Connections that the rules name, as queries of `checkAccess`. They differ in their hosts, because one may be a gateway. */
   samples(): Sample[];
 }
 
 export type Sample = Readonly<Record<"source" | "destination" | "port", string>>;
 
-/** Returns a lookup for two parties. Pure. */
+/** Returns a lookup for two parties. */
 export function reachBetween(
   access: Access,
   services: readonly Service[],
@@ -42,7 +44,7 @@ export function reachBetween(
     const served = byServices(servicesByEntry, from.members, to.members);
     if (ruled === undefined || served === undefined || served.isWhole) return served ?? ruled;
     const samples = () => [...ruled.samples(), ...served.samples()];
-    return { ...ruled, text: `${ruled.text}; ${served.text}`, rules: [...ruled.rules, ...served.rules], samples };
+    return { ...ruled, text: `${ruled.text}; ${served.text}`, services: served.services, samples };
   };
 }
 
@@ -107,6 +109,7 @@ function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach |
     isWhole: forAll.some(({ rule }) => rule.ports === undefined),
     text: common === any ? any : uneven,
     rules: allowing.map(({ rule }) => rule.name),
+    services: [],
     samples: () => samplesOf(first.rule, first.clients, first.servers),
   };
 }
@@ -139,7 +142,8 @@ function byServices(
   return {
     isWhole,
     text: isWhole ? "all ports" : "all ports (depends on the host)",
-    rules: [...new Set(ways.map(({ name }) => `the service ${name}`))],
+    rules: [],
+    services: [...new Set(ways.map(({ name }) => name))],
     samples: () => FIFTHS.map((fifths) => sampleIn(way.from, way.to, "tcp/443", fifths)),
   };
 }

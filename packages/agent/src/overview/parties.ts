@@ -1,5 +1,4 @@
 /** The rows and columns of the matrix: networks, groups of devices, and the devices that rules name directly. Pure. */
-import type { Network } from "@arctic/agent/client";
 import type { Access, Network as Member, Selection } from "@arctic/core/access";
 
 export interface Party {
@@ -10,7 +9,7 @@ export interface Party {
 }
 
 /** A device appears only on the side on which a rule names it, so that many devices do not make the matrix wide. */
-export function partiesOf(networks: readonly Network[], access: Access): Record<"rows" | "columns", Party[]> {
+export function partiesOf(networks: readonly Member[], access: Access): Record<"rows" | "columns", Party[]> {
   const ofDevices = access.networks.filter(({ device }) => device !== undefined);
   const groups = sorted(ofDevices.flatMap((member) => member.groups)).map(
     (name): Party => ({ kind: "group", name, members: ofDevices.filter((member) => member.groups.includes(name)) }),
@@ -22,7 +21,7 @@ export function partiesOf(networks: readonly Network[], access: Access): Record<
     return sorted(names).map((name) => ({ kind: "device", name, members: access.select(name).networks }));
   };
   const shared = [
-    ...networks.map((network): Party => ({ kind: "network", name: network.name, members: [network] })),
+    ...networks.toSorted((a, b) => compareNames(a.name, b.name)).map((network): Party => ({ kind: "network", name: network.name, members: [network] })),
     ...groups,
   ];
   return {
@@ -43,5 +42,9 @@ export function matching(parties: readonly Party[], search: string): Party[] {
 }
 
 function sorted(names: readonly string[]): string[] {
-  return [...new Set(names)].sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+  return [...new Set(names)].sort(compareNames);
+}
+
+function compareNames(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
 }

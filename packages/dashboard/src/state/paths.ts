@@ -1,0 +1,30 @@
+/** Both ends report on a path between two sites. This file chooses the report that the map displays. Pure. */
+import type { Report } from "@arctic/agent/client";
+import type { State } from "./store.ts";
+
+type Link = Report["links"][number];
+
+/** A link in the report of the peer `reporter_id`. */
+export type Path = Link & { readonly reporter_id: string };
+
+/** Only one end may measure the loss, and an agent before 0.5 reports no condition. */
+const PREFERRED: readonly Link["condition"][] = ["lossy", "busy", "idle", "broken", undefined];
+
+/** One path for each pair of sites. */
+export function pathsIn({ reportByPeer }: Pick<State, "reportByPeer">): Path[] {
+  const pathByEnds = new Map<string, Path>();
+  for (const { peer_id: reporter_id, links } of reportByPeer.values()) {
+    for (const link of links) {
+      const ends = [reporter_id, link.peer_id].sort().join(" ");
+      const other = pathByEnds.get(ends);
+      if (other === undefined || PREFERRED.indexOf(link.condition) < PREFERRED.indexOf(other.condition))
+        pathByEnds.set(ends, { ...link, reporter_id });
+    }
+  }
+  return [...pathByEnds.values()];
+}
+
+/** The bits per second in both directions together. */
+export function totalRateOf({ rate_sent_bps = 0, rate_received_bps = 0 }: Link): number {
+  return rate_sent_bps + rate_received_bps;
+}
