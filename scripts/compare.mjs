@@ -19,6 +19,7 @@ await main(async () => {
 });
 
 function packagesOf(folder, words) {
+  if (folder === "reports") return [...gatewayPackages, "chromium"];
   if (folder !== "failures") return gatewayPackages;
   return words.includes("--no-programs") ? [...trafficPackages, "python3"] : failurePackages;
 }

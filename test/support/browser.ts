@@ -5,10 +5,14 @@ import { describeUnlessMissing } from "./needs.ts";
 /** The path of Debian's package chromium. */
 const CHROMIUM = "/usr/bin/chromium";
 
+/** Why no browser can run here, or `undefined`. */
+export function missingBrowser(): string | undefined {
+  return existsSync(CHROMIUM) ? undefined : `there is no ${CHROMIUM}: install Debian's package chromium`;
+}
+
 /** A suite that needs a real browser. */
 export function describeInBrowser(name: string, body: () => void): void {
-  const missing = existsSync(CHROMIUM) ? undefined : `there is no ${CHROMIUM}: install Debian's package chromium`;
-  describeUnlessMissing(missing, name, body);
+  describeUnlessMissing(missingBrowser(), name, body);
 }
 
 /** Starts a headless browser. The caller closes it. */
@@ -17,6 +21,6 @@ export function launchBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: CHROMIUM,
     headless: true,
-    args: ["--no-sandbox", "--allow-loopback-in-peer-connection", "--disable-gpu"],
+    args: ["--no-sandbox", "--allow-loopback-in-peer-connection", "--disable-gpu", "--no-proxy-server"],
   });
 }

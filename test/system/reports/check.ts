@@ -1,11 +1,15 @@
-/** Seeds faults into a real cluster. `status` on every peer, `doctor` and the metrics must name each fault, and no other. */
+/**
+ * Seeds faults into a real cluster. `status` on every peer, `doctor` and the metrics must name each fault, and no other.
+ * The dashboard must display the same problems, states and matrix as the CLI.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { withCleanup } from "../../support/cleanup.ts";
 import { formCluster } from "../networks/cluster.ts";
 import { type Gateway, type Setup, uplinkOf } from "../networks/model/layout.ts";
-import { AGENT_PORT, placesOf, shell, wireUp } from "../networks/sites.ts";
+import { AGENT_PORT, type Call, placesOf, type Sites, shell, wireUp } from "../networks/sites.ts";
 import type { SeededFault, Tools } from "./faults.ts";
+import { disagreements, openDashboard } from "./views.ts";
 
 const GATEWAYS: readonly Gateway[] = ["a", "b", "c"];
 const SETUP: Setup = {
@@ -28,11 +32,8 @@ interface Listed {
   readonly subject: { readonly name: string };
 }
 
-/** Calls `onResult` for each fault with the reports that were wrong. */
-export async function seedFaults(
-  faults: readonly SeededFault[],
-  onResult: (name: string, wrong: readonly string[]) => void,
-): Promise<void> {
+/** Forms a healthy cluster, opens its dashboard, and removes both after `use`. */
+export async function withCluster(use: (sites: Sites, tools: Tools, dashboard: Call) => Promise<void>): Promise<void> {
   const sites = await makeHosts(placesOf(SETUP));
   await withCleanup(sites.destroy, async () => {
     await wireUp(sites, SETUP);
@@ -43,10 +44,22 @@ export async function seedFaults(
     for (const line of HEALTHY) await tools.arctic(line);
     // Saves the other peers' fingerprints, which `--url` needs.
     await tools.arctic("status");
-    onResult("a healthy cluster", await wrongReports(tools, { expected: [] }, QUIET_MS));
+    await use(sites, tools, await openDashboard(sites, tools));
+  });
+}
+
+/** Calls `onResult` for each fault with the reports that were wrong. */
+export function seedFaults(
+  faults: readonly SeededFault[],
+  onResult: (name: string, wrong: readonly string[]) => void,
+): Promise<void> {
+  return withCluster(async (_sites, tools, dashboard) => {
+    const healthy = await wrongReports(tools, { expected: [] }, QUIET_MS);
+    onResult("a healthy cluster", [...healthy, ...(await lastingDisagreements(tools, dashboard))]);
     for (const fault of faults) {
       await fault.seed(tools);
       const wrong = await wrongReports(tools, fault, fault.expected.length === 0 ? QUIET_MS : 0);
+      wrong.push(...(await lastingDisagreements(tools, dashboard)));
       for (const [line, pattern] of Object.entries(fault.outputs ?? {})) {
         const { stdout, stderr } = await tools.run(line);
         if (!pattern.test(stdout)) wrong.push(`${line} says ${stdout}${stderr}`);
@@ -56,6 +69,14 @@ export async function seedFaults(
       onResult(fault.name, [...wrong, ...after.map((text) => `after the repair, ${text}`)]);
     }
   });
+}
+
+/** The views are read one after the other, so they may differ for a moment. Returns the differences that last until the limit. */
+async function lastingDisagreements(tools: Tools, dashboard: Call): Promise<string[]> {
+  for (const endsAt = performance.now() + LIMIT_MS; ; await sleep(300)) {
+    const found = await disagreements(tools, dashboard);
+    if (found.length === 0 || performance.now() > endsAt) return found;
+  }
 }
 
 /** Waits until all reports have been right for `lastingMs`. Returns those that are still wrong at the limit. */

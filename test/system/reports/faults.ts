@@ -83,6 +83,14 @@ const NO_NETWORK = "networks delete x --yes";
 const SERVICE = "services create --source-peer a --target-peer b --dest-cidr";
 
 export const FAULTS: readonly SeededFault[] = [
+  {
+    ...mistake("a site only receives connections, and still knows its paths", "", [], []),
+    outputs: {
+      "status --peer b": /^a +up +direct[\s\S]*^c +up +direct/m,
+      "peers list --peer b": /^a .* direct /m,
+      "status --peer a": /^b +up +direct[\s\S]*^c +up +unused/m,
+    },
+  },
   mistake(
     "an open ticket with a network",
     "",

@@ -1,14 +1,15 @@
 import { expect, test } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
+import { missingBrowser } from "../../support/browser.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { seedFaults } from "./check.ts";
 import { FAULTS } from "./faults.ts";
 
-describeUnlessMissing(await missingForWorld(), "the reports of a real cluster", () => {
-  test("name each seeded fault and no other, from every peer", async () => {
+describeUnlessMissing((await missingForWorld()) ?? missingBrowser(), "the reports of a real cluster", () => {
+  test("name each seeded fault and no other, from every peer, and the dashboard agrees", async () => {
     const faults = FAULTS.filter(({ isQuick }) => isQuick);
     const results: unknown[] = [];
     await seedFaults(faults, (name, wrong) => results.push([name, wrong]));
     expect(results).toEqual(["a healthy cluster", ...faults.map(({ name }) => name)].map((name) => [name, []]));
-  }, 400_000);
+  }, 600_000);
 });

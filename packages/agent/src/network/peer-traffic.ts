@@ -54,7 +54,8 @@ export class PeerTrafficMeter {
       const total = this.#totalByPeer.get(peer_id) ?? { ...NO_BYTES, flows: 0 };
       this.#totalByPeer.set(peer_id, { ...sum(total, bytes), flows: total.flows + observed.pegasus.flows_open });
       const growth = growthOf(previous.get(service_id) ?? bytes, bytes);
-      if (growth.sent + growth.received > 0) bytesByPeer.set(peer_id, sum(bytesByPeer.get(peer_id) ?? NO_BYTES, growth));
+      if (growth.sent + growth.received > 0)
+        bytesByPeer.set(peer_id, sum(bytesByPeer.get(peer_id) ?? NO_BYTES, growth));
     }
     const recent = this.#intervals.filter(({ toMs }) => toMs > nowMs - WINDOW_MS);
     this.#intervals = [...recent, { fromMs: this.#observedAtMs ?? nowMs, toMs: nowMs, bytesByPeer }];

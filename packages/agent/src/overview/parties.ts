@@ -21,7 +21,9 @@ export function partiesOf(networks: readonly Member[], access: Access): Record<"
     return sorted(names).map((name) => ({ kind: "device", name, members: access.select(name).networks }));
   };
   const shared = [
-    ...networks.toSorted((a, b) => compareNames(a.name, b.name)).map((network): Party => ({ kind: "network", name: network.name, members: [network] })),
+    ...networks
+      .toSorted((a, b) => compareNames(a.name, b.name))
+      .map((network): Party => ({ kind: "network", name: network.name, members: [network] })),
     ...groups,
   ];
   return {

@@ -245,8 +245,11 @@ function pollReports(own: string): void {
 
 /** Acts after each pause while the tab is visible, until the session ends. The overview's poll reports failures. */
 async function repeat(pauseMs: number, act: () => Promise<void>): Promise<void> {
-  for (await sleep(pauseMs); !following.signal.aborted; await sleep(pauseMs))
+  while (true) {
+    await sleep(pauseMs);
+    if (following.signal.aborted) return;
     if (!document.hidden) await act().catch(() => undefined);
+  }
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -27,7 +27,12 @@ export function observationFrom(
       serviceObservation(service, kernel, flowsById.get(service.service_id), stateOf(service)),
     ),
     peers: plan.peers.map(({ peer_id, tunnel }) =>
-      peerObservation(peer_id, linksByPeer.get(peer_id), servedByPeer.get(peer_id) ?? [], tunnel && kernel.tunnelPeers.get(tunnel.public_key)),
+      peerObservation(
+        peer_id,
+        linksByPeer.get(peer_id),
+        servedByPeer.get(peer_id) ?? [],
+        tunnel && kernel.tunnelPeers.get(tunnel.public_key),
+      ),
     ),
   };
 }

@@ -1,0 +1,68 @@
+import { ApiError, type Client } from "@arctic/agent/client";
+import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { readAccessMatrix, readOverview } from "../../../src/diagnosis/read-states.ts";
+import { type Office, startOffice } from "../../support/office.ts";
+
+const PATIENT = { timeout: 60_000 };
+let office: Office;
+
+beforeAll(async () => {
+  office = await startOffice(2);
+  const { client, cluster } = office;
+  const [hq, lab] = [0, 1].map((index) => cluster.at(index).made.peer_id);
+  if (hq === undefined || lab === undefined) throw new Error("the office has two peers");
+  await client.putNetwork("lab", { cidr: "10.2.0.0/24", peer_ids: [lab] });
+  await client.putDevice("laptop", { peer_id: hq, groups: ["staff"], public_key: createDeviceKeys().public_key });
+  await client.putRule("web", { from: ["staff", "lab"], to: ["hq"], ports: ["tcp/443"] });
+  await client.createService({ name: "old", target_peer_id: lab, routes: [{ priority: 0, dest_cidr: "10.2.0.0/24" }] });
+  await cluster.settle();
+});
+afterAll(() => office.remove());
+
+/** The same agent, as if it lacked the routes of 0.5. */
+function asOldAgent(client: Client): Client {
+  const notFound = () => Promise.reject(new ApiError("", 404, "NOT_FOUND", "there is no such route"));
+  return { ...client, getOverview: notFound, getAccessMatrix: notFound };
+}
+
+/** Compares two answers as JSON, without round trips, which change all the time. */
+async function expectSame(read: (client: Client) => Promise<object>): Promise<void> {
+  const plain = (value: object) =>
+    JSON.parse(JSON.stringify(value, (key, one) => (key === "rtt_ms" ? undefined : one)));
+  const compare = async () => {
+    expect(plain(await read(asOldAgent(office.client)))).toEqual(plain(await read(office.client)));
+    return true;
+  };
+  await expect.poll(compare, PATIENT).toBe(true);
+}
+
+test("the CLI shows the same states and the same matrix with an older agent", async () => {
+  expect((await readOverview(office.client)).problems).not.toEqual([]);
+  await expectSame(readOverview);
+  await expectSame((client) => readAccessMatrix(client, {}));
+  await expectSame((client) => readAccessMatrix(client, { from: "LAP", limit: 1 }));
+});
+
+test("the matrix marks a cell that the gateways refuse, with the reason of access check", async () => {
+  const { cells } = await office.founder.json("access matrix --to hq --peer peer-1");
+  const { reason } = await office.founder
+    .run("access check 10.2.0.153 10.1.0.153 tcp/443 --json")
+    .then(({ stdout }) => JSON.parse(stdout));
+  expect(cells).toMatchObject([
+    { from: "lab", to: "hq", state: "refused", rules: ["web"], refusal: expect.stringContaining(reason) },
+    { from: "staff", to: "hq", state: "part", text: "tcp/443" },
+  ]);
+  expect(await office.founder.ok("access matrix --from laptop")).toMatch(/^staff +hq +tcp\/443 +web/m);
+});
+
+test("the overview and the matrix leave out what a login may not read", async () => {
+  const narrow = await office.colleague("narrow", "--scopes peers.read");
+  const overview = await narrow.json("status");
+  expect(overview).toMatchObject({ not_checked: ["devices", "networks", "rules", "services"] });
+  expect(JSON.stringify(overview)).not.toMatch(/\b(lab|laptop|web|old)\b/);
+  expect((await narrow.run("access matrix")).code).toBe(5);
+  const withoutServices = await office.colleague("rules", "--scopes peers.read,access.read");
+  expect(await office.founder.ok("access matrix")).toMatch(/^hq +lab +all ports +old/m);
+  expect(await withoutServices.ok("access matrix")).not.toMatch(/^hq +lab/m);
+});
