@@ -5,9 +5,9 @@ import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { GatewayField } from "../edit/gateway-field.tsx";
 import { type TypedForm, typedForm } from "../edit/typed-form.ts";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
 import { readAccess } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
@@ -27,11 +27,10 @@ type Setting = (typeof SETTINGS)[number];
 export function DeviceForm({ state, device }: { readonly state: State; readonly device: Device }) {
   const old = useRef(device).current;
   const oldExpiry = old.expires_at === undefined ? "" : localTime(old.expires_at);
-  const gateways = [...new Set([old.peer_id, ...state.peers.map(({ id }) => id)])];
   const read = (form: TypedForm): object => ({
     ...inputOf(old),
     ...settingsIn(form),
-    peer_id: form.text("peer_id"),
+    peer_id: form.text("Gateway"),
     groups: wordsIn(form.text("groups")),
     network: form.text("network") || undefined,
     // The field has no seconds, so an untouched one would move the time.
@@ -44,15 +43,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
         <>
           <Card title="Settings">
             <div class="fields">
-              <Field label="Gateway">
-                <select name="peer_id">
-                  {gateways.map((id) => (
-                    <option key={id} value={id}>
-                      {nameOf(state.peers, id)}
-                    </option>
-                  ))}
-                </select>
-              </Field>
+              <GatewayField peers={state.peers} current={old.peer_id} />
               <Field label="Groups" problem={refusal?.problemOf("groups")}>
                 <input name="groups" defaultValue={old.groups.join(", ")} />
               </Field>

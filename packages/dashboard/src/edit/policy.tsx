@@ -9,8 +9,8 @@ import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { Confirm, Lines } from "../parts/confirm.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
 import type { State } from "../state/store.ts";
+import { GatewayField } from "./gateway-field.tsx";
 import { type TypedForm, typedForm } from "./typed-form.ts";
 
 type Edit = Parameters<typeof previewOf>[1];
@@ -148,7 +148,6 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
     const path = pathOf("network", old?.name ?? network.name);
     return { edit: { replacedNetwork: old?.name, network }, path, body: isRenamed ? network : value };
   };
-  const gateways = [...new Set([...(old?.peer_ids.slice(0, 1) ?? []), ...state.peers.map(({ id }) => id)])];
   return (
     <PolicyForm state={state} title={old ? `Edit the network ${old.name}` : "New network"} etag={old?.etag} read={read}>
       <Field label="Name">
@@ -157,15 +156,7 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
       <Field label="Addresses">
         <input name="Addresses" required placeholder="192.168.3.0/24" defaultValue={old?.cidr} />
       </Field>
-      <Field label="Gateway">
-        <select name="Gateway">
-          {gateways.map((id) => (
-            <option key={id} value={id}>
-              {nameOf(state.peers, id)}
-            </option>
-          ))}
-        </select>
-      </Field>
+      <GatewayField peers={state.peers} current={old?.peer_ids[0]} />
       <Field label="Groups">
         <input name="Groups" defaultValue={old?.groups.join(", ")} />
       </Field>
