@@ -105,7 +105,13 @@ export const SETTINGS = [
     flag: "flow-log",
     env: "ARCTIC_FLOW_LOG",
     fallback: "off",
-    help: "on: log each TCP connection that enters here when it ends (client, destination, bytes, service)",
+    help: "on: record every flow for `arctic flows`, and log those that enter here when they end",
+  },
+  {
+    flag: "flow-log-size",
+    env: "ARCTIC_FLOW_LOG_SIZE_MB",
+    fallback: "256",
+    help: "megabytes of disk for the flow log; it drops the oldest flows first",
   },
   {
     flag: "route-table",
@@ -146,7 +152,7 @@ const SWITCHES = [
 export interface RunSettings {
   readonly pegasusPort: number;
   readonly workers: number;
-  /** Log each TCP connection that enters here when it ends. */
+  /** Record every flow, and log those that enter here when they end. */
   readonly flowLog: boolean;
   /** Log the packets that no access rule allows. */
   readonly denialLog?: boolean;
@@ -167,6 +173,7 @@ export interface RunSettings {
 export interface Config extends RunSettings, Omit<HostConfig, "hasInnerNamespace"> {
   readonly stateDir: string;
   readonly controlSocket: string;
+  readonly flowLogLimitBytes: number;
   readonly uplinkSettings: readonly UplinkSetting[];
   /** Name or number. If undefined, only the owner may use the socket. */
   readonly controlGroup: string | undefined;
@@ -211,6 +218,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     tunnelKeyLifetimeMs: integer("tunnel-key-lifetime", 0, 3_650) * 86_400_000 || undefined,
     tunnelKeyOverlapMs: integer("tunnel-key-overlap", 1, 86_400) * 1_000,
     flowLog: read("flow-log", readBoolean),
+    flowLogLimitBytes: integer("flow-log-size", 16, 1_000_000) * 1_000_000,
     denialLog: read("denial-log", readBoolean),
     lossRepair: read("loss-repair", readBoolean),
     logFormat: read("log-format", readLogFormat),

@@ -139,6 +139,11 @@ export class Dataplane {
     return this.#plan;
   }
 
+  /** The route table in force. Undefined until the kernel has a plan. */
+  get routes(): KernelReport["desired"]["routes"] | undefined {
+    return this.#desired?.routes;
+  }
+
   async start(): Promise<void> {
     const { runner, log } = this.#options;
     await this.#tunnels.start();

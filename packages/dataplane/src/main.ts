@@ -13,6 +13,7 @@ import { kernelAccess } from "./kernel-access.ts";
 import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { returnMemoryWhenQuiet } from "./linux/memory-return.ts";
 import { HERE, type InnerNamespace, openInnerNamespace, type Within } from "./linux/namespace.ts";
+import { KERNEL_ACCOUNTING } from "./linux/netlink/conntrack-accounting.ts";
 import { openPacketLog, receivePackets } from "./linux/netlink/packet-log.ts";
 import { isInUserNamespace, missingCapabilities, requireKernel } from "./linux/prerequisites.ts";
 import { runOrThrow } from "./linux/runner.ts";
@@ -24,6 +25,7 @@ import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
 import { returnPathKeeper } from "./reconcile/return-path-keeper.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { denialCounter, denialFields } from "./report/denials.ts";
+import { TrafficMeter } from "./traffic/traffic-meter.ts";
 import { Uplinks } from "./uplinks/uplinks.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
@@ -99,8 +101,21 @@ async function run(config: Config): Promise<void> {
   const access = withDenialLog(withPacketLog(await optionsFrom(config, log)));
   const options = { ...access, uplinks: new Uplinks({ ...config, ...access, within: access.inner?.within ?? HERE }) };
   options.inner?.keep();
-  const dataplane = await startDataplane({ ...options, onKernelReady: () => notifyReady(config.notifySocket) });
-  const control = await serveControl(config.controlSocket, handlerFrom(dataplane, options, recent), group);
+  const traffic: TrafficMeter = new TrafficMeter({
+    ...config,
+    accounting: KERNEL_ACCOUNTING,
+    routes: () => dataplane.routes,
+    sysctls: options.sysctls,
+    log,
+  });
+  const dataplane: Dataplane = await startDataplane({
+    ...options,
+    startPegasus: (pegasus) => options.startPegasus({ ...pegasus, onFlow: (flow) => traffic.logProxied(flow) }),
+    onKernelReady: () => notifyReady(config.notifySocket),
+  });
+  traffic.start();
+  const handler = handlerFrom(dataplane, traffic, options, recent);
+  const control = await serveControl(config.controlSocket, handler, group);
   const { pegasus, tunnel, tunnel_backend, relay_engine } = dataplane.identity;
   log.info(
     {
@@ -119,11 +134,17 @@ async function run(config: Config): Promise<void> {
   log.info({ signal, removes: config.removeOnStop }, "dataplane_stopping");
   await control.close();
   await dataplane.stop(config.removeOnStop);
+  await traffic.stop();
   log.info({}, "dataplane_stopped");
 }
 
 /** The control socket's operations: those of the data plane, and diagnostics. */
-function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: RecentLines): ControlHandler {
+function handlerFrom(
+  dataplane: Dataplane,
+  traffic: TrafficMeter,
+  options: DataplaneOptions,
+  recent: RecentLines,
+): ControlHandler {
   const counters = [options, options.inner ?? []].flat().map(({ setCounters }) => denialCounter(setCounters));
   const withDenials = (observation: Observation): Observation =>
     dataplane.plan.access === undefined
@@ -141,6 +162,7 @@ function handlerFrom(dataplane: Dataplane, options: DataplaneOptions, recent: Re
     repairs: () => dataplane.lossRepair?.report() ?? [],
     devices: (privateKey) => dataplane.devices(privateKey),
     faults: () => dataplane.faults(),
+    traffic,
     trace: hostTracer(dataplane, options),
     inspect: (withTexts) => inspectHost(withTexts, dataplane, options, recent),
   };

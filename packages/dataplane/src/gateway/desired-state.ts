@@ -12,7 +12,14 @@ import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-net
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
 import { connectedNetworksOf } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
-import { ALIAS_PREFIX, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
+import {
+  ALIAS_PREFIX,
+  CONNTRACK_ACCOUNTING,
+  CONNTRACK_EVENTS,
+  TCP_MIGRATION,
+  TCP_MTU_PROBING,
+  UDP_TIMEOUT,
+} from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
 import { capturesFrom } from "./routing/captures.ts";
@@ -169,13 +176,13 @@ function hostEnd(
 /** Settings of the whole host. */
 function hostSysctls({ services }: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredSysctl[] {
   // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
-  const switches = [TCP_MTU_PROBING, ...(config.hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
+  const switches = [TCP_MTU_PROBING, CONNTRACK_EVENTS, ...(config.hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
     (path) => hostInfo.baseSysctl(path) === "0",
   );
   const hasExits = services.some(({ role }) => role === "exit");
   const isShort = replacedUdpTimeout(hasExits, hostInfo, config) !== undefined;
   const settings = [
-    ...switches.map((path) => ({ path, value: "1" })),
+    ...[...switches, ...CONNTRACK_ACCOUNTING].map((path) => ({ path, value: "1" })),
     ...(isShort ? [{ path: UDP_TIMEOUT, value: UDP_TIMEOUT_S }] : []),
   ];
   return settings.map((setting) => ({ ...setting, isForeign: true, owner: "host" }));

@@ -83,6 +83,12 @@ export interface PegasusPlan extends RouteTableInput {
 
 export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };
 
+/** The fields of the log event `flow` that identify a connection. Each is an address with a port. */
+export interface EndedConnection {
+  readonly source: string;
+  readonly destination: string;
+}
+
 export interface PegasusOptions {
   /** Folder (mode 0700) for the link key and certificate. The first start creates them. */
   readonly stateDir: string;
@@ -95,6 +101,8 @@ export interface PegasusOptions {
   readonly drainLimitMs: number;
   /** Log each TCP connection of an entry when it ends. */
   readonly flowLog?: boolean;
+  /** Takes each such connection. By default it is written to `log`. */
+  readonly onFlow?: ((flow: EndedConnection) => void) | undefined;
   /** The log of connections' first packets. Without it, clients are accepted before the exit has connected. */
   readonly packetLog?: PacketLog;
   /** A file that names the namespace for the connections of clients and servers. Default: the host's, where the links are. */

@@ -90,6 +90,12 @@ export const WORKER_UID = 60961;
 /** Whether TCP probes for the path MTU: 0 never, 1 when packets get lost, 2 always. */
 export const TCP_MTU_PROBING = "net/ipv4/tcp_mtu_probing";
 
+/** Whether new conntrack entries count their bytes, and whether they note their start. */
+export const CONNTRACK_ACCOUNTING = ["net/netfilter/nf_conntrack_acct", "net/netfilter/nf_conntrack_timestamp"];
+
+/** Whether new conntrack entries report their creation and destruction: 0 never, 1 always, 2 if a program listens. */
+export const CONNTRACK_EVENTS = "net/netfilter/nf_conntrack_events";
+
 /** Whether a socket that closes leaves the connections that it has not accepted to others on its port. Since Linux 5.14. */
 export const TCP_MIGRATION = "net/ipv4/tcp_migrate_req";
 

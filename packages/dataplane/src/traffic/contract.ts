@@ -97,7 +97,7 @@ const flowRecordSchema = z.object({
   ended_at: count.optional(),
   bytes_sent: count,
   bytes_received: count,
-  /** Whether any packet came back. A refusal is such a packet if it is a TCP reset. */
+  /** Whether the server has answered. A refusal is not an answer. */
   is_answered: z.boolean(),
 });
 export type FlowRecord = z.infer<typeof flowRecordSchema>;
@@ -107,7 +107,7 @@ const flowGapSchema = z.object({
   to: count,
   /** `off`: the log was off, or the data plane did not run. `overload`: flows ended too fast. `disk`: the file could not be written. */
   reason: z.enum(["off", "overload", "disk"]),
-  /** The number of lost records. Absent if it is unknown. */
+  /** The number of lost records. For `overload` it is an upper bound. Absent if it is unknown. */
   dropped: count.optional(),
 });
 export type FlowGap = z.infer<typeof flowGapSchema>;

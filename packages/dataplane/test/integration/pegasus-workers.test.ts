@@ -38,6 +38,7 @@ test("Pegasus reports why its workers do not start, until one does", async () =>
       packetLog: undefined,
       onExits: () => {},
       onLinks: () => {},
+      onFlow: () => {},
     },
     former: await FormerWorkers.find(folder, log),
     settings: {} as WorkerPoolOptions["settings"],

@@ -123,6 +123,8 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
     ]),
     step("device_input", [
       `iifname != ${DEVICE_NAME} return`,
+      // A flow to the host's own programs never reaches `device_routed`, and `arctic top` finds flows by their labels.
+      `${IS_FIRST} ct label set ${LABEL.device}`,
       "ct direction reply ct state related accept",
       // The gateway's own programs get their address from `own_source`.
       ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),

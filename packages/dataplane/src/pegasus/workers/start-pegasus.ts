@@ -35,6 +35,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     packetLog: options.packetLog,
     onExits: options.onExits ?? (() => {}),
     onLinks: options.onLinks ?? (() => {}),
+    onFlow: options.onFlow ?? ((flow) => log.info(flow, "flow")),
     settings: {
       identity,
       drainLimitMs: options.drainLimitMs,

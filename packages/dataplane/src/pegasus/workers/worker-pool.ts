@@ -14,6 +14,7 @@ import {
 import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { zeroCounts } from "../metrics/flow-metrics.ts";
+import type { LoggedFlow } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import { type FormerWorkers, newSocketPath } from "./former-workers.ts";
 import type { WorkerCommand } from "./worker-command.ts";
@@ -34,6 +35,7 @@ export interface WorkerPoolOptions {
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
   readonly onLinks: WorkerProcess["onLinks"];
+  readonly onFlow: (flow: LoggedFlow) => void;
 }
 
 interface WorkerSlot {
@@ -175,7 +177,7 @@ export class WorkerPool {
   async #adopt(slot: WorkerSlot, worker: WorkerProcess): Promise<void> {
     slot.worker = worker;
     worker.onFlows = (flows, missed) => {
-      for (const flow of flows) this.#options.log.info(flow, "flow");
+      for (const flow of flows) this.#options.onFlow(flow);
       if (missed > 0) this.#options.log.warn({ flows: missed }, "flows_not_logged");
     };
     worker.onExits = this.#options.onExits;

@@ -1,0 +1,56 @@
+import { isMappedForDevice } from "../contract/decide.ts";
+import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
+import {
+  type AccountedEntry,
+  type PackedAddress,
+  packAddress,
+  unpackAddress,
+} from "../linux/netlink/conntrack-accounting.ts";
+import { LABEL } from "../planning/mark.ts";
+import type { FlowSide } from "./contract.ts";
+
+/** Decides which conntrack entries of the host's namespace are users' flows, and which part this gateway has in each. Pure. */
+
+export interface UserFlow {
+  /** Identifies the flow for as long as it exists, also across a restart of the data plane. */
+  readonly key: number;
+  readonly side: FlowSide;
+  /** The server's address after all translations of this gateway that the entry or the plan shows. */
+  readonly server: PackedAddress;
+  readonly entry: AccountedEntry;
+}
+
+const bitOf = (label: number): number => 1 << (label - 120);
+const CAPTURED = bitOf(LABEL.captured);
+const FROM_VETH = bitOf(LABEL.fromVeth);
+const DEVICE = bitOf(LABEL.device);
+const TRACED = bitOf(LABEL.traced);
+
+/** A 32-bit id and this many further values fit into a safe integer. */
+const KEYS_PER_ID = 2 ** 21;
+
+/** Whether the labels are those of a user's flow. The cluster's own traffic and the host's other traffic have none of them. */
+export const hasUserLabels = (highLabels: number): boolean =>
+  (highLabels & (CAPTURED | FROM_VETH | DEVICE)) !== 0 && (highLabels & TRACED) === 0;
+
+/**
+ * Returns undefined for an entry that must not count. A device's flow to a mapped address of its own site has two entries, one into
+ * the veth and one out of it. Only the first counts.
+ */
+export function userFlowOf(entry: AccountedEntry, table: RouteTable | undefined): UserFlow | undefined {
+  if (!hasUserLabels(entry.highLabels)) return undefined;
+  const key = entry.id * KEYS_PER_ID + ((entry.startNonce ^ entry.sourcePort) % KEYS_PER_ID);
+  const side = sideOf(entry.highLabels);
+  const flow = { key, side, server: entry.destination, entry };
+  if (table === undefined || table.mappedForDevices.length === 0 || side === "both") return flow;
+  const source = unpackAddress(entry.source);
+  const dialled = unpackAddress(entry.dialled);
+  const destination = side === "entry" ? dialled : atOtherSites(table, dialled);
+  if (!isMappedForDevice(table, { source, destination, protocol: entry.protocol })) return flow;
+  return side === "entry" ? { ...flow, side: "both", server: packAddress(atThisSite(table, dialled)) } : undefined;
+}
+
+function sideOf(highLabels: number): FlowSide {
+  if ((highLabels & CAPTURED) !== 0) return (highLabels & FROM_VETH) !== 0 ? "transit" : "entry";
+  return (highLabels & FROM_VETH) !== 0 ? "exit" : "both";
+}
