@@ -35,7 +35,8 @@ describeInBrowser("a viewer's link history, in the API, the dashboard and the CL
     await cluster.settle();
     viewer = clientOf(agent, credential);
     const configPath = join(agent.config.stateDir, "viewer.yaml");
-    const known = clusterFrom({ ...made, ...credential }, "hq", agent.address());
+    const { client_id, client_secret } = credential;
+    const known = clusterFrom({ ...made, client_id, client_secret }, "hq", agent.address());
     writeConfig(configPath, withCluster(readConfig(configPath), known, "make_current"));
     person = personWith(() => ({ ARCTIC_CONFIG: configPath }));
   });
