@@ -36,8 +36,8 @@ const PHONE = { width: 360, height: 780, colorScheme: "light" } as const;
 const PICTURES: Readonly<Record<string, Omit<Screenshot, "path">>> = {
   "dashboard.png": { ...DESKTOP, page: "#/", selector: ".path.busy ~ .path.busy" },
   "dashboard-dark.png": { ...DESKTOP, colorScheme: "dark", page: "#/access", selector: ".matrix" },
+  "dashboard-phone.png": { ...PHONE, height: 1400, page: "#/access", selector: ".matrix" },
   "dashboard-traffic.png": { ...DESKTOP, page: "#/traffic", selector: "main tbody tr + tr" },
-  "dashboard-phone.png": { ...PHONE, height: 1180, page: "#/access", selector: ".matrix" },
 };
 
 export async function takeScreenshots(sites: Sites, { arctic }: Tools, dashboard: Call): Promise<void> {
