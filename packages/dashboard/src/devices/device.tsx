@@ -7,7 +7,7 @@ import { useAction } from "../api/use-action.ts";
 import { Confirm, type Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { Card, DescriptionList, Refusal } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";

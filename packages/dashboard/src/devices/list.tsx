@@ -8,7 +8,7 @@ import { typedForm } from "../edit/typed-form.ts";
 import { Confirm } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";
 import { Card, Field, Refusal, Table } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { deletion } from "./device.tsx";

@@ -1,6 +1,6 @@
 import type { Peer } from "@arctic/agent/client";
 import { Field } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 
 interface GatewayFieldProps {
   readonly peers: readonly Peer[];

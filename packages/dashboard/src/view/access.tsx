@@ -3,7 +3,7 @@ import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { PolicyButtons } from "../edit/policy.tsx";
 import { Card, type Column, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { WhoReachesWhom } from "./matrix.tsx";

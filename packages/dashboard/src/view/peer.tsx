@@ -4,7 +4,7 @@ import { useAction } from "../api/use-action.ts";
 import { LinkHistoryCard } from "../links/history-card.tsx";
 import { bytesText, lossText, millisText, rateText } from "../parts/format.ts";
 import { Card, DescriptionList, PeerBadge, Refusal, StateBadge, Table } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import type { State } from "../state/store.ts";
 import { ServiceTable } from "./services.tsx";
 

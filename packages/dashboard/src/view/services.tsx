@@ -2,7 +2,7 @@ import type { Service } from "@arctic/agent/client";
 import { useState } from "preact/hooks";
 import { countText } from "../parts/format.ts";
 import { StateBadge, Table } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 

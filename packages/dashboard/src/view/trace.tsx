@@ -11,7 +11,7 @@ import { networksOfDevice } from "@arctic/core/access";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
-import { nameOf } from "../state/findings.ts";
+import { nameOf } from "../state/names.ts";
 import type { State } from "../state/store.ts";
 
 interface Traced extends Trace {
