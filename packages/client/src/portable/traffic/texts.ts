@@ -71,7 +71,8 @@ function logNotes(log: FlowLog, timeText: (at: string) => string): TrafficNote[]
   const periods = latest.map(({ from, to, reason }) => `${timeText(from)} to ${timeText(to)} (${GAP_CAUSES[reason]})`);
   const older = gaps.length > latest.length ? ", and earlier gaps" : "";
   const lacks = gaps.length === 0 ? "" : ` It lacks ${periods.join(", ")}${older}.`;
-  const bound = gaps.some((gap) => gap.dropped === undefined) ? "at least " : "";
+  const isExact = gaps.every((gap) => gap.reason !== "overload");
+  const bound = isExact ? "" : "about ";
   const losses = dropped === 0 ? "" : ` It dropped ${bound}${dropped} ${dropped === 1 ? "flow" : "flows"}.`;
   return [...notes, warning(`the log begins at ${since}.${lacks}${losses}`)];
 }

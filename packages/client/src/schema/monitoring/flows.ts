@@ -56,7 +56,7 @@ const flowLogSchema = z.object({
       to: instant,
       /** `off`: the log was off, or the data plane did not run. `overload`: flows ended too fast. `disk`: a write failed. */
       reason: z.enum(["off", "overload", "disk"]),
-      /** The number of lost records. Absent if it is unknown. */
+      /** The number of lost records, or an upper bound for `overload`. Absent if it is unknown. */
       dropped: count.optional(),
     }),
   ),
