@@ -1,6 +1,7 @@
 import { LIMITS } from "@arctic/core";
 import { choiceReader, interfaceAddressReader, readRate } from "@arctic/core/readers";
 import * as z from "zod";
+import { serviceStateSchema } from "./common/service-state.ts";
 import {
   cidr,
   instant,
@@ -57,8 +58,7 @@ export type Traffic = z.infer<typeof trafficSchema>;
 
 /** The end of the service on the answering peer. `none`: the service connects two other peers. */
 export const localRoleSchema = z.enum(["entry", "exit", "none"]);
-/** `unknown`: nothing was observed. */
-export const serviceStateSchema = z.enum(["active", "degraded", "inactive", "unknown"]);
+export { serviceStateSchema };
 
 const serviceSchema = z.object({
   id: serviceId,

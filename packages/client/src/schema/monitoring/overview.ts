@@ -2,7 +2,7 @@ import * as z from "zod";
 import { faultSchema } from "../common/fault.ts";
 import { peerId, serviceId } from "../common/fields.ts";
 import { base, type Operation } from "../common/operation.ts";
-import { serviceStateSchema } from "../service.ts";
+import { serviceStateSchema } from "../common/service-state.ts";
 
 const problemSchema = faultSchema.extend({
   severity: z.enum(["failing", "warning", "note"]),
