@@ -10,7 +10,7 @@ import { type ControlHandler, groupId, requireNotRunning, serveControl } from ".
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
 import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
-import { createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
+import { createBatchedLog, createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
 import { returnMemoryWhenQuiet } from "./linux/memory-return.ts";
 import { HERE, type InnerNamespace, openInnerNamespace, type Within } from "./linux/namespace.ts";
 import { KERNEL_ACCOUNTING } from "./linux/netlink/conntrack-accounting.ts";
@@ -107,6 +107,7 @@ async function run(config: Config): Promise<void> {
     routes: () => dataplane.routes,
     sysctls: options.sysctls,
     log,
+    flowEventLog: createBatchedLog({ format: config.logFormat, level: config.logLevel }),
   });
   const dataplane: Dataplane = await startDataplane({
     ...options,

@@ -1,7 +1,6 @@
 import { LIMITS } from "@arctic/core";
 import { choiceReader, interfaceAddressReader, readRate } from "@arctic/core/readers";
 import * as z from "zod";
-import { serviceStateSchema } from "./common/service-state.ts";
 import {
   cidr,
   instant,
@@ -16,6 +15,7 @@ import {
   yesOrNo,
 } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
+import { serviceStateSchema } from "./common/service-state.ts";
 
 const routeSchema = z.object({
   /** Unique in its service. */

@@ -3,6 +3,8 @@ import pino from "pino";
 
 export type Log = pino.Logger;
 
+type Redaction = NonNullable<pino.LoggerOptions["redact"]>;
+
 export interface LogOptions {
   readonly format: "json" | "text";
   readonly level: "debug" | "info" | "warn" | "error";
@@ -14,15 +16,36 @@ export const readLogFormat = choiceReader(["json", "text"]);
 export const readLogLevel = choiceReader(["debug", "info", "warn", "error"], { warning: "warn" });
 
 /** Creates the log of the agent or the data plane. Each line is an event with its name as the message. Never pass keys to it. */
-export function createLog({ format, level, write = writeToStdout }: LogOptions): Log {
+export function createLog(options: LogOptions): Log {
+  // The last line of defence: fields with these names hold secrets.
+  return createPino(options, { paths: SECRET_NAMES.flatMap((name) => [name, `*.${name}`]), censor: "[hidden]" });
+}
+
+/**
+ * Creates a log for an event that can occur thousands of times a second, and whose fields are fixed. It does not search them for
+ * secrets, and it writes the lines of one task together.
+ */
+export function createBatchedLog({ write = writeToStdout, ...options }: LogOptions): Log {
+  let batch = "";
+  const flush = (): void => {
+    write(batch);
+    batch = "";
+  };
+  const add = (line: string): void => {
+    if (batch === "") queueMicrotask(flush);
+    batch += line;
+  };
+  return createPino({ ...options, write: add }, []);
+}
+
+function createPino({ format, level, write = writeToStdout }: LogOptions, redact: Redaction): Log {
   const settings: pino.LoggerOptions = {
     level,
     base: null,
     messageKey: "event",
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
-    // The last line of defence: fields with these names hold secrets.
-    redact: { paths: SECRET_NAMES.flatMap((name) => [name, `*.${name}`]), censor: "[hidden]" },
+    redact,
   };
   return pino(settings, { write: (line) => write(format === "json" ? line : textLine(line)) });
 }

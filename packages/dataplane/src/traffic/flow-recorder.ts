@@ -35,6 +35,10 @@ export class FlowRecorder {
     this.#tracker = new FlowTracker(options.file.resume(this.#startedAt));
   }
 
+  get trackedFlows(): number {
+    return this.#tracker.size;
+  }
+
   /** Runs one round. Throws if the kernel refuses the scan. The caller runs one round at a time. */
   async record(withCounters: boolean): Promise<void> {
     const { file, sysctls } = this.#options;

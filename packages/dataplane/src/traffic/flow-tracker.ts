@@ -80,6 +80,11 @@ export class FlowTracker {
     for (const flow of open) this.#byKey.set(flow.key, { open: flow, reported: flow, lastScan: 0 });
   }
 
+  /** The number of flows that conntrack has, including closed connections. */
+  get size(): number {
+    return this.#byKey.size;
+  }
+
   beginScan(now: number, timeouts: ClosedTimeouts): void {
     this.#timeouts = timeouts;
     this.#previousScanAt = this.#scan.startedAt;

@@ -15,13 +15,16 @@ import { type Measurement, measure, topReport } from "./top.ts";
 export interface TrafficMeterOptions extends FlowSource {
   readonly sysctls: Sysctls;
   readonly log: Log;
+  /** Takes the event `flow`. */
+  readonly flowEventLog: Log;
   readonly stateDir: string;
   readonly flowLog: boolean;
   readonly flowLogLimitBytes: number;
 }
 
 const FLOW_LOG_FILE = "flows.db";
-const RECORD_EVERY_MS = 10_000;
+/** Each round reads the whole conntrack table, which keeps closed connections for two minutes. So the pause grows with the table. */
+const PAUSE_MS = { least: 10_000, longest: 30_000, perFlow: 0.5 } as const;
 
 export class TrafficMeter {
   readonly #options: TrafficMeterOptions;
@@ -41,7 +44,7 @@ export class TrafficMeter {
     const { stateDir, flowLogLimitBytes, log } = options;
     this.#options = options;
     this.#file = new FlowFile(join(stateDir, FLOW_LOG_FILE), flowLogLimitBytes, log);
-    this.#lines = new FlowLines((fields) => log.info(fields, "flow"));
+    this.#lines = new FlowLines((fields) => options.flowEventLog.info(fields, "flow"));
   }
 
   /** Begins to record, if the flow log is on. */
@@ -88,7 +91,9 @@ export class TrafficMeter {
 
   async #recordRegularly(): Promise<void> {
     await this.#inTurn(() => this.#record(false));
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#recordRegularly(), RECORD_EVERY_MS).unref();
+    const wantedMs = PAUSE_MS.perFlow * (this.#recorder?.trackedFlows ?? 0);
+    const pauseMs = Math.min(PAUSE_MS.longest, Math.max(PAUSE_MS.least, wantedMs));
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#recordRegularly(), pauseMs).unref();
   }
 
   async #record(withCounters: boolean): Promise<void> {
