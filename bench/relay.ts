@@ -33,7 +33,8 @@ const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance
 async function main(): Promise<void> {
   const sites = await makeNatWorld(["restricted", "open"], ["restricted", "open"], BUILT);
   await withCleanup(sites.destroy, async () => {
-    const [[from, openFrom], [to, openTo]] = [sites.entries, sites.exits];
+    const [from, openFrom] = sites.entries;
+    const [to, openTo] = sites.exits;
     if (from === undefined || openFrom === undefined || to === undefined || openTo === undefined) return;
     const lines = [await insertLongPath(sites, from), await insertLongPath(sites, to)];
     for (const site of sites.exits) await serveDownloads(sites.world, `lan${site.number}`);
@@ -54,7 +55,8 @@ async function main(): Promise<void> {
 
 /** Puts an emulated line between a site and the internet. */
 async function insertLongPath({ world }: NatWorld, site: Site) {
-  const [near, far] = [uplinkOf(site), `${uplinkOf(site)}far`];
+  const near = uplinkOf(site);
+  const far = `${uplinkOf(site)}far`;
   const script = [
     `ip link set ${near} nomaster`,
     `ip link add ${far} type veth peer name ${far}0`,

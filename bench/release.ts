@@ -34,7 +34,8 @@ const RELEASE = join(releaseCheckout(), "packages/dataplane/dist/main.js");
 type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
 
 function roundsOf<C extends Testbed, T>(testbeds: readonly C[], contender: (testbed: C) => Contender<T>) {
-  const [namespaces, wanted] = [new Set(testbeds.flatMap(namespacesOf)), Number(values.rounds)];
+  const namespaces = new Set(testbeds.flatMap(namespacesOf));
+  const wanted = Number(values.rounds);
   return interleave(testbeds.map(contender), { namespaces, wanted, most: wanted });
 }
 

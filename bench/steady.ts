@@ -70,7 +70,8 @@ function memoryOf(world: Testbed["world"]): Record<Process, number> {
 function growth(name: Process, samples: readonly Record<Process, number>[]): Row {
   const third = Math.floor(samples.length / 3);
   const middle = (from: number, to: number): number => median(samples.slice(from, to).map((one) => one[name]));
-  const [before, last] = [middle(third, 2 * third), middle(2 * third, samples.length)];
+  const before = middle(third, 2 * third);
+  const last = middle(2 * third, samples.length);
   return limited(
     `${name}: ${before} MB in the second third, ${last} MB in the last, growth`,
     "x",

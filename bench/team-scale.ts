@@ -34,7 +34,8 @@ interface Cost {
 type Costs = Record<(typeof PARTS)[number], Cost>;
 
 async function costOf(work: () => Promise<void>): Promise<Cost> {
-  const [startedAt, cpu] = [performance.now(), process.cpuUsage()];
+  const startedAt = performance.now();
+  const cpu = process.cpuUsage();
   await work();
   const { user, system } = process.cpuUsage(cpu);
   return { ms: performance.now() - startedAt, cpuMs: (user + system) / 1_000 };

@@ -9,7 +9,11 @@ await main(async () => {
   const isEmulated = ["verify", "system"].includes(args[0]);
   const isArm = args[0] === "system" && args.includes("arm64");
   const debian = [
-    ...["iproute2", "mmdebstrap", "nftables", "rpm", "systemd-container"],
+    "iproute2",
+    "mmdebstrap",
+    "nftables",
+    "rpm",
+    "systemd-container",
     ...(isEmulated ? ["e2fsprogs", "openssh-client", "qemu-system-x86", "qemu-utils"] : []),
     ...(isArm ? ["arch-test", "binfmt-support", "qemu-system-arm", "qemu-user-static"] : []),
     ...(args[0] === "system" && args.includes("podman") ? ["debootstrap", "podman"] : []),

@@ -152,21 +152,24 @@ function company(role: "branch" | "hub", size: Size) {
   const numbers = Array.from({ length: size.sites - REAL.length }, (_, at) => at);
   const idOf = (at: number): PeerId => `peer_01FX5ZZKBKACTAV9${String(at).padStart(10, "0")}`;
   const peers = numbers.map((at) => ({
-    ...{ peer_id: idOf(at), name: `site${at}`, addresses: ["10.71.2.2"] },
+    peer_id: idOf(at),
+    name: `site${at}`,
+    addresses: ["10.71.2.2"],
     pegasus: { port: 20_000 + at, tls_fingerprint: randomBytes(32).toString("hex") },
     tunnel: { port: 20_000 + at, public_key: randomBytes(32).toString("base64url") },
   }));
   const networks = numbers.map((at) => ({
-    ...{ ...lan, name: `site${at}`, cidr: `10.${100 + (at >> 8)}.${at & 255}.0/24` },
-    ...{ peer_ids: [idOf(at)], groups: [`group${at % 20}`] },
+    ...lan,
+    name: `site${at}`,
+    cidr: `10.${100 + (at >> 8)}.${at & 255}.0/24`,
+    peer_ids: [idOf(at)],
+    groups: [`group${at % 20}`],
   }));
   const siteAt = (number: number) => `site${(number * 7919) % numbers.length}`;
   const every = role === "hub" ? 10 : 200;
   const rules = Array.from({ length: size.rules }, (_, at): Rule => {
-    const [near, far] = [
-      at % every === 1 ? "here" : siteAt(at),
-      at % 4 === 0 ? `group${(at / 4) % 20}` : siteAt(at + 1),
-    ];
+    const near = at % every === 1 ? "here" : siteAt(at);
+    const far = at % 4 === 0 ? `group${(at / 4) % 20}` : siteAt(at + 1);
     const [from, to] = at % (2 * every) === 1 ? [near, far] : [far, near];
     return { name: `rule${at}`, from: [from], to: [to], ports: [`tcp/${1000 + at}`, `udp/${1000 + at}`] };
   });

@@ -70,7 +70,8 @@ interface Site {
 }
 
 async function startSite(world: World<string>, number: number, rootsPath: string): Promise<Site> {
-  const [site, lan] = [`site${number}`, `lan${number}`];
+  const site = `site${number}`;
+  const lan = `lan${number}`;
   const shell = (host: string, ...commands: string[]) => world.inside(host, "sh", "-c", commands.join(" && "));
   const up = (link: string, cidr: string) => `ip link set ${link} up && ip address add ${cidr} dev ${link}`;
   await shell("wan", `ip link add ${site} up master br0 type veth peer name wan0 netns ${world.name(site)}`);

@@ -72,10 +72,8 @@ async function gossip(): Promise<Row[]> {
     const spread: number[] = [];
     for (let update = 0; update < updates; update += 1) spread.push(await spreadOf(cluster, update));
     const name = `${agents} agents in one process`;
-    const [mostMs, mostCpuMs] = [
-      Math.max(...others.map(({ ms }) => ms)),
-      Math.max(...others.map(({ cpuMs }) => cpuMs)),
-    ];
+    const mostMs = Math.max(...others.map(({ ms }) => ms));
+    const mostCpuMs = Math.max(...others.map(({ cpuMs }) => cpuMs));
     return [
       limited(`${name}: an update is on 99 % of the disks, worst`, "ms", Math.max(...spread), 300),
       row("the same, median", "ms", median(spread), "memberlist, unsigned, in memory", median([...rival.t99Ms]), {

@@ -15,7 +15,8 @@ await agent.start();
 const { port, tlsFingerprint } = agent.status();
 const delay = monitorEventLoopDelay({ resolution: 1 });
 // The timer fires in each turn of the event loop. So the processor time between two calls is that of one or two turns.
-let [turnBefore, worstTurnMs] = [process.threadCpuUsage(), 0];
+let turnBefore = process.threadCpuUsage();
+let worstTurnMs = 0;
 setInterval(() => {
   const { user, system } = process.threadCpuUsage(turnBefore);
   worstTurnMs = Math.max(worstTurnMs, (user + system) / 1000);

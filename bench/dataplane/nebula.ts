@@ -25,7 +25,8 @@ export async function nebulaPair(): Promise<Testbed> {
 }
 
 async function startNebula(world: World, host: "a" | "b", other: "a" | "b"): Promise<void> {
-  const [own, far] = [GATEWAYS[host], GATEWAYS[other]];
+  const own = GATEWAYS[host];
+  const far = GATEWAYS[other];
   const identity = ["-name", host, "-ip", `${own.overlay}/24`, "-subnets", own.lan];
   await world.inside(
     host,

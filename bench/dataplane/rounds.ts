@@ -71,7 +71,8 @@ export interface MedianRow<T> {
 /** Chooses the round with the median ratio. So both values of a row are from the same round. */
 export function medianRow<T>({ name, unit, rounds, ours, rival, of, target }: MedianRow<T>): Row {
   const pairs = rounds.flatMap(({ byName }) => {
-    const [one, other] = [byName.get(ours), byName.get(rival)];
+    const one = byName.get(ours);
+    const other = byName.get(rival);
     return one === undefined || other === undefined ? [] : [{ one: of(one), other: of(other) }];
   });
   const middle = pairs.sort((a, b) => a.one / a.other - b.one / b.other)[Math.floor(pairs.length / 2)];

@@ -76,7 +76,11 @@ export const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Test
 /** Has no target of its own. The processor time per byte explains the rate. */
 export const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed) =>
   medianRow({
-    ...{ name, unit: "CPU-s/GB", rounds, ours: ours.name, rival: rival.name },
+    name,
+    unit: "CPU-s/GB",
+    rounds,
+    ours: ours.name,
+    rival: rival.name,
     of: ({ cpuPerGb }) => cpuPerGb,
     target: { atLeast: 0 },
   });
@@ -88,7 +92,11 @@ export const connectionRow = (
   atLeast: number,
 ) =>
   medianRow({
-    ...{ name, unit: "conn/s", rounds, ours: ours.name, rival: rival.name },
+    name,
+    unit: "conn/s",
+    rounds,
+    ours: ours.name,
+    rival: rival.name,
     of: ({ perSecond }) => perSecond,
     target: { atLeast },
   });

@@ -224,8 +224,21 @@ async function certificates(world: World): Promise<void> {
     const key = `${world.folder}/${name}.key`;
     const crt = `${world.folder}/${name}.crt`;
     await run("openssl", [
-      ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"],
-      ...["-subj", `/CN=${name}`, "-keyout", key, "-out", crt],
+      "req",
+      "-x509",
+      "-newkey",
+      "ec",
+      "-pkeyopt",
+      "ec_paramgen_curve:P-256",
+      "-nodes",
+      "-days",
+      "2",
+      "-subj",
+      `/CN=${name}`,
+      "-keyout",
+      key,
+      "-out",
+      crt,
     ]);
     await run("sh", ["-c", `cat "${crt}" "${key}" > "${world.folder}/${name}.pem"`]);
   }

@@ -53,7 +53,8 @@ export async function rateRows(testbed: Testbed, { rounds: wanted, seconds }: Si
     name,
     measure: async () => mbitOf(await download(sites, place, NEAR_SERVER, seconds)),
   });
-  const [ours, rival] = ["device", "bare WireGuard"];
+  const ours = "device";
+  const rival = "bare WireGuard";
   const namespaces = new Set(placesOf(SETUP).map((place) => namespaceNamed(sites.name(place))));
   const contenders = [contender(ours, "laptop"), contender(rival, "kiosk")];
   const rounds = await interleave(contenders, { namespaces, wanted, most: 2 * wanted });
@@ -62,7 +63,8 @@ export async function rateRows(testbed: Testbed, { rounds: wanted, seconds }: Si
 }
 
 async function connectBare({ sites }: Testbed): Promise<void> {
-  const [gateway, client] = [createDeviceKeys(), createDeviceKeys()];
+  const gateway = createDeviceKeys();
+  const client = createDeviceKeys();
   const file = (own: typeof gateway, settings: string, other: typeof gateway, peer: string) =>
     `[Interface]\nPrivateKey = ${own.privateKey}\n${settings}\n[Peer]\nPublicKey = ${wireguardKeyText(other.public_key)}\n${peer}\n`;
   const listening = `Address = ${BARE.gateway}\nListenPort = ${BARE.port}`;

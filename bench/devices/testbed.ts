@@ -10,7 +10,8 @@ export const SETUP: Setup = {
   isLossy: false,
   deviceGateways: { laptop: "a", phone: "a", kiosk: "a" },
 };
-export const [NEAR_SERVER, FAR_SERVER] = ["10.71.1.10", "10.71.3.10"];
+export const NEAR_SERVER = "10.71.1.10";
+export const FAR_SERVER = "10.71.3.10";
 
 export interface Testbed {
   readonly sites: Sites;

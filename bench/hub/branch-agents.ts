@@ -53,7 +53,10 @@ async function start(
   { address: host, folder, rootsPath, license }: StartAgents,
 ): Promise<StartedBranch> {
   const config = testConfig(rootsPath, {
-    ...{ apiHost: host, apiPort: 10_000 + number, heartbeatEveryMs: 60_000 / SLOWER, logLevel: "error" },
+    apiHost: host,
+    apiPort: 10_000 + number,
+    heartbeatEveryMs: 60_000 / SLOWER,
+    logLevel: "error",
     dataplaneSocket: `${folder}/branch${number}/control.sock`,
   });
   const agent = createAgent(config, { crypto, clock, writeLog: () => {} });

@@ -44,17 +44,25 @@ const EXIT_POLICY = { allowHost: [], allow: [], sources: [] };
 
 /** Serves the control socket `control.sock` in the folder. */
 export async function startBranchDataplane(number: number, folder: string): Promise<BranchDataplane> {
-  const [linkPort, tunnelPort, client] = [20_000 + number, 30_000 + number, `${lanOf(number)}.2`];
+  const linkPort = 20_000 + number;
+  const tunnelPort = 30_000 + number;
+  const client = `${lanOf(number)}.2`;
   const tunnel = await openTunnel(number, folder, tunnelPort, client);
   const tls = await openLinkIdentity(folder);
   const links = await PeerNetwork.listen({
-    ...{ identity: tls, linkPort, worker: 0, workers: 1, memory: new MemoryBudget() },
+    identity: tls,
+    linkPort,
+    worker: 0,
+    workers: 1,
+    memory: new MemoryBudget(),
     hasFormerWorkers: () => false,
     onConnection: (flow) => flow.reset("connect_refused"),
     onRefused: () => {},
   });
   const identity: DataplaneIdentity = {
-    ...{ version: "bench", tunnel_backend: "userspace", relay_engine: RELAY_ENGINE },
+    version: "bench",
+    tunnel_backend: "userspace",
+    relay_engine: RELAY_ENGINE,
     pegasus: { port: linkPort, tls_fingerprint: tls.tlsFingerprint },
     tunnel: { port: tunnelPort, public_key: tunnel.publicKey },
   };
@@ -84,15 +92,13 @@ export async function startBranchDataplane(number: number, folder: string): Prom
       probed: { reached: [], missed: [] },
       exit_policy: EXIT_POLICY,
     }),
-    ...{
-      repairs: () => [],
-      agentSeen: () => {},
-      rotateTunnelKey: unsupported,
-      trace: unsupported,
-      inspect: unsupported,
-      devices: unsupported,
-      faults: async () => [],
-    },
+    repairs: () => [],
+    agentSeen: () => {},
+    rotateTunnelKey: unsupported,
+    trace: unsupported,
+    inspect: unsupported,
+    devices: unsupported,
+    faults: async () => [],
   });
   const endpoint = (address: string, port: number) => ({ address: parseAddress(address) as IpAddress, port });
   let requests = 0;
@@ -117,7 +123,8 @@ export async function startBranchDataplane(number: number, folder: string): Prom
 /** The tunnel to the hub. Its interface and the client's address are in a namespace of the branch. */
 async function openTunnel(number: number, folder: string, listenPort: number, client: string) {
   const { path, within } = createNamespace();
-  const [name, runner] = [`branch${number}`, createRunner()];
+  const name = `branch${number}`;
+  const runner = createRunner();
   const inner = { path, runner: runnerInside(runner, path) };
   const state = await openStateDir(folder);
   const key = await loadTunnelKey(`${folder}/tunnel.key`);
@@ -130,9 +137,12 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
   };
   const apply = async ({ peer_id: self, peers: [hub] }: NetworkPlan): Promise<void> => {
     if (hub?.tunnel === undefined) return;
-    const [own, remote] = [overlayAddress(self), overlayAddress(hub.peer_id)];
+    const own = overlayAddress(self);
+    const remote = overlayAddress(hub.peer_id);
     const peer = {
-      ...{ peerId: hub.peer_id, publicKey: hub.tunnel.public_key, overlayAddress: remote },
+      peerId: hub.peer_id,
+      publicKey: hub.tunnel.public_key,
+      overlayAddress: remote,
       endpoint: { address: HUB.address, port: hub.tunnel.port },
       alternatives: [{ address: "127.0.0.1", port: packetPort(number + 1) }],
     };
@@ -163,7 +173,8 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
   const ask = async (limitMs: number): Promise<Failure> => {
     if (socket === undefined) return "the branch has no tunnel";
     if (asked === 0) socket.on("message", receive);
-    const [own, bytes] = [++asked, Buffer.from(REQUEST)];
+    const own = ++asked;
+    const bytes = Buffer.from(REQUEST);
     bytes.writeUInt32BE(own);
     socket.send(bytes, HUB.echoPort, HUB.server, () => {});
     const answered = new Promise<Failure>((resolve) => answeredByNumber.set(own, () => resolve(undefined)));

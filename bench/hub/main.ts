@@ -61,7 +61,8 @@ function failureRows(title: (protocol: Protocol) => string, failed: readonly Out
 
 /** The result of the work, and the hub's share of a processor meanwhile. */
 async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, percent: number]> {
-  const [before, startedAt] = [processorSeconds(star.hubPids()), performance.now()];
+  const before = processorSeconds(star.hubPids());
+  const startedAt = performance.now();
   const result = await work();
   return [result, ((processorSeconds(star.hubPids()) - before) * 100_000) / (performance.now() - startedAt)];
 }

@@ -46,7 +46,9 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
   const startHub = async (): Promise<string> => {
     const settings = {
       ...programEnvironment(),
-      ...{ ARCTIC_DATAPLANE_SOCKET: `${world.folder}/hub.sock`, ARCTIC_LICENSE_ROOTS: rootsPath, API_PORT: "8080" },
+      ARCTIC_DATAPLANE_SOCKET: `${world.folder}/hub.sock`,
+      ARCTIC_LICENSE_ROOTS: rootsPath,
+      API_PORT: "8080",
     };
     // A real hub does not share its processors with its branches, so it goes first.
     const inGroup = `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`;

@@ -24,7 +24,8 @@ export function loadOf(trials: readonly Trial[]): number {
 /** Returns a function that tells how many processors of the machine were busy since this call, on average. */
 export function watchLoad(): () => number {
   const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0);
-  const [startedAt, before] = [performance.now(), idleMs()];
+  const startedAt = performance.now();
+  const before = idleMs();
   return () => Math.max(0, cpus().length - (idleMs() - before) / (performance.now() - startedAt));
 }
 

@@ -64,7 +64,8 @@ export function copyTablesOf(copies: readonly Copy[]): string[] {
 
 /** Runs smbd in the server's namespace, with all of its state in the testbed's folder. Returns its configuration file. */
 async function serveFiles(world: World): Promise<string> {
-  const [share, state] = [join(world.folder, "share"), join(world.folder, "samba")];
+  const share = join(world.folder, "share");
+  const state = join(world.folder, "samba");
   for (const folder of [share, state]) await mkdir(folder, { mode: 0o755 });
   for (let at = 0; at < FILES; at += 1) await writeFile(join(share, `${at}.dat`), randomBytes(FILE_BYTES));
   const folders = [
@@ -108,7 +109,9 @@ async function serveFiles(world: World): Promise<string> {
 async function copy(name: string, { world, crossed }: OfficeTestbed, config: string, way: Way): Promise<number> {
   const target = join(world.folder, "copied");
   await mkdir(target);
-  const [startedAt, before, load] = [performance.now(), crossed(), watchLoad()];
+  const startedAt = performance.now();
+  const before = crossed();
+  const load = watchLoad();
   const commands = `lcd "${target}"; prompt off; mget *`;
   const client = world.start("client", "smbclient", `//${serverOf(way)}/share`, "-s", config, "-N", "-c", commands);
   await client.ended;

@@ -46,7 +46,8 @@ export function report(rows: readonly Row[], text: string = tableOf(rows)): void
 /** The rows as they stand in RESULTS.md. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
-    const [ours, theirs] = [`${figure(value)} ${unit}`, `${figure(rival_value)} ${unit}`];
+    const ours = `${figure(value)} ${unit}`;
+    const theirs = `${figure(rival_value)} ${unit}`;
     const mark = ok ? "" : ", missed";
     if (rival === "") return [name, ours, "", "", ""];
     if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];

@@ -31,8 +31,11 @@ const SETTLE_MS = 2_000;
 const MONTH_S = 30 * 24 * 3600;
 
 const line = (mbit: number, roundTripMs: number, lossPercent = 0): Line => ({
-  ...{ roundTripMs, lossPercent, queueMs: 50 },
-  ...{ downMbit: mbit, upMbit: mbit },
+  roundTripMs,
+  lossPercent,
+  queueMs: 50,
+  downMbit: mbit,
+  upMbit: mbit,
 });
 const FIBRE = line(50, 20);
 const MOBILE = line(30, 60);

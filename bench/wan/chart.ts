@@ -42,7 +42,9 @@ function group(result: LineResult, top: number, longestMs: number): string[] {
   return [
     `<text x="${RATES_AT - 10}" y="${top + 2 * BAR - 2}" text-anchor="end">${nameOf(line)}</text>`,
     ...SERIES.flatMap(({ way, colour }, at) => {
-      const [mbit, ms, y] = [byWay[way]?.mbit ?? Number.NaN, addedMs(result, byWay[way]), top + at * BAR];
+      const mbit = byWay[way]?.mbit ?? Number.NaN;
+      const ms = addedMs(result, byWay[way]);
+      const y = top + at * BAR;
       return [
         bar(RATES_AT, y, (LONGEST_BAR * mbit) / meanMbitOf(line), colour, figure(mbit)),
         bar(DELAYS_AT, y, (LONGEST_BAR * ms) / longestMs, colour, figure(ms)),

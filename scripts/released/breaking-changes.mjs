@@ -46,7 +46,8 @@ class Comparison {
     const target = (symbol) => (symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol);
     const present = new Map(checker.getExportsOfModule(after).map((symbol) => [symbol.name, target(symbol)]));
     return checker.getExportsOfModule(before).flatMap((exported) => {
-      const [was, is] = [target(exported), present.get(exported.name)];
+      const was = target(exported);
+      const is = present.get(exported.name);
       const below = (losses) => losses.map((loss) => exported.name + loss);
       if (is === undefined) return below([": is gone"]);
       if (was.flags & SymbolFlags.ValueModule) return below(this.modules(was, is).map((loss) => ` ${loss}`));

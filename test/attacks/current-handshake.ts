@@ -28,7 +28,8 @@ export function currentHandshakeWithout(omission: Omission): Protocol {
     isTranscriptSignedBy(crypto, by, role, hash, signature);
 
   function receiveHello(session: Session, hello: Message) {
-    const [own, theirs] = [greetingOf(session.who, session.id), greetingIn(hello)];
+    const own = greetingOf(session.who, session.id);
+    const theirs = greetingIn(hello);
     if (!checkGreeting(crypto, own, theirs, false).ok) return undefined;
     const signature = sign(session.who, "responder", transcript(theirs, own, session.channel));
     const welcome = { type: "welcome", fields: { ...fieldsOf(own), signature } };
@@ -36,7 +37,8 @@ export function currentHandshakeWithout(omission: Omission): Protocol {
   }
 
   function receiveWelcome(session: Session, welcome: Message) {
-    const [own, theirs] = [greetingOf(session.who, session.id), greetingIn(welcome)];
+    const own = greetingOf(session.who, session.id);
+    const theirs = greetingIn(welcome);
     const isIntended = session.intends !== undefined && theirs.peer_id === identities[session.intends].peerId;
     if (!isIntended || !checkGreeting(crypto, own, theirs, false).ok) return undefined;
     const hash = transcript(own, theirs, session.channel);
@@ -49,7 +51,8 @@ export function currentHandshakeWithout(omission: Omission): Protocol {
   function receiveProof(session: Session, proof: Message) {
     const { hello } = session.memory;
     if (hello === undefined) return undefined;
-    const [own, theirs] = [greetingOf(session.who, session.id), greetingIn(hello)];
+    const own = greetingOf(session.who, session.id);
+    const theirs = greetingIn(hello);
     const hash = transcript(theirs, own, session.channel);
     if (!isSigned(theirs, "initiator", hash, proof.fields.signature ?? "")) return undefined;
     const belief = { peer: theirs.peer_id, challenges: [theirs.challenge, own.challenge] };

@@ -44,7 +44,8 @@ function answer(session: Session, { fields }: Message) {
 
 function finish(session: Session, { fields }: Message) {
   const { from = "", signature = "" } = fields;
-  const [self, challenge] = [identities[session.who].peerId, text(bytesOf(session.id))];
+  const self = identities[session.who].peerId;
+  const challenge = text(bytesOf(session.id));
   const isIntended = session.intends !== undefined && from === identities[session.intends].peerId;
   if (!isIntended || !isSigned(from, [challenge, self, from, LICENSE], signature)) return undefined;
   return {

@@ -51,7 +51,8 @@ export function search(protocol: Protocol, maxStates: number): SearchResult {
   const seen = new Set([keyOf(first)]);
   const queue = [first];
   const attacks = new Map<string, Attack>();
-  let [deliveries, honestCompletions] = [0, 0];
+  let deliveries = 0;
+  let honestCompletions = 0;
   for (let state = queue.shift(); state !== undefined && seen.size < maxStates; state = queue.shift()) {
     for (const [index, session] of state.sessions.entries()) {
       if (session.expects === undefined) continue;

@@ -67,7 +67,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     for (const name of ["peer-0, up", "peer-1, up"]) await page.getByRole("link", { name }).waitFor();
     await follow("Services");
     await page.getByText("There are no services yet.").waitFor();
-    const [near, far] = [cluster.at(0), cluster.at(1)];
+    const near = cluster.at(0);
+    const far = cluster.at(1);
     const service = await far.client.createService({ name: "seen at once", target_peer_id: near.made.peer_id });
     await page.getByRole("link", { name: "seen at once" }).waitFor();
     await far.client.deleteService(service.id);
@@ -212,7 +213,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   };
 
   it("shows a way that only a service opens, and explains it", async () => {
-    const [{ made }, { client }] = [cluster.at(0), cluster.at(1)];
+    const { made } = cluster.at(0);
+    const { client } = cluster.at(1);
     const routes = [{ priority: 0, dest_cidr: "10.0.0.0/24" }];
     const { id } = await client.createService({ name: "old way", target_peer_id: made.peer_id, routes });
     const cell = page.locator(".matrix tbody tr").last().locator("td").nth(1);
@@ -322,7 +324,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   });
 
   it("shows a dead site as down, and its service in the state that the API gives", async () => {
-    const [{ client }, dead] = [cluster.at(0), cluster.at(1)];
+    const { client } = cluster.at(0);
+    const dead = cluster.at(1);
     const { id } = await dead.client.createService({ name: "orphan", target_peer_id: cluster.at(0).made.peer_id });
     await follow("Services");
     await page.getByRole("link", { name: "orphan" }).waitFor();

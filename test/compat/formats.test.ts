@@ -44,7 +44,8 @@ it.each(agentSamples)("an agent opens the $form of version $version", async ({ v
   // The sample's other peers had addresses on loopback, and must not be dialled.
   const agent = await startTestAgent(at("roots.json"), { stateDir, allowLoopbackPeers: false });
   onTestFinished(agent.remove);
-  const [client, stranger] = [clientOf(agent, operator), agent.stranger()];
+  const client = clientOf(agent, operator);
+  const stranger = agent.stranger();
   const old = { clientId: operator.client_id, clientSecret: operator.client_secret, customerId: customer_id };
   if (version < 4) await stranger.upgradeCluster(old, [peers[0].id]);
 

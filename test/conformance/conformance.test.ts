@@ -101,7 +101,8 @@ describe("cidrs.json", () => {
     expect(parseCidr(text)).toBeUndefined();
   });
   it.each(matches)("$address in $cidr: $matches", ({ cidr, address, matches: expected }) => {
-    const [network, found] = [parseCidr(cidr), parseAddress(address)];
+    const network = parseCidr(cidr);
+    const found = parseAddress(address);
     expect(network !== undefined && found !== undefined && isInCidr(network, found)).toBe(expected);
   });
   it.each(refused_addresses.map((text) => ({ text })))("the address $text is refused", ({ text }) => {

@@ -73,7 +73,8 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
   });
 
   it("gives different random bytes each time", () => {
-    const [one, other] = [crypto.randomBytes(32), crypto.randomBytes(32)];
+    const one = crypto.randomBytes(32);
+    const other = crypto.randomBytes(32);
     expect([one.length, other.length]).toEqual([32, 32]);
     expect(one).not.toEqual(other);
   });

@@ -65,7 +65,8 @@ function flagsFrom(args: readonly string[]): { readonly batches: number; readonl
       process.stdout.write(HELP);
       return 0;
     }
-    const [runs, seed] = [Number(values.runs), Number(values.seed)];
+    const runs = Number(values.runs);
+    const seed = Number(values.seed);
     if (Number.isSafeInteger(runs) && runs >= 1 && Number.isSafeInteger(seed) && seed >= 1)
       return { batches: Math.ceil(runs / RUNS_PER_BATCH), seed };
     process.stderr.write("--runs and --seed take whole numbers from 1\n");

@@ -73,7 +73,8 @@ export class Pair {
 
   /** Delivers frames in both directions until neither side sends more. */
   #pump(link: string, first: Step): void {
-    let [from, steps] = [this.#member, [first]];
+    let from = this.#member;
+    let steps = [first];
     for (let turns = 0; turns < 40 && steps.length > 0; turns += 1) {
       const to = from === this.#member ? this.target : this.#member;
       const texts = steps.flatMap(({ effects }) =>

@@ -24,9 +24,17 @@ async function start(host: string): Promise<void> {
   // Map each host's root to its own unprivileged user of this machine.
   const firstUser = 0x3b9b0000 + numberOf(host) * 0x10000;
   const nspawn = [
-    ...["systemd-nspawn", "--quiet", "--boot", `--directory=${root}`, `--machine=${machine(host)}`],
-    ...["--register=no", "--keep-unit", "--console=read-only", `--network-bridge=${BRIDGE}`],
-    ...[`--private-users=${firstUser}:65536`, "--private-users-ownership=chown"],
+    "systemd-nspawn",
+    "--quiet",
+    "--boot",
+    `--directory=${root}`,
+    `--machine=${machine(host)}`,
+    "--register=no",
+    "--keep-unit",
+    "--console=read-only",
+    `--network-bridge=${BRIDGE}`,
+    `--private-users=${firstUser}:65536`,
+    "--private-users-ownership=chown",
     // wireguard-go needs it.
     `--bind=${join(FOLDER, host, "tun")}:/dev/net/tun`,
   ];

@@ -53,21 +53,52 @@ async function start(kind: Machine, host: string, kernelOptions: string): Promis
     await net(`ip link set tap-${host} master ${BRIDGE} up`);
   }
   const boot = [
-    ...["root=/dev/vda", "rw", `console=${board.console}`, "net.ifnames=0", `systemd.hostname=${host}`],
+    "root=/dev/vda",
+    "rw",
+    `console=${board.console}`,
+    "net.ifnames=0",
+    `systemd.hostname=${host}`,
     `ip=${addressOf(host)}::${GATEWAY}:255.255.255.0::eth0:off`,
     kernelOptions,
   ];
   const qemu = [
-    ...[...board.qemu, "-name", machine(host), "-accel", "tcg,tb-size=512"],
+    ...board.qemu,
+    "-name",
+    machine(host),
+    "-accel",
+    "tcg,tb-size=512",
     // With two emulated processors, the kernel can panic (int3) while it patches its own code.
-    ...["-smp", "1", "-m", "1024", "-nodefaults", "-display", "none"],
+    "-smp",
+    "1",
+    "-m",
+    "1024",
+    "-nodefaults",
+    "-display",
+    "none",
     // QEMU runs unprivileged, in an isolated network.
-    ...["-runas", "nobody", "-sandbox", "on", "-daemonize", "-pidfile", pidFile(host)],
-    ...["-serial", `file:${join(FOLDER, host, "console")}`, "-device", "virtio-rng-pci"],
-    ...["-drive", `file=${ownDisk},if=virtio,cache=unsafe`],
-    ...["-netdev", `tap,id=lan,ifname=tap-${host},script=no,downscript=no`],
-    ...["-device", `virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:77:00:0${numberOf(host)}`],
-    ...["-kernel", join(image, "vmlinuz"), "-initrd", join(image, "initrd.img"), "-append", boot.join(" ")],
+    "-runas",
+    "nobody",
+    "-sandbox",
+    "on",
+    "-daemonize",
+    "-pidfile",
+    pidFile(host),
+    "-serial",
+    `file:${join(FOLDER, host, "console")}`,
+    "-device",
+    "virtio-rng-pci",
+    "-drive",
+    `file=${ownDisk},if=virtio,cache=unsafe`,
+    "-netdev",
+    `tap,id=lan,ifname=tap-${host},script=no,downscript=no`,
+    "-device",
+    `virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:77:00:0${numberOf(host)}`,
+    "-kernel",
+    join(image, "vmlinuz"),
+    "-initrd",
+    join(image, "initrd.img"),
+    "-append",
+    boot.join(" "),
   ];
   await must("nsenter", inNetwork(qemu));
 }
@@ -120,11 +151,30 @@ function isUp(host: string): boolean {
 
 function runOn(host: string, line: string, options?: RunOptions) {
   const ssh = [
-    ...["ssh", "-i", KEY, "-F", "none", "-o", "LogLevel=ERROR", "-o", "ConnectTimeout=120"],
-    ...["-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null"],
+    "ssh",
+    "-i",
+    KEY,
+    "-F",
+    "none",
+    "-o",
+    "LogLevel=ERROR",
+    "-o",
+    "ConnectTimeout=120",
+    "-o",
+    "StrictHostKeyChecking=no",
+    "-o",
+    "UserKnownHostsFile=/dev/null",
     // A login takes an emulated host four seconds, so commands share one.
-    ...["-o", "ControlMaster=auto", "-o", `ControlPath=${join(FOLDER, host, "ssh")}`, "-o", "ControlPersist=10m"],
-    ...["-o", "ServerAliveInterval=15", "-o", "KexAlgorithms=curve25519-sha256"],
+    "-o",
+    "ControlMaster=auto",
+    "-o",
+    `ControlPath=${join(FOLDER, host, "ssh")}`,
+    "-o",
+    "ControlPersist=10m",
+    "-o",
+    "ServerAliveInterval=15",
+    "-o",
+    "KexAlgorithms=curve25519-sha256",
   ];
   return run("nsenter", inNetwork([...ssh, `root@${addressOf(host)}`, line]), options);
 }

@@ -11,8 +11,17 @@ export const SUITE = "trixie";
 
 /** Dependencies of Arctic's package, and tools that the tests use on hosts. */
 const packages = [
-  ...["systemd-sysv", "dbus", "udev", "busybox", "iproute2", "nftables", "wireguard-tools", "wireguard-go"],
-  ...["iputils-ping", "rpm", "socat"],
+  "systemd-sysv",
+  "dbus",
+  "udev",
+  "busybox",
+  "iproute2",
+  "nftables",
+  "wireguard-tools",
+  "wireguard-go",
+  "iputils-ping",
+  "rpm",
+  "socat",
 ];
 
 const images = new Map<string, Promise<string>>();

@@ -67,7 +67,8 @@ export function turnHostile(world: World, peers: readonly SimPeer[], until: numb
       case "replay":
         return [world.random.pick(seen) ?? "", push(...records.slice(0, 40))];
       case "equivocate": {
-        const [id, version] = [createId("svc", crypto, world.now), world.now * 1024];
+        const id = createId("svc", crypto, world.now);
+        const version = world.now * 1024;
         return [1, 2].map((word) =>
           push(own(peer, "service", id, serviceBody(peer.identity.peerId, { name: `twin ${word}` }), version)),
         );

@@ -44,7 +44,8 @@ export class Checkers {
     const first = members.find((one) => !this.#world.hostile.has(one));
     if (first === undefined) return;
     for (const peer of members.filter((one) => !this.#world.hostile.has(one))) {
-      const [own, others] = [JSON.stringify(peer.node.registry.hashes), JSON.stringify(first.node.registry.hashes)];
+      const own = JSON.stringify(peer.node.registry.hashes);
+      const others = JSON.stringify(first.node.registry.hashes);
       if (own !== others)
         this.#report(peer, `holds other records than peer ${first.index}: ${differences(peer, first)}`);
       if (peer.node.cluster.id !== first.node.cluster.id)
@@ -137,7 +138,8 @@ export function isConverged(world: World): boolean {
 export function differences(a: SimPeer, b: SimPeer): string {
   const keys = (peer: SimPeer) =>
     new Map([...peer.node.registry.all()].map((record) => [recordKey(record), record.version]));
-  const [left, right] = [keys(a), keys(b)];
+  const left = keys(a);
+  const right = keys(b);
   const rows = [...left].flatMap(([key, version]) =>
     right.get(key) === version ? [] : [`${key} ${version}/${right.get(key) ?? "none"}`],
   );

@@ -58,7 +58,8 @@ export function batchFrom(args: readonly string[]): Batch | "help" | { readonly 
     return { wrong: "--seeds and --from take whole numbers from 1, --peers from 1 to 200" };
   if (scenarioNamed(name) === undefined)
     return { wrong: `there is no scenario ${name}: use one of ${Object.keys(SCENARIOS).join(", ")}` };
-  const [isHostile, isVerbose] = [values.hostile === true, values.verbose === true];
+  const isHostile = values.hostile === true;
+  const isVerbose = values.verbose === true;
   if (name !== "membership" && (isHostile || isVerbose))
     return { wrong: "--hostile and --verbose belong to the scenario membership" };
   return { scenario: name, from, seeds, peers, isHostile, isVerbose };

@@ -169,7 +169,8 @@ function injectFaults(world: World, until: number): void {
     wait();
   };
   again(world.plan.cutEveryMs, () => {
-    const [a, b] = [world.random.pick(world.peers), world.random.pick(world.peers)];
+    const a = world.random.pick(world.peers);
+    const b = world.random.pick(world.peers);
     if (a === undefined || b === undefined || a === b) return;
     if (world.random.next() < 0.3) {
       world.counts.one_way_cut += 1;

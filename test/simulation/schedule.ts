@@ -59,13 +59,15 @@ export class Schedule {
   }
 
   #isBefore(a: number, b: number): boolean {
-    const [first, second] = [this.#heap[a], this.#heap[b]];
+    const first = this.#heap[a];
+    const second = this.#heap[b];
     if (first === undefined || second === undefined) return false;
     return first.at === second.at ? first.order < second.order : first.at < second.at;
   }
 
   #swap(a: number, b: number): void {
-    const [first, second] = [this.#heap[a], this.#heap[b]];
+    const first = this.#heap[a];
+    const second = this.#heap[b];
     if (first === undefined || second === undefined) return;
     this.#heap[a] = second;
     this.#heap[b] = first;

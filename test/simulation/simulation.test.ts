@@ -26,7 +26,8 @@ describe("the simulator", () => {
       world.watch((peer, input) => {
         if (input.type === "received") frames.push(`${world.now} ${peer.index} ${input.text}`);
       });
-      const [a, b] = [world.addPeer(), world.addPeer()];
+      const a = world.addPeer();
+      const b = world.addPeer();
       world.join(a, b);
       world.runFor(10_000);
       return frames;
@@ -41,7 +42,9 @@ describe("the simulator", () => {
     world.watch((peer, input, _, now) => {
       if (input.type === "wake" && peer.wakeAt <= now) late.push(now);
     });
-    const [a, b, c] = [world.addPeer(), world.addPeer(), world.addPeer()];
+    const a = world.addPeer();
+    const b = world.addPeer();
+    const c = world.addPeer();
     world.join(a, b);
     world.join(a, c);
     world.runFor(120_000);

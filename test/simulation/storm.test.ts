@@ -20,7 +20,8 @@ function blockedCluster(): SimulatedCluster {
 describe("a saturated link on which all members suspect each other", () => {
   it("recovers: connectivity reports are bounded and end, and all members connect again", () => {
     const cluster = blockedCluster();
-    let [reports, lastReportAt] = [0, 0];
+    let reports = 0;
+    let lastReportAt = 0;
     cluster.onSend = (_, text) => {
       if (!text.startsWith('{"type":"push"') || !text.includes('"kind":"connectivity"')) return;
       reports += 1;

@@ -45,7 +45,8 @@ describe("cleaning up after a killed run", () => {
   });
 
   test("removes a directory that the run made, unless it has other files", async () => {
-    const [empty, used] = [join(folder, "empty"), join(folder, "used")];
+    const empty = join(folder, "empty");
+    const used = join(folder, "used");
     const inventory = new Inventory(directory, "000000");
     for (const path of [empty, used, join(folder, "never made")]) inventory.addDirectory(path);
     mkdirSync(empty);

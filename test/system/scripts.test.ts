@@ -13,7 +13,8 @@ const exclusive = pathToFileURL(`${import.meta.dirname}/../../scripts/support/ex
 
 describe("two setups of one checkout at once", () => {
   test("take turns", async () => {
-    const [first, second] = [holder(400), holder(400)];
+    const first = holder(400);
+    const second = holder(400);
     const [one, other] = (await Promise.all([first.ended, second.ended])).sort((a, b) => a.from - b.from);
     expect(other?.from).toBeGreaterThanOrEqual(one?.to ?? Number.POSITIVE_INFINITY);
   });

@@ -93,7 +93,8 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
       upgrade(cluster, step),
     );
     if (step.programs.includes("agent")) withOldAgent.delete(step.spec);
-    const [old, upgraded] = [[...withOldAgent].at(-1), specs.findLast((spec) => !withOldAgent.has(spec))];
+    const old = [...withOldAgent].at(-1);
+    const upgraded = specs.findLast((spec) => !withOldAgent.has(spec));
     if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
     const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("agent");
     if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded)

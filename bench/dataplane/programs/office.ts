@@ -87,7 +87,8 @@ async function fetchObjects(objects: number, bytes: number): Promise<void> {
 
 function open(): { ask: Ask; socket: Socket } {
   const awaited: { upTo: number; resolve: () => void }[] = [];
-  let [asked, received] = [0, 0];
+  let asked = 0;
+  let received = 0;
   const callback = (length: number): boolean => {
     received += length;
     while (awaited[0] !== undefined && awaited[0].upTo <= received) awaited.shift()?.resolve();

@@ -20,7 +20,8 @@ export function createPage(actions: PageActions): (view: PageView) => void {
     (note) => createNoteCard(note, actions),
   );
   const showComposer = wireComposer(actions);
-  const [people, hint] = [byId("people", HTMLUListElement), byId("people-hint", HTMLParagraphElement)];
+  const people = byId("people", HTMLUListElement);
+  const hint = byId("people-hint", HTMLParagraphElement);
   let shownPeople = "";
   return (view) => {
     app.hidden = false;
@@ -50,8 +51,10 @@ export function showBanner(text: string | undefined): void {
 }
 
 function wireComposer(actions: PageActions): (view: PageView) => void {
-  const [form, draft] = [byId("composer", HTMLFormElement), byId("draft", HTMLTextAreaElement)];
-  const [hint, add] = [byId("composer-hint", HTMLElement), byId("add", HTMLButtonElement)];
+  const form = byId("composer", HTMLFormElement);
+  const draft = byId("draft", HTMLTextAreaElement);
+  const hint = byId("composer-hint", HTMLElement);
+  const add = byId("add", HTMLButtonElement);
   let complaint: string | undefined;
   let reason: string | undefined;
   const show = (): void => {

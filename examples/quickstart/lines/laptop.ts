@@ -10,7 +10,13 @@ import type { Checks } from "../view/result.ts";
 
 /** Gives wg-quick a /run of its own. The PID namespace ends wireguard-go with the script. */
 const WG_QUICK = [
-  ...["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec"],
+  "unshare",
+  "--mount",
+  "--pid",
+  "--fork",
+  "--kill-child",
+  "sh",
+  "-ec",
   'exec <"$0"; umask 077; mount -t tmpfs tmpfs /run; cat >/run/laptop.conf; wg-quick up /run/laptop.conf; exec sleep infinity',
 ];
 

@@ -75,7 +75,8 @@ async function watch(run: Run, world: World, arctic: Copy, plain: Copy) {
   for (;;) {
     await sleep(1_000, undefined, { signal: run.signal });
     const elapsedMs = performance.now() - startedAt;
-    const [ours, theirs] = [arctic.progress(), plain.progress()];
+    const ours = arctic.progress();
+    const theirs = plain.progress();
     run.screen.progress([
       lineOf("through Arctic", ours, elapsedMs),
       `${lineOf("plain CUBIC", theirs, elapsedMs)}${cut !== undefined && !isBack ? "   the uplink is down" : ""}`,

@@ -68,7 +68,12 @@ async function traceHost(
   };
   const routing = pegasusPlanFrom(plan, allocations, dataplane.pegasus.exits, options);
   const trace = await traceHere(request, {
-    ...{ plan, links, routes, chains, observation, hasVeth: options.host.hasInnerNamespace },
+    plan,
+    links,
+    routes,
+    chains,
+    observation,
+    hasVeth: options.host.hasInnerNamespace,
     routing,
     faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
     probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, PROBE_LIMIT_MS),
@@ -145,7 +150,10 @@ async function hostState(
     exitNetworks: await readExitNetworks(state),
     leasedCidrs: addressesByService(reading.links),
     missingWireguard,
-    ...{ addressOwners: new Map(), exitReports: new Map(), pathMtus: new Map(), hasWorkersInHostNamespace: false },
+    addressOwners: new Map(),
+    exitReports: new Map(),
+    pathMtus: new Map(),
+    hasWorkersInHostNamespace: false,
   };
   return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };
 }

@@ -14,7 +14,9 @@ import type { KernelAccess } from "./reconcile/namespace-writer.ts";
 /** The real kernel, in the inner namespace or else in the host's. */
 export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   const within = namespace?.within ?? HERE;
-  const [generation, changeWatch, htbCounters] = [kernelGeneration(), kernelChangeWatch(), kernelHtbCounters()];
+  const generation = kernelGeneration();
+  const changeWatch = kernelChangeWatch();
+  const htbCounters = kernelHtbCounters();
   const udpGro = kernelUdpGro(namespace !== undefined);
   const setCounters = kernelSetCounters();
   const readTable = kernelTableReader();

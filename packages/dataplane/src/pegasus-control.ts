@@ -38,7 +38,12 @@ export class PegasusControl {
   async start(events: Pick<PegasusOptions, "onExits" | "onLinks" | "onFormerWorkerEnded">): Promise<void> {
     const { state, host, log, startPegasus, pegasusPort, workers, flowLog, drainLimitMs, packetLog } = this.#options;
     this.running = await startPegasus({
-      ...{ ...events, workers, drainLimitMs, flowLog, log, ...(packetLog === undefined ? {} : { packetLog }) },
+      ...events,
+      workers,
+      drainLimitMs,
+      flowLog,
+      log,
+      ...(packetLog === undefined ? {} : { packetLog }),
       stateDir: join(state.path, PEGASUS_FOLDER),
       linkPort: pegasusPort,
       capturePort: host.capturePort,

@@ -19,7 +19,8 @@ export interface ExitStates {
 }
 
 export const initialExitStates = (): ExitStates => ({
-  ...{ reports: new Map(), lostServiceIds: new Set() },
+  reports: new Map(),
+  lostServiceIds: new Set(),
   site: { links: [], lans: ["0.0.0.0/0", "::/0"], port_forwards: [], faults: [] },
 });
 
@@ -60,7 +61,9 @@ export function pegasusPlanFrom(
         ? withCapturePort(leg, allocations.capture_ports.taken[leg.serviceId])
         : { ...leg, isOut: exits.lostServiceIds.has(leg.serviceId) },
     ),
-    ...{ access: plan.access, site: exits.site, cannotMap: !host.hasInnerNamespace },
+    access: plan.access,
+    site: exits.site,
+    cannotMap: !host.hasInnerNamespace,
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,

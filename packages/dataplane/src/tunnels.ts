@@ -41,7 +41,9 @@ export class Tunnels {
     };
     this.tempest = new TunnelController({
       wireguard: openWireguard(found, { name: host.tunnelInterface, runner, inner, onLost }),
-      ...{ state, within: inner?.within ?? HERE, tunnelKey: () => this.rotation.current },
+      state,
+      within: inner?.within ?? HERE,
+      tunnelKey: () => this.rotation.current,
     });
     const missing = inner === undefined ? NO_NAMESPACE : found.missing;
     const place = { name: DEVICE_LINK, runner, inner: undefined, onLost };
@@ -56,7 +58,9 @@ export class Tunnels {
   async start(): Promise<void> {
     const { state, log, tunnelKeyOverlapMs, tunnelKeyLifetimeMs } = this.#options;
     this.rotation = await KeyRotation.open({
-      ...{ folder: state.path, overlapMs: tunnelKeyOverlapMs, lifetimeMs: tunnelKeyLifetimeMs },
+      folder: state.path,
+      overlapMs: tunnelKeyOverlapMs,
+      lifetimeMs: tunnelKeyLifetimeMs,
       onRotated: () => {
         log.info({ public_key: this.rotation.announced }, "tunnel_key_taken");
         // A poll installs the key. A full reconciliation would hold up the polls that have to follow the peers' keys next.

@@ -82,7 +82,9 @@ function mutated(dice: Dice, text: string): string {
   for (let left = 1 + dice.below(3); left > 0; left -= 1) {
     const at = dice.below(chars.length + 1);
     const length = dice.below(4);
-    const [before, middle, after] = [chars.slice(0, at), chars.slice(at, at + length), chars.slice(at + length)];
+    const before = chars.slice(0, at);
+    const middle = chars.slice(at, at + length);
+    const after = chars.slice(at + length);
     const there = dice.pick([[], [dice.pick(SPICE)], middle.toReversed(), [...middle, ...middle]]);
     chars = [...before, ...there, ...after];
   }

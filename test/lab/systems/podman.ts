@@ -29,7 +29,8 @@ export async function installByPodman(host: Host, deb: string): Promise<void> {
 
 /** Stands in for Debian's image, which needs a registry. */
 async function baseImage(): Promise<string> {
-  const [root, archive] = [join(FOLDER, "base"), join(FOLDER, "base.tar")];
+  const root = join(FOLDER, "base");
+  const archive = join(FOLDER, "base.tar");
   if (existsSync(archive)) return archive;
   rmSync(root, { recursive: true, force: true });
   await must("mkdir", ["-p", root]);

@@ -16,7 +16,13 @@ const EQUIPPED: Machine = {
   name: "equipped",
   packages: [
     ...(DEBIAN.packages ?? []),
-    ...["apparmor", "apparmor-profiles", "conntrack", "network-manager", "podman", "podman-compose", "crun"],
+    "apparmor",
+    "apparmor-profiles",
+    "conntrack",
+    "network-manager",
+    "podman",
+    "podman-compose",
+    "crun",
   ],
   finish: (root) => systemctl(root, "disable", "apparmor", "NetworkManager", "NetworkManager-wait-online"),
 };

@@ -8,7 +8,8 @@ const YEAR_MS = 365 * DAY_MS;
 function siteWithServices() {
   const site = new Site(1, 3);
   const [owner, other, third] = site.hosts as [SimPeer, SimPeer, SimPeer];
-  const [kept, gone] = [owner.newServiceId(site.world.now), owner.newServiceId(site.world.now)];
+  const kept = owner.newServiceId(site.world.now);
+  const gone = owner.newServiceId(site.world.now);
   for (const id of [kept, gone]) site.write(owner, "service", id);
   site.world.runFor(1000);
   owner.backUp();

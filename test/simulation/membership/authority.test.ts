@@ -30,7 +30,8 @@ const [first, ...newcomers] = peers.map(({ peerId }) => peerId);
 const by = (operator: OperatorKey, second: number) => ({ crypto, operator, customerId, now: START + second * 1000 });
 const { clusterId, records: founding } = foundCluster(by(founder, 0), first as never);
 const next = (secret: string, { clientId }: OperatorKey) => operatorKeyFrom(crypto, secret, { clientId });
-const [secondAgain, thirdAgain] = [next("second again", second), next("third again", third)];
+const secondAgain = next("second again", second);
+const thirdAgain = next("third again", third);
 
 /** The decisions that all peers hold at the start. */
 const BASE: readonly SignedRecord[] = [
@@ -99,7 +100,8 @@ function nameOf(held: RecordsByKey): string {
 
 /** Exchanges all records between two peers until neither changes. */
 function exchanged(one: RecordsByKey, other: RecordsByKey): readonly [RecordsByKey, RecordsByKey] {
-  let [a, b] = [one, other];
+  let a = one;
+  let b = other;
   for (let round = 0; round < 8; round += 1) {
     const before = `${nameOf(a)} ${nameOf(b)}`;
     for (const record of a.values()) b = taken(b, record);

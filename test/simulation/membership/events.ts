@@ -43,7 +43,8 @@ export const EVENT_KINDS = {
   addEachOther: {
     weight: 2,
     run: (state, [a, b, c, d]) => {
-      const [one, other] = [operatorAt(state, a, b), operatorAt(state, c, d)];
+      const one = operatorAt(state, a, b);
+      const other = operatorAt(state, c, d);
       return both(add(state, one, other?.peer), add(state, other, one?.peer));
     },
   },

@@ -97,7 +97,8 @@ function disagreements(members: readonly SimPeer[], now: number): string[] {
     if (ghost !== undefined && !areSevered(peer, ghost, now))
       return [`${nameOf(peer)} counts ${nameOf(ghost)} as a member, but not the other way round`];
     if (first === undefined || members.indexOf(first) === index) return [];
-    const [its, theirs] = [viewOf(first), viewOf(peer)];
+    const its = viewOf(first);
+    const theirs = viewOf(peer);
     const part = Object.keys(its).find((name) => its[name] !== theirs[name]);
     return part === undefined
       ? []
@@ -215,7 +216,8 @@ function fingerprintOf(id: string): string {
 function differenceOf(one: SimPeer, other: SimPeer): string {
   const heldBy = ({ node }: SimPeer) =>
     new Map([...node.registry.all()].map((record) => [record.signature, `${recordKey(record)} ${record.version}`]));
-  const [its, theirs] = [heldBy(one), heldBy(other)];
+  const its = heldBy(one);
+  const theirs = heldBy(other);
   const alone = [...its].filter(([signature]) => !theirs.has(signature)).map(([, text]) => `${nameOf(one)} ${text}`);
   const missing = [...theirs]
     .filter(([signature]) => !its.has(signature))

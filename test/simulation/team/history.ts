@@ -82,7 +82,9 @@ class History {
     try {
       await this.#found(chosen.includes("version"));
       for (let step = 0; step < STEPS; step += 1) {
-        const [host, draw, fault] = [this.#pick(this.#hosts), this.#random.next(), this.#random.pick(chosen)];
+        const host = this.#pick(this.#hosts);
+        const draw = this.#random.next();
+        const fault = this.#random.pick(chosen);
         if (draw < 0.45) await this.#write(host);
         else if (draw < 0.55) await this.#share(host);
         else if (fault !== undefined && (await this.#strike(fault, host))) faults.push(fault);

@@ -19,7 +19,8 @@ process.exitCode = await main();
 
 async function main(): Promise<number> {
   const flags = flagsFrom(process.argv.slice(2));
-  const [from, seeds] = [Number(flags?.from), Number(flags?.seeds)];
+  const from = Number(flags?.from);
+  const seeds = Number(flags?.seeds);
   const faults = flags?.faults.split(",") as Fault[];
   const isValid = Number.isInteger(from) && Number.isInteger(seeds) && seeds > 0;
   if (flags === undefined || flags.help || !isValid || faults.some((fault) => !FAULTS.includes(fault))) {

@@ -93,7 +93,8 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     async (host) => {
       const kept = rule("office", "hq", "tcp/7001,udp/7001");
       await gateways.apply(NETWORKS, [kept, rule("all", "hq", "tcp/7000,udp/7000")]);
-      const [ending, staying] = [hold(world, "client", "10.71.3.2", 7000), hold(world, "client", "10.71.3.2", 7001)];
+      const ending = hold(world, "client", "10.71.3.2", 7000);
+      const staying = hold(world, "client", "10.71.3.2", 7001);
       for (const flows of [ending, staying]) for (const line of [/tcp flows/, /udp flows/]) await flows.waitFor(line);
       expect(ending.output()).not.toMatch(/ended/);
       await gateways.apply(NETWORKS, [kept], { only: [host] });

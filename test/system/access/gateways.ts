@@ -81,11 +81,19 @@ export const network = (
   hosts: readonly Gateway[],
   more: Partial<Network> = {},
 ): Network => ({
-  ...{ name, cidr, peer_ids: hosts.map((host) => PEERS[host]), groups: [], masquerade: false, ...more },
+  name,
+  cidr,
+  peer_ids: hosts.map((host) => PEERS[host]),
+  groups: [],
+  masquerade: false,
+  ...more,
 });
 
 export const rule = (from: string, to: string, ports?: string): Rule => ({
-  ...{ name: `${from}-${to}`, from: [from], to: [to], ports: ports?.split(",") },
+  name: `${from}-${to}`,
+  from: [from],
+  to: [to],
+  ports: ports?.split(","),
 });
 
 const PROBES = new URL("./probes.py", import.meta.url).pathname;

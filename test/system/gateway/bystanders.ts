@@ -45,7 +45,8 @@ export function markPackets(sites: Sites, host: Place): Promise<string> {
     MARKS.map((mark, at) => `tcp dport ${FIRST_MARKED_PORT + at} ${text(mark)};`).join(" ");
   const chain = (hook: string, priority: number, body: string) =>
     `chain ${hook} { type filter hook ${hook} priority ${priority}; ${body} };`;
-  const [set, check] = [rules((mark) => `meta mark set ${mark}`), rules((mark) => `meta mark != ${mark} drop`)];
+  const set = rules((mark) => `meta mark set ${mark}`);
+  const check = rules((mark) => `meta mark != ${mark} drop`);
   const chains = [chain("prerouting", -120, set), chain("input", 500, check), chain("postrouting", 500, check)];
   return shell(sites, host, `nft 'table ip marks { ${chains.join(" ")} }'`);
 }

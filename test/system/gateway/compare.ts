@@ -247,7 +247,10 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
     client: [
       ...servers.flatMap((address) => [
         ...basic(address),
-        ...[`tcp ${address} 9002`, `udp ${address} 9002`, `whole ${address} 9000`, `fragmented ${address} 9000`],
+        `tcp ${address} 9002`,
+        `udp ${address} 9002`,
+        `whole ${address} 9000`,
+        `fragmented ${address} 9000`,
         `traceroute ${address}`,
         ...[9002, 9003].map((port) => `connect ${address} ${port}`),
         ...[2, 20, 64].map((hopLimit) => `header ${address} ${hopLimit}`),
@@ -260,7 +263,9 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
       // docs/firewalls.md lists these two differences at a hub.
       ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),
       ...(layout === "hub" && !takesAnySource ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
-      ...["tcp 10.71.1.1 9000", "udp 10.71.1.1 9000", "tcp 10.71.3.200 9000"],
+      "tcp 10.71.1.1 9000",
+      "udp 10.71.1.1 9000",
+      "tcp 10.71.3.200 9000",
     ],
     // Docker gives the guests the gateway's address on the wire, unless a route names their source.
     guest: (entry === "docker" && routes === "destination" && !takesAnySource ? [SERVER[6]] : servers).flatMap(basic),

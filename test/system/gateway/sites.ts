@@ -160,7 +160,8 @@ export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> 
   await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
   return async () => {
     const text = await shell(sites, "wire", "nft list table bridge watch");
-    const [count, flows] = [/packets (\d+)/.exec(text)?.[1], text.match(/"\w+"( \. [\w.:-]+){4}/g) ?? []];
+    const count = /packets (\d+)/.exec(text)?.[1];
+    const flows = text.match(/"\w+"( \. [\w.:-]+){4}/g) ?? [];
     return count === "0" ? [] : [`${count} packets crossed the wire in the clear: ${flows.join(", ")}`];
   };
 }

@@ -168,9 +168,11 @@ describeUnlessMissing(await missingForWorld(), "devices with stock wg-quick", ()
 function scanned(output: string): string {
   const SCALE = 4;
   const lines = output.split("\n").filter((line) => line.includes("█"));
-  const [width, height] = [(lines[0]?.length ?? 0) * SCALE, lines.length * 2 * SCALE];
+  const width = (lines[0]?.length ?? 0) * SCALE;
+  const height = lines.length * 2 * SCALE;
   const pixels = Uint8ClampedArray.from({ length: width * height * 4 }, (_, at) => {
-    const [x, y] = [Math.floor(((at >> 2) % width) / SCALE), Math.floor((at >> 2) / width / SCALE)];
+    const x = Math.floor(((at >> 2) % width) / SCALE);
+    const y = Math.floor((at >> 2) / width / SCALE);
     return (y % 2 === 0 ? "█▀" : "█▄").includes(lines[y >> 1]?.[x] ?? " ") ? 255 : 0;
   });
   const text = jsQR(pixels, width, height, { inversionAttempts: "dontInvert" })?.data ?? "no code";

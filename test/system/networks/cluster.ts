@@ -91,8 +91,12 @@ function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program)
   }[program];
   return [
     ...(hasNamespace ? [] : ["setpriv", "--bounding-set=-sys_admin"]),
-    ...["env", "LOG_FORMAT=text", `ARCTIC_DATAPLANE_SOCKET=${sites.folder}/${name}.sock`, ...settings],
-    ...[process.execPath, ...programArguments(program)],
+    "env",
+    "LOG_FORMAT=text",
+    `ARCTIC_DATAPLANE_SOCKET=${sites.folder}/${name}.sock`,
+    ...settings,
+    process.execPath,
+    ...programArguments(program),
   ];
 }
 

@@ -116,7 +116,8 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
     const parameters = [namespaces, Object.values(PORT)].map((value) => JSON.stringify(value));
     return callsTo(world.start("wire", "python3", PROBES, ...parameters));
   };
-  const [probes, plainProbes] = [startProbes(sites), startProbes(plainSites)];
+  const probes = startProbes(sites);
+  const plainProbes = startProbes(plainSites);
   return {
     setup,
     plain: { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) },
@@ -163,9 +164,11 @@ async function playStep(
 ): Promise<Progress> {
   const { setup, arctic, plain } = stage;
   const step = history.steps[at] as Step;
-  const [before, state] = [last.states.at(-1) ?? EMPTY, step.state];
+  const before = last.states.at(-1) ?? EMPTY;
+  const state = step.state;
   const now = { setup, state };
-  const [probes, flows] = [newFlows(setup, state), runningFlows(history, state)];
+  const probes = newFlows(setup, state);
+  const flows = runningFlows(history, state);
   await Promise.all([moveCables(plain.sites, before, state), plain.apply(state)]);
   const expected = await betweenRouters(plain.probes, [...probes, ...flows], 15);
 
@@ -266,7 +269,8 @@ async function clearPacketsUntil(
 ): Promise<string[]> {
   for (let look = 1; ; look += 1) {
     const packets = await stage.sentPackets();
-    const [always, now] = [clearPackets(packets, states), clearPackets(packets, states.slice(-1))];
+    const always = clearPackets(packets, states);
+    const now = clearPackets(packets, states.slice(-1));
     if (always.length > 0) return always;
     if (now.length === 0 || (performance.now() > endsAt && look >= LEAST_LOOKS)) return now;
     if (look > 1) await sleep(FIRST_PAUSE_MS);

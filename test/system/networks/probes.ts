@@ -245,7 +245,10 @@ function probesOf(client: Client, server: Server, traffic: readonly Traffic[]): 
   const source = client.source === undefined ? "" : ` ${client.from === undefined ? "forging " : ""}${client.source}`;
   return traffic.map(({ kind, port }) => ({
     name: `${kind}${port === undefined ? "" : `/${port}`} from ${client.place}${source} to ${server.destination}`,
-    ...{ kind, ...(port === undefined ? {} : { port }), ...client, ...server },
+    kind,
+    ...(port === undefined ? {} : { port }),
+    ...client,
+    ...server,
   }));
 }
 
@@ -253,7 +256,10 @@ function probesOf(client: Client, server: Server, traffic: readonly Traffic[]): 
 export function runningFlows({ seed, setup }: History, state: State): Probe[] {
   const firstPort = FIXED_PORTS.first + (seed % 50) * 20;
   const flow = (client: Client, server: Server, traffic: Traffic & Pick<Probe, "sourcePort">, to: string): Probe => ({
-    ...{ name: `running ${traffic.kind} from ${client.from?.name} to ${to}`, ...client, ...server, ...traffic },
+    name: `running ${traffic.kind} from ${client.from?.name} to ${to}`,
+    ...client,
+    ...server,
+    ...traffic,
   });
   const answered = (sourcePort: number) => [
     tcp(PORT.main),
@@ -263,7 +269,8 @@ export function runningFlows({ seed, setup }: History, state: State): Probe[] {
   const between = FLOW_PAIRS.flatMap(([one, other], at) => {
     // Each history has the first pair, and two of the others.
     if (at > 0 && (at + seed) % 4 > 1) return [];
-    const [number, port] = [HOST.firstFlow + at, firstPort + 2 * at];
+    const number = HOST.firstFlow + at;
+    const port = firstPort + 2 * at;
     return [[one, other] as const, [other, one] as const].flatMap(([near, far]) => {
       const lan = lanNamed(setup, far);
       const client = clientIn(lanNamed(setup, near), number);
@@ -284,9 +291,11 @@ export function runningFlows({ seed, setup }: History, state: State): Probe[] {
     });
   });
   const web: Server = { destination: WEB[4], to: { type: "web" } };
-  const [a, c] = [clientIn(lanNamed(setup, "a"), HOST.main), clientIn(lanNamed(setup, "c"), HOST.main)];
+  const a = clientIn(lanNamed(setup, "a"), HOST.main);
+  const c = clientIn(lanNamed(setup, "c"), HOST.main);
   const ofDevices = (setup.deviceGateways === undefined ? [] : DEVICE_FLOWS).flatMap(([near, far], at) => {
-    const [from, lan] = [lanNamed(setup, near), lanNamed(setup, far)];
+    const from = lanNamed(setup, near);
+    const lan = lanNamed(setup, far);
     const prefix = prefixOf(setup, state, lan);
     const server: Server = { destination: addressIn(prefix, HOST.main), to: { type: "machine", lan } };
     return answered(firstPort + 10 + at).map((traffic) => flow(clientIn(from, HOST.main), server, traffic, far));

@@ -218,7 +218,8 @@ export async function moveCables(sites: Sites, before: State, after: State): Pro
     const failing = after.failure === undefined ? [] : portCommands(after.failure, false);
     await shell(sites, "wire", ip([...returning, ...failing]));
   }
-  const [from, to] = [activeGateway(before, "b"), activeGateway(after, "b")];
+  const from = activeGateway(before, "b");
+  const to = activeGateway(after, "b");
   if (from === to) return;
   await shell(sites, from, sharedAddresses("delete"));
   await shell(sites, to, sharedAddresses("add"));

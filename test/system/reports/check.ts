@@ -14,7 +14,8 @@ import { disagreements, openDashboard } from "./views.ts";
 const GATEWAYS: readonly Gateway[] = ["a", "b", "c"];
 const SETUP: Setup = {
   hosts: GATEWAYS.map((name) => ({ name, configuration: "blank", allowHost: "none", hasNamespace: true })),
-  ...{ hasSameAddresses: false, isLossy: false },
+  hasSameAddresses: false,
+  isLossy: false,
 };
 const HEALTHY = [
   "networks add 10.71.1.0/24 --peer a --group branches",

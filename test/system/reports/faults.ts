@@ -34,12 +34,17 @@ const on =
 
 /** A wrong configuration. */
 const mistake = (name: string, expected: string, lines: string[], undo: string[]): SeededFault => ({
-  ...{ name, expected: expected === "" ? [] : [expected], isQuick: true },
-  ...{ seed: arctic(...lines), heal: arctic(...undo) },
+  name,
+  expected: expected === "" ? [] : [expected],
+  isQuick: true,
+  seed: arctic(...lines),
+  heal: arctic(...undo),
 });
 
 const firewall = (name: string, expected: string[], place: Place, hook: string, rule: string): SeededFault => ({
-  ...{ name, expected, heal: on(place, "nft delete table inet fault") },
+  name,
+  expected,
+  heal: on(place, "nft delete table inet fault"),
   seed: on(
     place,
     `nft 'add table inet fault; add chain inet fault ${hook}s { type filter hook ${hook} priority 0; }; add rule inet fault ${hook}s ${rule}'`,
@@ -51,7 +56,9 @@ const stopped = (
   expected: string,
   ...programs: ("arctic-agent" | "arctic-dataplane")[]
 ): SeededFault => ({
-  ...{ name, expected: [expected], ...(programs.includes("arctic-agent") && { silences: "c" }) },
+  name,
+  expected: [expected],
+  ...(programs.includes("arctic-agent") && { silences: "c" }),
   seed: ({ stop }) => Promise.all(programs.map((program) => stop("c", program, "SIGKILL"))),
   heal: ({ start }) => Promise.all(programs.map((program) => start("c", program))),
 });
@@ -63,7 +70,8 @@ const refusedRuleset = (name: string, gateway: "a" | "b", hop: string): SeededFa
   const cause = `${gateway} cannot apply its configuration: nft refused [ -~]+$`;
   let owner = "";
   return {
-    ...{ name, expected: [`plan_refused ${gateway}`] },
+    name,
+    expected: [`plan_refused ${gateway}`],
     seed: async ({ shell }) => {
       const script = `(echo '${TAKE_TABLE}'; exec sleep 300) 2>&- | nft -i >/dev/null 2>&1 & echo $!`;
       owner = (await shell(gateway, script)).trim();
@@ -175,15 +183,17 @@ export const FAULTS: readonly SeededFault[] = [
     },
   },
   {
-    ...{ name: "a LAN's cable is pulled", expected: ["network_refused b"], isQuick: true },
-    ...{ seed: on("wire", "ip link set b.lan0 down"), heal: on("wire", "ip link set b.lan0 up") },
+    name: "a LAN's cable is pulled",
+    expected: ["network_refused b"],
+    isQuick: true,
+    seed: on("wire", "ip link set b.lan0 down"),
+    heal: on("wire", "ip link set b.lan0 up"),
   },
   {
-    ...{ name: "a gateway loses its address in the LAN", expected: ["network_refused c"] },
-    ...{
-      seed: on("c", "ip address delete 10.71.2.1/24 dev lan0"),
-      heal: on("c", "ip address add 10.71.2.1/24 dev lan0"),
-    },
+    name: "a gateway loses its address in the LAN",
+    expected: ["network_refused c"],
+    seed: on("c", "ip address delete 10.71.2.1/24 dev lan0"),
+    heal: on("c", "ip address add 10.71.2.1/24 dev lan0"),
   },
   {
     ...firewall("the exit's firewall drops what it forwards", ["firewall_drops b"], "b", "forward", "drop"),
@@ -195,12 +205,16 @@ export const FAULTS: readonly SeededFault[] = [
   refusedRuleset("nft refuses the exit's ruleset", "b", "exit"),
   {
     ...stopped("a data plane is killed", "dataplane_down c", "arctic-dataplane"),
-    ...{ isQuick: true, outputs: { "networks list": /^c .* inactive +c does not reach its data plane/m } },
+    isQuick: true,
+    outputs: { "networks list": /^c .* inactive +c does not reach its data plane/m },
   },
   stopped("an agent is killed", "agent_down c", "arctic-agent"),
   {
-    ...{ name: "a site's line is cut", expected: ["peer_down c"], silences: "c" },
-    ...{ seed: on("wire", "ip link set c.wan0 down"), heal: on("wire", "ip link set c.wan0 up") },
+    name: "a site's line is cut",
+    expected: ["peer_down c"],
+    silences: "c",
+    seed: on("wire", "ip link set c.wan0 down"),
+    heal: on("wire", "ip link set c.wan0 up"),
   },
   {
     name: "a host loses power",
@@ -216,7 +230,8 @@ export const FAULTS: readonly SeededFault[] = [
     },
   },
   {
-    ...{ name: "a provider drops everything between two sites", expected: ["no_link b|c", "no_tunnel b|c"] },
+    name: "a provider drops everything between two sites",
+    expected: ["no_link b|c", "no_tunnel b|c"],
     seed: on(
       "wire",
       `nft 'add table bridge fault; add chain bridge fault cut { type filter hook forward priority 0; }
@@ -226,7 +241,11 @@ export const FAULTS: readonly SeededFault[] = [
   },
   {
     // It comes last, because it cannot be healed.
-    ...{ name: "a gateway is revoked", expected: ["network_without_gateway c"], silences: "c", isQuick: true },
-    ...{ seed: arctic("peers delete c --yes"), heal: arctic("networks delete c --yes") },
+    name: "a gateway is revoked",
+    expected: ["network_without_gateway c"],
+    silences: "c",
+    isQuick: true,
+    seed: arctic("peers delete c --yes"),
+    heal: arctic("networks delete c --yes"),
   },
 ];

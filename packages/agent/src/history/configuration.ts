@@ -25,8 +25,16 @@ const FILE_SETTINGS = ["routes", "dns", "search_domains", "endpoint", "mtu"];
 const FIELDS = {
   peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
   service: [
-    ...["name", "source_peer_id", "target_peer_id", "requires_interface", "desired_ipv4_cidr", "desired_ipv6_cidr"],
-    ...["interface_parent", "fully_transparent", "bandwidth_limit_mbps", "routes"],
+    "name",
+    "source_peer_id",
+    "target_peer_id",
+    "requires_interface",
+    "desired_ipv4_cidr",
+    "desired_ipv6_cidr",
+    "interface_parent",
+    "fully_transparent",
+    "bandwidth_limit_mbps",
+    "routes",
   ],
   network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
   device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", ...FILE_SETTINGS],

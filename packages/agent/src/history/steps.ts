@@ -23,11 +23,25 @@ export interface Plan {
 
 /** Rules name networks, and a peer that becomes internal takes no further requests. */
 const ORDER = [
-  ...["delete rule", "delete device", "delete failover", "delete network", "delete service"],
-  ...["change network", "create network", "change failover", "create failover"],
-  ...["change device", "create device", "change rule", "create rule"],
-  ...["delete defaults", "change defaults", "create defaults"],
-  ...["change service", "create service", "change peer"],
+  "delete rule",
+  "delete device",
+  "delete failover",
+  "delete network",
+  "delete service",
+  "change network",
+  "create network",
+  "change failover",
+  "create failover",
+  "change device",
+  "create device",
+  "change rule",
+  "create rule",
+  "delete defaults",
+  "change defaults",
+  "create defaults",
+  "change service",
+  "create service",
+  "change peer",
 ];
 
 /** The steps that change something, in an order that the agents accept. */

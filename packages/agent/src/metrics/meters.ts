@@ -30,7 +30,8 @@ export function createMeters(): Meters {
   const linksClosed = counter("links_closed_total");
   const failedDials = counter("peers_unreachable_total");
   const checks = counter("signature_checks_total");
-  const [valid, invalid] = [checks.labels("valid"), checks.labels("invalid")];
+  const valid = checks.labels("valid");
+  const invalid = checks.labels("invalid");
   const signed = counter("signatures_made_total");
   const failedCommits = counter("storage_failures_total");
   const commitSeconds = new Histogram({

@@ -44,7 +44,8 @@ export function planFromAccess(access: Access, self: PeerId, gateways: Gateways 
       hostRoutesInto(network, peer, gateways),
     ]),
   );
-  const [key, last] = [JSON.stringify([self, facts]), lastByAccess.get(access)];
+  const key = JSON.stringify([self, facts]);
+  const last = lastByAccess.get(access);
   const plan = last?.key === key ? last.plan : derive(access, self, gateways);
   lastByAccess.set(access, { key, plan });
   return plan;

@@ -12,7 +12,8 @@ const cachedByNode = new WeakMap<ClusterNode, Cached>();
 
 /** The node's present policy. It is the same object until a decision changes, or a device expires or changes its gateway, because each plan and many requests need it. */
 export function policyOf(node: ClusterNode, now = 0): Policy {
-  const [hash, { clients }] = [node.registry.hashes.others, node.cluster];
+  const hash = node.registry.hashes.others;
+  const { clients } = node.cluster;
   const found = cachedByNode.get(node);
   const cached = found?.clients === clients && now < found.policy.validUntil ? found : undefined;
   if (cached?.hash === hash) return cached.policy;

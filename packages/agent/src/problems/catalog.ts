@@ -19,7 +19,9 @@ export interface Entry {
 const entry =
   (severity: Severity) =>
   (text: Entry["text"], more: Omit<Entry, "severity" | "text"> = {}): Entry => ({ severity, text, ...more });
-const [failing, warning, note] = [entry("failing"), entry("warning"), entry("note")];
+const failing = entry("failing");
+const warning = entry("warning");
+const note = entry("note");
 const [STOPS_HOST, OF_CLUSTER] = [{ stopsHost: true }, { isOfCluster: true }] as const;
 
 const found = ({ name, detail, others }: Facts) => `${name}: ${detail}${others ? ` (and ${others} more)` : ""}`;

@@ -101,7 +101,8 @@ describe.each(cases)("the $name", ({ open }) => {
 
   it("replaces by key and drops by key", () => {
     opened = open();
-    const [first, second] = [service("one"), service("two")];
+    const first = service("one");
+    const second = service("two");
     opened.store.commit({ records: [first, second] });
     const newer = recordOf(owner, "app.note", "one", { text: "newer" }, first.version + 1);
     opened.store.commit({ records: [newer], drop: [recordKey(second)] });

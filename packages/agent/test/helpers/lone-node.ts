@@ -11,7 +11,8 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
   const authority = createAuthority();
   const license = authority.issue(terms);
   authority.remove();
-  const [identity, founder] = [newIdentity(), newOperator()];
+  const identity = newIdentity();
+  const founder = newOperator();
   const store = createMemoryStore();
   const transport = createMemoryNetwork().transport("192.0.2.1:1");
   const cluster = foundedFor(identity.peerId, founder, license.customer_id);

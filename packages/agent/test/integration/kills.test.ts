@@ -46,7 +46,8 @@ it("an agent that is killed under load loses no acknowledged write and uses no v
   const license = authority.issue({ max_services: 1000 });
   const bootstrap = (agent: AgentProcess, name: string) =>
     agent.client().bootstrap({ license, name, addresses: [`127.0.0.1:${agent.port}`], accept_anybody: true });
-  const [source, target] = [await bootstrap(victim, "victim"), await bootstrap(neighbour, "neighbour")];
+  const source = await bootstrap(victim, "victim");
+  const target = await bootstrap(neighbour, "neighbour");
   const auth = { type: "credentials" as const, clientId: source.client_id, clientSecret: source.client_secret };
   let client = victim.client(auth);
   await client.addPeer({ address: `127.0.0.1:${neighbour.port}` });

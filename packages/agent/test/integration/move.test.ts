@@ -11,7 +11,9 @@ describe("a member whose owner opens it to another cluster", () => {
   it("moves when the named key asks, and then obeys only the operators of that cluster", async () => {
     const cluster = await startCluster(3);
     cleanups.push(() => cluster.remove());
-    const [a, b, moving] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const moving = cluster.at(2);
     await a.client.createService({ name: "stays", target_peer_id: b.made.peer_id });
     await a.client.createService({ name: "between", target_peer_id: moving.made.peer_id });
     const start = async (name: string): Promise<[TestAgent, Awaited<ReturnType<typeof bootstrapped>>]> => {
@@ -19,8 +21,10 @@ describe("a member whose owner opens it to another cluster", () => {
       cleanups.push(() => agent.remove());
       return [agent, await bootstrapped(agent, cluster.license, name)];
     };
-    const [[wrong, wrongMade], [other, otherMade]] = [await start("wrong"), await start("other")];
-    const [wrongClient, otherClient] = [clientOf(wrong, wrongMade), clientOf(other, otherMade)];
+    const [wrong, wrongMade] = await start("wrong");
+    const [other, otherMade] = await start("other");
+    const wrongClient = clientOf(wrong, wrongMade);
+    const otherClient = clientOf(other, otherMade);
     cleanups.push(
       () => wrongClient.close(),
       () => otherClient.close(),

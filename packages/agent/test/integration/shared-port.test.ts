@@ -9,7 +9,8 @@ import { startApiServer } from "../../src/api/http/server.ts";
 import { systemClock } from "../../src/host/clock.ts";
 
 const LINK = "arctic-pegasus/2";
-const [agentTls, linkTls] = [createTlsIdentity(), createTlsIdentity()];
+const agentTls = createTlsIdentity();
+const linkTls = createTlsIdentity();
 
 const ends: (() => unknown)[] = [];
 afterEach(async () => {
@@ -26,7 +27,11 @@ async function openPort(hasDataplane = true) {
   );
   await once(links.listen(0, "127.0.0.1"), "listening");
   const server = await startApiServer({
-    ...{ clock: systemClock, port: 0, host: "127.0.0.1", tls: agentTls, allowPlain: true },
+    clock: systemClock,
+    port: 0,
+    host: "127.0.0.1",
+    tls: agentTls,
+    allowPlain: true,
     onRequest: (_, response) => void response.end("served"),
     onUpgrade: (_, socket) => socket.destroy(),
     linkPort: () => (hasDataplane ? (links.address() as AddressInfo).port : undefined),
@@ -77,7 +82,8 @@ it("the data plane can tell the sources of links apart", async () => {
 });
 
 it("a ClientHello that arrives in pieces is passed on whole", async () => {
-  const [{ port }, hello] = [await openPort(), await helloOffering([LINK])];
+  const { port } = await openPort();
+  const hello = await helloOffering([LINK]);
   const socket = connect({ host: "127.0.0.1", port, noDelay: true });
   ends.push(() => socket.destroy());
   await once(socket, "connect");

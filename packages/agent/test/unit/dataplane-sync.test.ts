@@ -84,7 +84,12 @@ test("the record of a host without WireGuard has no tunnel, so that other peers 
   const identity = identityWith("A".repeat(43));
   const facts = { addresses: [], tlsFingerprint: "ab".repeat(32) };
   const body: PeerBody = {
-    ...{ name: "a", description: "", addresses: [], api_access: "full", tls_fingerprint: "", agent_version: "" },
+    name: "a",
+    description: "",
+    addresses: [],
+    api_access: "full",
+    tls_fingerprint: "",
+    agent_version: "",
     created_at: "2026-01-01T00:00:00Z",
   };
   const before = updatedPeerBody(body, { ...facts, dataplane: identity });

@@ -37,7 +37,10 @@ export const networkSchema = z
     path: ["as"],
   })
   .transform(({ name, cidr, as, peer = [], peers = [], group = [], groups = [], masquerade = false }) => ({
-    ...{ name, cidr, as: as === cidr ? undefined : as, masquerade },
+    name,
+    cidr,
+    as: as === cidr ? undefined : as,
+    masquerade,
     peers: [...new Set([...peer, ...peers])],
     groups: [...new Set([...group, ...groups])],
   }));

@@ -118,7 +118,8 @@ function accessValue(
     },
   );
   for (const { name, peer_ids } of all) {
-    const [absent, conflict] = [peer_ids.filter((id) => !names.has(id)), access.conflictOf(name)];
+    const absent = peer_ids.filter((id) => !names.has(id));
+    const conflict = access.conflictOf(name);
     if (conflict !== undefined) leaveOut(`the network ${name}, because it ${conflict}`);
     else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is no member`);
     else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is no member`);

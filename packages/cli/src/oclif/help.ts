@@ -2,8 +2,18 @@ import { Help } from "@oclif/core/help";
 
 /** In the order in which an operator first needs them. */
 const DAILY = [
-  ...["init", "peers:invite", "join", "networks:add", "devices:add", "access:allow"],
-  ...["status", "trace", "doctor", "history", "rollback", "dashboard"],
+  "init",
+  "peers:invite",
+  "join",
+  "networks:add",
+  "devices:add",
+  "access:allow",
+  "status",
+  "trace",
+  "doctor",
+  "history",
+  "rollback",
+  "dashboard",
 ];
 
 /** Begins the first screen with the daily commands. */

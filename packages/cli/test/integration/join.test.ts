@@ -21,7 +21,8 @@ const addressOf = (name: string) => agents.get(name)?.address ?? "";
 /** Flags that a real host does not need, because its agent has the default address and state directory. */
 const on = (name: string) => [
   ...["--url", `https://${addressOf(name)}`],
-  ...["--recovery-token-file", at(`${name}/state/recovery.token`)],
+  "--recovery-token-file",
+  at(`${name}/state/recovery.token`),
 ];
 const start = async (name: string, port?: number) => agents.set(name, await startAgent(at(name), undefined, port));
 const init = (name: string, ...more: string[]) =>

@@ -9,7 +9,9 @@ const directory = mkdtempSync(join(tmpdir(), "arctic-second-day-"));
 const at = (name: string) => join(directory, name);
 const agents = new Map<string, RunningAgent>();
 const person = (name: string) => personWith(() => ({ ARCTIC_CONFIG: at(`${name}.yaml`) }));
-const [alice, bob, root] = [person("alice"), person("bob"), person("nobody")];
+const alice = person("alice");
+const bob = person("bob");
+const root = person("nobody");
 const addressOf = (name: string) => agents.get(name)?.address ?? "";
 const on = (name: string) => [
   "--url",

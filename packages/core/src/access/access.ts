@@ -59,8 +59,18 @@ export interface Verdict {
 
 /** Addresses that are not on the internet (RFC 6890). */
 const NOT_PUBLIC = [
-  ...["0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12"],
-  ...["192.0.0.0/24", "192.168.0.0/16", "224.0.0.0/3", "::/3", "4000::/2", "8000::/1"],
+  "0.0.0.0/8",
+  "10.0.0.0/8",
+  "100.64.0.0/10",
+  "127.0.0.0/8",
+  "169.254.0.0/16",
+  "172.16.0.0/12",
+  "192.0.0.0/24",
+  "192.168.0.0/16",
+  "224.0.0.0/3",
+  "::/3",
+  "4000::/2",
+  "8000::/1",
 ];
 
 /** Networks and rules, resolved. Pure. */
@@ -125,7 +135,9 @@ export class Access {
           byPair.set(key, pair);
         }
     return [...byPair.values()].map(({ from, to, rules }) => ({
-      ...{ from, to, rules: [...rules].map(({ name }) => name) },
+      from,
+      to,
+      rules: [...rules].map(({ name }) => name),
       ports: joinPorts([...rules].map(({ ports }) => ports))?.map(formatPorts),
     }));
   }

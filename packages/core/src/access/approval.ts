@@ -32,7 +32,8 @@ function covers(approved: Route, route: Route): boolean {
   const isIpv6 = ({ source_cidr, dest_cidr }: Route) => `${source_cidr}${dest_cidr}`.includes(":");
   const isInside = (outer: string | undefined, inner: string | undefined): boolean => {
     if (outer === inner || outer === undefined) return true;
-    const [wide, narrow] = [parseCidr(outer), parseCidr(inner ?? "")];
+    const wide = parseCidr(outer);
+    const narrow = parseCidr(inner ?? "");
     return wide !== undefined && narrow !== undefined && contains(wide, narrow);
   };
   return (

@@ -13,7 +13,8 @@ export interface AccessDifference {
 
 /** Compares two states of networks and rules. Pure. */
 export function accessDifference(before: Access, after: Access): AccessDifference {
-  const [was, is] = [grantsOf(before), grantsOf(after)];
+  const was = grantsOf(before);
+  const is = grantsOf(after);
   return { opens: beyond(is, was), closes: beyond(was, is) };
 }
 

@@ -137,10 +137,14 @@ function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topol
   const { gateways, hopAt } = topology;
   const [services, visited]: [string[], PeerId[]] = [[], [first]];
   const ended = (type: Outcome["type"], reason = ""): Outcome => ({
-    ...{ type, entry: first, services, notes: visited.flatMap((peer) => notesOn(peer, topology)) },
+    type,
+    entry: first,
+    services,
+    notes: visited.flatMap((peer) => notesOn(peer, topology)),
     reason: `at ${gateways(visited.at(-1) ?? first).name}, ${reason}`,
   });
-  let [entry, flow] = [first, { ...traffic, source: hopAt(first).atItsSite(traffic.source) }];
+  let entry = first;
+  let flow = { ...traffic, source: hopAt(first).atItsSite(traffic.source) };
   while (visited.length <= MAX_HOPS) {
     const near = hopAt(entry).decide(flow);
     const isByService = near.type === "carried" && near.legs[0].byRules !== true;

@@ -25,7 +25,8 @@ export function findObstacles(given: Rule, access: Access, gateways: Gateways): 
   const invalid = access.problemOfRule(given);
   if (invalid !== undefined) return coded("matches_nothing", `it ${invalid}`);
   const rule = access.resolve(given);
-  const [from, to] = [networksOf(rule.from), networksOf(rule.to)];
+  const from = networksOf(rule.from);
+  const to = networksOf(rule.to);
   if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
     return coded("matches_nothing", TWO_FAMILIES);
   const clients = from.filter((client) => to.some((server) => isCarried(client, server)));

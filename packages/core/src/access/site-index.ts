@@ -41,7 +41,8 @@ export class SiteIndex<Site extends Indexed> {
   }
 
   #placeOf({ family, network }: Cidr): number {
-    let [low, high] = [0, this.#sorted.length];
+    let low = 0;
+    let high = this.#sorted.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       const other = this.#sorted[middle] as Cidr;

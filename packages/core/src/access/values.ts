@@ -107,7 +107,8 @@ export type Approval = Shaped<typeof approvalShape>;
 
 /** True if two networks can be mapped one to one. */
 export function isMappable(real: string, seen: string): boolean {
-  const [one, other] = [parseCidr(real), parseCidr(seen)];
+  const one = parseCidr(real);
+  const other = parseCidr(seen);
   return one?.family === other?.family && one?.prefix === other?.prefix && one?.prefix !== 0;
 }
 

@@ -100,7 +100,8 @@ export class NoiseHandshake {
   /** Ends the handshake (`Split`). */
   split(isInitiator: boolean): Session {
     const [first, second] = this.#derive(new Uint8Array());
-    const [toResponder, toInitiator] = [new CipherState(first), new CipherState(second)];
+    const toResponder = new CipherState(first);
+    const toInitiator = new CipherState(second);
     return {
       sending: isInitiator ? toResponder : toInitiator,
       receiving: isInitiator ? toInitiator : toResponder,

@@ -74,8 +74,10 @@ function placesOf(members: readonly PeerId[]): Uint32Array {
 function nextTo(own: number, members: readonly PeerId[], places: Uint32Array, salt: number) {
   const self = members[own] ?? "";
   const ownPlace = mix((places[own] ?? 0) ^ salt);
-  let [before, after] = [-1, -1];
-  let [beforeBy, afterBy] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+  let before = -1;
+  let after = -1;
+  let beforeBy = Number.POSITIVE_INFINITY;
+  let afterBy = Number.POSITIVE_INFINITY;
   for (let index = 0; index < places.length; index += 1) {
     if (index === own) continue;
     // Two that share a place stand in the order of their ids.

@@ -47,7 +47,8 @@ export function advanceLicense(
   progress: LicenseProgress,
   facts: { readonly byDates: LicenseState; readonly elapsedMs: number; readonly skewsMs: readonly number[] },
 ): LicenseProgress {
-  const [at, target] = [STATES.indexOf(progress.state), STATES.indexOf(facts.byDates)];
+  const at = STATES.indexOf(progress.state);
+  const target = STATES.indexOf(facts.byDates);
   if (Math.abs(median(facts.skewsMs)) > CLOCK_TRUST_MS) return progress;
   if (target <= at) return { state: facts.byDates, behindMs: 0 };
   const behindMs = progress.behindMs + Math.max(0, Math.min(facts.elapsedMs, LICENSE_TICK_MS));

@@ -57,7 +57,8 @@ export class Maintenance {
   #isStoredTimeOld(): boolean {
     const { flags, time, now } = this.#state;
     if (flags.time === undefined || now.monotonic >= this.#storedAt + LIMITS.timeStoredEveryMs) return true;
-    const [stored, present] = [flags.time.agreed, time.toStore.agreed];
+    const stored = flags.time.agreed;
+    const present = time.toStore.agreed;
     const movedMs = (present.candidate ?? present).at - (stored.candidate ?? stored).at;
     return Math.max(Math.abs(movedMs), Math.abs(present.at - stored.at)) > LIMITS.timeStoredEveryMs;
   }

@@ -26,7 +26,8 @@ export function isConsented(
   crypto: Pick<Crypto, "sha256" | "verify">,
   { id, owner, body }: Credential | Rotation | OwnAdmission,
 ): boolean {
-  const [key, signature] = [bytesFromBase64url(body.public_key), bytesFromBase64url(body.consent)];
+  const key = bytesFromBase64url(body.public_key);
+  const signature = bytesFromBase64url(body.consent);
   const clientId = isId("cli", id) ? id : "client_id" in body ? body.client_id : undefined;
   if (key === undefined || signature === undefined || !isId("cli", clientId)) return false;
   if (!doesIdCommitToKey(crypto, id, key)) return false;

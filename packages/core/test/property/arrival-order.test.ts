@@ -10,7 +10,8 @@ const alice = identityOf("alice");
 const others = ["carol", "dave", "erin"].map((name) => identityOf(name));
 const everyone = [alice, ...others];
 const founder = operatorOf("bob");
-const [ann, ben] = [operatorOf("ann"), operatorOf("ben")];
+const ann = operatorOf("ann");
+const ben = operatorOf("ben");
 const annsSecond = operatorOf("ann's second", ann.clientId);
 const bensSecond = operatorOf("ben's second", ben.clientId);
 const keys = [founder, ann, annsSecond, ben, bensSecond];
@@ -113,7 +114,8 @@ describe("a peer's registry", () => {
     fc.assert(
       fc.property(someOf(universe, 24), (records) => {
         const bob = shown(records);
-        const [hashes, trust] = [bob.node.registry.hashes, trustOf(bob)];
+        const hashes = bob.node.registry.hashes;
+        const trust = trustOf(bob);
         bob.restart(NOW);
         expect(bob.node.registry.hashes).toEqual(hashes);
         expect(trustOf(bob)).toEqual(trust);

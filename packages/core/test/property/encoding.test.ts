@@ -93,7 +93,8 @@ describe("texts that have one spelling", () => {
     const address = fc.oneof(fc.ipV4(), fc.ipV4Extended(), fc.ipV6());
     fc.assert(
       fc.property(address, address, (a, b) => {
-        const [left, right] = [parseAddress(a), parseAddress(b)];
+        const left = parseAddress(a);
+        const right = parseAddress(b);
         if (left !== undefined && right !== undefined && left.family === right.family && left.value === right.value)
           expect(a).toBe(b);
       }),

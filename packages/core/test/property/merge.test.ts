@@ -102,7 +102,8 @@ describe("the digest", () => {
   it("of two registries is equal exactly if their contents are", () => {
     fc.assert(
       fc.property(records, records, (a, b) => {
-        const [left, right] = [merge(a), merge(b)];
+        const left = merge(a);
+        const right = merge(b);
         const isSame = JSON.stringify(sorted(left)) === JSON.stringify(sorted(right));
         expect(JSON.stringify(hashesOf(left)) === JSON.stringify(hashesOf(right))).toBe(isSame);
       }),

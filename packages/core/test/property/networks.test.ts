@@ -6,13 +6,31 @@ import { identityOf } from "../support/fixtures.ts";
 const WORDS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 const word = fc.constantFrom(...WORDS);
 const cidr = fc.constantFrom(
-  ...["0.0.0.0/0", "10.0.0.0/8", "10.0.0.0/16", "10.0.0.0/24", "10.0.1.0/24", "10.0.1.128/25", "10.1.0.0/16"],
-  ...["10.255.255.255/32", "192.168.0.0/24", "::/0", "::a00:0/120", "fd00::/16", "fd00:1::/64", "fd01::/64"],
+  "0.0.0.0/0",
+  "10.0.0.0/8",
+  "10.0.0.0/16",
+  "10.0.0.0/24",
+  "10.0.1.0/24",
+  "10.0.1.128/25",
+  "10.1.0.0/16",
+  "10.255.255.255/32",
+  "192.168.0.0/24",
+  "::/0",
+  "::a00:0/120",
+  "fd00::/16",
+  "fd00:1::/64",
+  "fd01::/64",
 );
 const network = fc.record(
   {
-    ...{ name: word, first_name: word, device: word, groups: fc.uniqueArray(word, { maxLength: 2 }), cidr, as: cidr },
-    ...{ peer_ids: fc.constant([identityOf("a").peerId]), masquerade: fc.constant(false) },
+    name: word,
+    first_name: word,
+    device: word,
+    groups: fc.uniqueArray(word, { maxLength: 2 }),
+    cidr,
+    as: cidr,
+    peer_ids: fc.constant([identityOf("a").peerId]),
+    masquerade: fc.constant(false),
   },
   { requiredKeys: ["name", "groups", "cidr", "peer_ids", "masquerade"] },
 );

@@ -56,9 +56,14 @@ const CASES: readonly (readonly [name: string, reader: Reader<unknown>, spelled:
     fc.integer({ min: -1e9, max: 1e9 }).map((value) => ({
       value,
       spellings: [
-        ...[value, `${value}`, `${value}.0`, `${value},00`, value.toExponential()],
+        value,
+        `${value}`,
+        `${value}.0`,
+        `${value},00`,
+        value.toExponential(),
         ...[" ", "\u202f", "_", "'"].map((separator) => grouped(value, separator)),
-        ...[`${grouped(value, ",")}.0`, `${grouped(value, ".")},0`],
+        `${grouped(value, ",")}.0`,
+        `${grouped(value, ".")},0`,
       ],
     })),
   ],

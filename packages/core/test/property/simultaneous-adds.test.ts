@@ -11,7 +11,9 @@ function announced() {
 }
 
 function unannounced() {
-  const [network, one, other] = [new Network(), new TestPeer("alice"), new TestPeer("bob")];
+  const network = new Network();
+  const one = new TestPeer("alice");
+  const other = new TestPeer("bob");
   network.add(one, other);
   return { network, one, other };
 }

@@ -55,7 +55,8 @@ const revoke = (by: Host, { id }: Host) =>
 
 describe("a node with the options of 0.1", () => {
   it("admits and revokes peers in the cluster that it founded", () => {
-    const [alice, bob] = [hostOf("alice"), hostOf("bob")];
+    const alice = hostOf("alice");
+    const bob = hostOf("bob");
     expect(join(alice, bob)).toEqual([]);
     expect(bob.node.cluster).toMatchObject({ id: alice.node.cluster.id, mintedBy: alice.id, hasLeft: false });
     expect(revoke(alice, bob).rejection).toBeUndefined();
@@ -63,7 +64,9 @@ describe("a node with the options of 0.1", () => {
   });
 
   it("has no power over others in a cluster that it joined", () => {
-    const [alice, bob, carol] = [hostOf("alice"), hostOf("bob"), hostOf("carol")];
+    const alice = hostOf("alice");
+    const bob = hostOf("bob");
+    const carol = hostOf("carol");
     join(alice, bob);
     expect(join(bob, carol)).toEqual(["decision_without_right"]);
     expect(revoke(bob, alice).rejection?.code).toBe("decision_without_right");

@@ -103,7 +103,8 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
   const old = useRef(state.rules.find((one) => one.name === name)).current;
   const read = (form: TypedForm): Draft => {
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
-    const [from, to] = [form.list("From", readSelector), form.list("To", readSelector)];
+    const from = form.list("From", readSelector);
+    const to = form.list("To", readSelector);
     const body = {
       from,
       to,

@@ -92,7 +92,8 @@ function SiteMark({ position: { site, x, y, angle }, isDense }: { position: Posi
 
 function layOut(sites: readonly Site[], width: number, height: number, isDense: boolean): Position[] {
   const margin = isDense ? LABEL_MARGIN : 60;
-  const [radiusX, radiusY] = [Math.max(60, width / 2 - margin), Math.max(60, height / 2 - (isDense ? margin : 45))];
+  const radiusX = Math.max(60, width / 2 - margin);
+  const radiusY = Math.max(60, height / 2 - (isDense ? margin : 45));
   const round = Math.min(radiusX, radiusY);
   const positions = sites.map((site, index) => {
     // Two sites are beside each other, and not above.

@@ -17,7 +17,8 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
   const { peers } = state;
   const { reason } = service;
   const { samples, latest } = useTraffic(service);
-  const [source, target] = [service.source_peer_id, service.target_peer_id];
+  const source = service.source_peer_id;
+  const target = service.target_peer_id;
   const { pegasus, tempest } = latest?.traffic ?? {};
   return (
     <>

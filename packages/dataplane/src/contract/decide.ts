@@ -128,7 +128,9 @@ const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): bool
   access?.captured.some((one) => isIn(one.dest_cidr, destination) && isIn(one.source_cidr, source)) === true;
 
 function denialOf(flow: Flow): string {
-  const [from, to, ports] = [text(flow.source), text(flow.destination), portsOf(flow)];
+  const from = text(flow.source);
+  const to = text(flow.destination);
+  const ports = portsOf(flow);
   const sides = `--from ${flow.deviceNames?.from ?? from} --to ${flow.deviceNames?.to ?? to}`;
   return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow ${sides} --ports ${ports}`;
 }
@@ -136,7 +138,8 @@ function denialOf(flow: Flow): string {
 const notAmongSources = (source: IpAddress): string => `this host's exit_sources does not name ${text(source)}`;
 
 function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host: HostFacts): Verdict {
-  const [from, to] = [text(atOtherSites(table, flow.source)), text(flow.destination)];
+  const from = text(atOtherSites(table, flow.source));
+  const to = text(flow.destination);
   const ignored = (reason: string): Verdict => ({ type: "ignored", reason });
   const kind = forbiddenKindOf(flow.destination);
   if (kind !== undefined) return ignored(`${to} is ${kind}, and no service carries such traffic`);
@@ -181,7 +184,8 @@ function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, 
 }
 
 function missAtExit(table: RouteTable, flow: Flow, key: string, named: Leg | undefined): string {
-  const [from, to] = [text(flow.source), text(flow.destination)];
+  const from = text(flow.source);
+  const to = text(flow.destination);
   if (flow.from?.byInterface === true)
     return named?.interface === undefined
       ? `${key} has no interface of its own`

@@ -70,11 +70,14 @@ export function hostFactsOf(report: Partial<Site> & { readonly exit_policy?: Exi
     .filter(({ family, prefix }) => family === 4 && prefix < 31)
     .map(({ family, network, prefix }) => ({ family, value: network | ((1n << BigInt(32 - prefix)) - 1n) }));
   const addresses = cidrs.flatMap((cidr) => parseAddress(cidr.replace(/\/.*/, "")) ?? []);
-  const [own, connected] = [new Set([...addresses, ...broadcasts].map(formatAddress)), new Prefixes(networks)];
+  const own = new Set([...addresses, ...broadcasts].map(formatAddress));
+  const connected = new Prefixes(networks);
   return {
     isHostAddress: (one) => own.has(formatAddress(one)),
     isNeighbour: (one) => connected.longestAround(single(one)) !== undefined,
-    ...{ connected, portForwards: report.port_forwards ?? [], policy: exit_policy },
+    connected,
+    portForwards: report.port_forwards ?? [],
+    policy: exit_policy,
     lans: new Prefixes(lans.flatMap((cidr) => networkOf(cidr) ?? [])),
     refusals: faults.filter(({ code }) => code === "no_route" || code === "no_namespace"),
   };

@@ -37,7 +37,12 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
     const report = role === "entry" ? reports.get(peerId) : undefined;
     const isLost = report !== undefined && (!report.isAnswering || report.lostServiceIds.includes(serviceId));
     return {
-      ...{ serviceId, name, role, peerId, routes, fullyTransparent: service.fully_transparent },
+      serviceId,
+      name,
+      role,
+      peerId,
+      routes,
+      fullyTransparent: service.fully_transparent,
       limitBps: service.bandwidth_limit_mbps * 1_000_000,
       byRules: service.is_filtered === true,
       isOut: role === "entry" && (isLost || refuse !== undefined),

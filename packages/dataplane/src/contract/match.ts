@@ -203,7 +203,8 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
     const [{ family, place, key, source, destination, service: first }] = alternatives;
     let table = tablesByPlace[family].get(place);
     if (table === undefined) {
-      const [destinationLength, sourceLength] = [destination?.prefix, source?.prefix];
+      const destinationLength = destination?.prefix;
+      const sourceLength = source?.prefix;
       table = {
         family,
         destinationLength,

@@ -114,7 +114,8 @@ export class RouteTable {
     };
     if (cannotMap) return { ...leg, routes: leg.routes.filter((route) => around(route, "seen") === undefined) };
     const routes = leg.routes.map((route) => {
-      const [network, cidr] = [around(route, "seen"), parseCidr(route.source_cidr ?? "")];
+      const network = around(route, "seen");
+      const cidr = parseCidr(route.source_cidr ?? "");
       if (leg.role === "exit" || network === undefined || cidr === undefined) return route;
       return { ...route, source_cidr: formatCidr(moved(cidr, network.seen, network.real)) };
     });

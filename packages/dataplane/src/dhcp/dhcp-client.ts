@@ -34,7 +34,7 @@ export interface DhcpClient {
 export const EVENT_SCRIPT = '#!/bin/sh\necho "$1 $ip/$mask $lease"\n';
 
 const RELEASE_LIMIT_MS = 3_000;
-const OPTIONS = ["-f", "-R", "-a", ...["-t", "3"], ...["-T", "2"], ...["-A", "5"]];
+const OPTIONS = ["-f", "-R", "-a", "-t", "3", "-T", "2", "-A", "5"];
 
 export function startDhcpClient({ link, script, address, onLease, onMessage, onEnd }: DhcpClientOptions): DhcpClient {
   const request = address === undefined ? [] : ["-r", address];

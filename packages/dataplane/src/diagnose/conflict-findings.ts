@@ -95,7 +95,10 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
   const isEntry = service.role === "entry";
   const way = (source: Cidr, destination: Cidr, links: readonly string[]): Probe[] =>
     links.map((link) => ({
-      ...{ source, destination, protocol: "tcp", state: "new" },
+      source,
+      destination,
+      protocol: "tcp",
+      state: "new",
       ...(isEntry ? { inLink: link, outLink: VETH.host.name } : { inLink: VETH.host.name, outLink: link }),
     }));
   const here = (cidr: Cidr): Cidr => {
@@ -120,8 +123,12 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
 }
 
 const replyTo = (probe: Probe): Probe => ({
-  ...{ ...probe, inLink: probe.outLink, outLink: probe.inLink, state: "established" },
-  ...{ source: probe.destination, destination: probe.source },
+  ...probe,
+  inLink: probe.outLink,
+  outLink: probe.inLink,
+  state: "established",
+  source: probe.destination,
+  destination: probe.source,
 });
 
 /** Reports routes of which the firewall drops all TCP. A firewall that lets some of it pass does what its owner wants. */

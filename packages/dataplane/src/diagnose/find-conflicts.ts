@@ -59,7 +59,9 @@ export class ConflictMonitor {
   /** Searches again if nftables or the host has changed, or if the last search is old, because a search runs several programs. */
   async update(host: HostState): Promise<void> {
     const { generation, log } = this.#options;
-    const [at, nft, last] = [performance.now(), generation.read(), this.#lastSearch];
+    const at = performance.now();
+    const nft = generation.read();
+    const last = this.#lastSearch;
     if (last !== undefined && last.nft === nft && last.desired === host.desired && at - last.at < SEARCH_EVERY_MS)
       return;
     this.#lastSearch = { at, nft, desired: host.desired };
@@ -84,7 +86,11 @@ export async function findConflicts(
   const { links, routes } = withDeviceRoutes(plan, hostInfo, host);
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));
   return findingsFrom({
-    ...{ services, links, routes, devicePort, interfaces: desired.interfaces },
+    services,
+    links,
+    routes,
+    devicePort,
+    interfaces: desired.interfaces,
     mapped: new RouteTable({ services: [], access: plan.access }).mapped,
     chains: await readForeignChains(runner),
     hasVeth: host.hasInnerNamespace,

@@ -35,8 +35,12 @@ export function forwardOpenings(probe: Probe, chains: readonly ForeignChain[], o
   const { inLink, outLink, source, destination } = probe;
   const { family } = source;
   const reply: Probe = {
-    ...{ inLink: outLink, outLink: inLink, source: destination, destination: source },
-    ...{ protocol: probe.protocol, state: "established" },
+    inLink: outLink,
+    outLink: inLink,
+    source: destination,
+    destination: source,
+    protocol: probe.protocol,
+    state: "established",
   };
   const isReplyDropped = passageOf(chains, reply).type === "dropped";
   return [

@@ -117,8 +117,12 @@ function outcomesIn(chain: ForeignChain, walk: Walk, depth: number): ReadonlySet
 }
 
 const VERDICTS: Readonly<Record<string, Outcome>> = {
-  ...{ accept: "accepted", drop: "dropped", reject: "dropped", return: "continues" },
-  ...{ snat: "translated", masquerade: "translated" },
+  accept: "accepted",
+  drop: "dropped",
+  reject: "dropped",
+  return: "continues",
+  snat: "translated",
+  masquerade: "translated",
 };
 
 /** How a statement ends the chain, and whether the next rule may follow instead. */
@@ -164,7 +168,8 @@ const UNKNOWN = Symbol("unknown");
 const OTHER_PROTOCOL = Symbol("other protocol");
 
 function matchAnswer(match: unknown, probe: Seen): Answer {
-  const [op, right] = [field(match, "op"), field(match, "right")];
+  const op = field(match, "op");
+  const right = field(match, "right");
   const left = valueIn(field(match, "left"), right, probe);
   if (left === OTHER_PROTOCOL) return "no";
   // A list of flags is one value, unless the rule asks for any of them.
@@ -200,7 +205,8 @@ function metaOf(key: unknown, probe: Probe): Value {
 }
 
 function payloadOf(payload: unknown, probe: Probe): Value {
-  const [header, name] = [String(field(payload, "protocol")), field(payload, "field")];
+  const header = String(field(payload, "protocol"));
+  const name = field(payload, "field");
   const isV4 = probe.source.family === 4;
   const transport = probe.protocol === "icmp" ? [isV4 ? "icmp" : "icmpv6"] : [probe.protocol, "th"];
   if (![isV4 ? "ip" : "ip6", ...transport].includes(header)) return HEADERS.includes(header) ? OTHER_PROTOCOL : UNKNOWN;

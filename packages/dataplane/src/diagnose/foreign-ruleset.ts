@@ -84,8 +84,13 @@ export function chainsFrom(table: unknown): ForeignChain[] {
   const rulesByChain = Map.groupBy(nftObjects(table, "rule", ruleSchema), ({ chain }) => chain);
   return nftObjects(table, "chain", chainSchema).map(
     ({ family, table: tableName, name, type, hook, prio, policy }) => ({
-      ...{ tool: "nft", family, table: tableName, name },
-      ...{ hook, isNat: type === "nat", priority: type === "nat" ? natPriority(hook ?? "") : prio },
+      tool: "nft",
+      family,
+      table: tableName,
+      name,
+      hook,
+      isNat: type === "nat",
+      priority: type === "nat" ? natPriority(hook ?? "") : prio,
       dropsByPolicy: policy === "drop",
       rules: (rulesByChain.get(name) ?? []).flatMap(({ expr }) => withoutVerdictMap(expr)),
     }),

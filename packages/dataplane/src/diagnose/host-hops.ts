@@ -28,7 +28,8 @@ export interface Client {
 }
 
 export async function entryHop(connection: TracedConnection, client: Client, context: HostContext): Promise<Hop> {
-  const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
+  const from = formatAddress(connection.source);
+  const to = formatAddress(connection.destination);
   const back = await routeOf(context.runner, [from]);
   const link = client.link ?? back.link;
   if (link === undefined) return failing("entry", `this host has no route to the client ${from}: ${back.error}`);
@@ -62,7 +63,8 @@ export async function exitHop(connection: TracedConnection, context: HostContext
 
 /** The way between a device and its own site, which does not cross the veth. */
 export async function siteHop(connection: TracedConnection, context: HostContext): Promise<Hop> {
-  const [from, to] = [formatAddress(connection.source), formatAddress(connection.destination)];
+  const from = formatAddress(connection.source);
+  const to = formatAddress(connection.destination);
   const [back, route] = await Promise.all([routeOf(context.runner, [from]), routeOf(context.runner, [to])]);
   if (back.link === undefined || route.link === undefined)
     return failing(

@@ -26,7 +26,13 @@ export function chainsFromSave(text: string, family: "ip" | "ip6", tool: Foreign
   return [...text.matchAll(/^:(\S+) (\S+)/gm)].map(([, name = "", policy]) => {
     const hook = policy !== "-" && HOOKS.includes(name) ? name.toLowerCase() : undefined;
     return {
-      ...{ tool, family, table, name, hook, isNat: table === "nat", dropsByPolicy: policy === "DROP" },
+      tool,
+      family,
+      table,
+      name,
+      hook,
+      isNat: table === "nat",
+      dropsByPolicy: policy === "DROP",
       priority: PRIORITIES[table] ?? natPriority(hook ?? ""),
       rules: (rulesByChain.get(name) ?? []).map(([, , rule = ""]) => expressionsFrom(rule, family)),
     };

@@ -19,7 +19,10 @@ const owner = "uplinks";
 export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<DesiredObjects, "routes" | "rules"> {
   const { uplinks = [] } = hostInfo;
   const rule = (family: 4 | 6, priority: number, table: number, source?: string): DesiredRule => ({
-    ...{ family, priority, source, owner },
+    family,
+    priority,
+    source,
+    owner,
     // The reverse path filter also asks with this link, so a strict one accepts the answers.
     inLink: "lo",
     action: `lookup ${table}`,

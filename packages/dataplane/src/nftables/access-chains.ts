@@ -89,7 +89,8 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       rules.filter(({ isProxied }) => !isProxied),
       direction,
     );
-  const [toServer, toClient] = [unproxied(real, TO_SERVER), unproxied(real, TO_CLIENT)];
+  const toServer = unproxied(real, TO_SERVER);
+  const toClient = unproxied(real, TO_CLIENT);
   const tcpChain = (name: string, conditions: readonly string[], verdict: string, ...rest: string[]): Chain => ({
     name,
     rules: [...[...SIGNED, ...conditions].map((condition) => `${condition} ${verdict}`), ...rest],

@@ -42,7 +42,9 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   return {
     ...merged(tproxy, refusingParts(plan, hostInfo), tunnel, { limits: limitsFrom(services, tunnelled.peers) }),
     tunnel: tunnel.tunnel,
-    ...{ interfaces, table, site },
+    interfaces,
+    table,
+    site,
     ruleset: rulesetFrom({ plan, table, site }, services, tunnelled.peers, interfaces.made, hostInfo, config),
     markByService: new Map(services.map(({ service, mark }) => [service.service_id, mark])),
     faults: [
@@ -215,7 +217,8 @@ function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKern
     .some(({ service, destination }) => service.byRules && destination?.prefix === 0);
   const named = table.networks.map(({ seen }) => seen);
   return {
-    ...{ real: realRules(table), mapped: table.rules },
+    real: realRules(table),
+    mapped: table.rules,
     closed: [...twins, ...(isToInternet ? parsed(lans).flatMap((lan) => without(lan, named)) : [])],
     portForwards: isToInternet ? addressesIn(port_forwards).map(single) : [],
   };

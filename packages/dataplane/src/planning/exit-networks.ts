@@ -31,7 +31,8 @@ export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetwork
     .legsBy("exit")
     .flatMap((leg) => [...realDestinations(leg, table), ...(leg.interface ? [everything(4), everything(6)] : [])]);
   const destinations = [...ofExits, ...lansOfDevices(table)];
-  const [served, own] = [new Prefixes(destinations), new Prefixes(known)];
+  const served = new Prefixes(destinations);
+  const own = new Prefixes(known);
   const around = new Set(destinations.flatMap((one) => own.longestAround(one) ?? []).map(formatCidr));
   return known
     .filter((network) => served.longestAround(network) !== undefined || around.has(formatCidr(network)))

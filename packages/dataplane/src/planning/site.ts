@@ -51,7 +51,8 @@ export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostC
   ].map(({ network }) => network);
   return {
     links: links.map(({ name, addresses }) => ({
-      ...{ name, is_uplink: outward.has(name) },
+      name,
+      is_uplink: outward.has(name),
       addresses: addresses.map(({ cidr }) => cidr).filter((cidr) => !cidr.startsWith("fe80:")),
     })),
     lans: outermost(lans.filter((lan) => !overlaps(LINK_LOCAL, lan))).map(formatCidr),

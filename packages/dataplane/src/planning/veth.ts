@@ -41,7 +41,12 @@ export function innerEnd(interfaces: readonly ServiceInterface[], hostInfo: Host
     ({ kind: "macvlan", name, mac, lower: inner.name, alias: `${ALIAS_PREFIX}${of}`, owner: of }) as const;
   const toHost = (link: string, table?: number): DesiredRoute[] =>
     families.map((family) => ({
-      ...{ family, type: "unicast", destination: "default", gateway: VETH_GATEWAY[family], link, owner },
+      family,
+      type: "unicast",
+      destination: "default",
+      gateway: VETH_GATEWAY[family],
+      link,
+      owner,
       ...(table === undefined ? {} : { table }),
     }));
   const links = [
@@ -57,8 +62,12 @@ export function innerEnd(interfaces: readonly ServiceInterface[], hostInfo: Host
     ),
     routes: [...toHost(inner.name), ...toHost(masqueraded.name, MASQUERADE_TABLE)],
     rules: families.map((family) => ({
-      ...{ family, priority: RULE_PRIORITY.tunnel, owner },
-      ...{ mark: MASQUERADE_MARK, mask: 0xffff, action: `lookup ${MASQUERADE_TABLE}` },
+      family,
+      priority: RULE_PRIORITY.tunnel,
+      owner,
+      mark: MASQUERADE_MARK,
+      mask: 0xffff,
+      action: `lookup ${MASQUERADE_TABLE}`,
     })),
     sysctls: innerSysctls(
       links.map(({ name }) => name),

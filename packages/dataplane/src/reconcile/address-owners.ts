@@ -27,7 +27,7 @@ export async function findAddressOwners(
  */
 export function announceAddresses(runner: Runner, desired: DesiredObjects, before: Pick<HostInfo, "links">): void {
   for (const { address, link } of newAddresses(desired, before))
-    void runner.run(["busybox", "arping", "-U", ...["-c", "2"], ...["-I", link], address]);
+    void runner.run(["busybox", "arping", "-U", "-c", "2", "-I", link, address]);
 }
 
 interface NewAddress {
@@ -51,7 +51,7 @@ function newAddresses({ links, addresses }: DesiredObjects, hostInfo: Pick<HostI
 
 /** Sends up to two ARP probes and waits one second for an answer to each. */
 async function ownerOf(runner: Runner, address: string, link: string): Promise<string | undefined> {
-  const options = ["-D", "-f", ...["-c", "2"], ...["-w", "2"], ...["-I", link]];
+  const options = ["-D", "-f", "-c", "2", "-w", "2", "-I", link];
   const { stdout } = await runner.run(["busybox", "arping", ...options, address]);
   return /reply from \S+ \[([0-9a-f:]{17})\]/.exec(stdout)?.[1];
 }

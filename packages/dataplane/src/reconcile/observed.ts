@@ -27,7 +27,11 @@ export interface ObservedKernel {
 }
 
 export const NOTHING_OBSERVED: ObservedKernel = {
-  ...{ links: [], neighbours: [], routes: [], rules: [], limits: [] },
+  links: [],
+  neighbours: [],
+  routes: [],
+  rules: [],
+  limits: [],
   foreign: { routes: [], localNetworks: [], rulePriorities: { 4: [], 6: [] } },
 };
 
@@ -180,10 +184,24 @@ const routeSchema = hopSchema.extend({
 
 const ruleSchema = z.object({
   priority: z.int(),
-  ...{ src: text, srclen: number, dst: text, dstlen: number, iif: text, fwmark: text, fwmask: text },
-  ...{ sport: number, dport: number, ipproto: text, goto: number, protocol: text },
-  ...{ table: lenient(tableName), action: lenient(typeName) },
-  ...{ not: z.null().optional(), l3mdev: z.null().optional(), oif: text, uid_start: number },
+  src: text,
+  srclen: number,
+  dst: text,
+  dstlen: number,
+  iif: text,
+  fwmark: text,
+  fwmask: text,
+  sport: number,
+  dport: number,
+  ipproto: text,
+  goto: number,
+  protocol: text,
+  table: lenient(tableName),
+  action: lenient(typeName),
+  not: z.null().optional(),
+  l3mdev: z.null().optional(),
+  oif: text,
+  uid_start: number,
 });
 
 interface Routing {
@@ -201,7 +219,8 @@ const OWN_TYPES: ReadonlySet<string> = new Set(["local", "broadcast", "anycast"]
 /** Parses `ip -j rule` and `ip -j route show table all`. */
 export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: string): Routing {
   const isOurs = ({ protocol }: { protocol?: string | undefined }): boolean => protocol === PROTOCOL;
-  const [rules, routes] = [listFrom(ruleSchema, rulesJson), listFrom(routeSchema, routesJson)];
+  const rules = listFrom(ruleSchema, rulesJson);
+  const routes = listFrom(routeSchema, routesJson);
   const any = family === 4 ? "0.0.0.0/0" : "::/0";
   const foreign = routes.flatMap((route) => {
     const network = isOurs(route)
@@ -215,7 +234,12 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
   );
   return {
     routes: routes.filter(isOurs).map(({ table, type, dst, metric, ...hop }) => ({
-      ...{ family, table, type, link: hop.dev, gateway: gatewayOf(hop), metric },
+      family,
+      table,
+      type,
+      link: hop.dev,
+      gateway: gatewayOf(hop),
+      metric,
       destination: withLength(family, dst),
     })),
     rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),
@@ -268,7 +292,12 @@ function ruleFrom(family: 4 | 6, rule: z.infer<typeof ruleSchema>): ObservedRule
     address === undefined || address === "all" ? undefined : length === undefined ? address : `${address}/${length}`;
   const jump = rule.goto === undefined ? undefined : `goto ${rule.goto}`;
   return {
-    ...{ family, priority, sport, dport, inLink: rule.iif, outLink: rule.oif },
+    family,
+    priority,
+    sport,
+    dport,
+    inLink: rule.iif,
+    outLink: rule.oif,
     ...(rule.ipproto === undefined ? {} : { protocol: protocolFrom(rule.ipproto) }),
     ...(rule.l3mdev === undefined ? {} : { isInVrf: true }),
     action: rule.table === undefined ? (jump ?? rule.action ?? "nop") : `lookup ${rule.table}`,
@@ -296,7 +325,8 @@ export function limitsFromTc(link: string, text: string): ObservedLimit[] {
     const found = /^class htb 1:([0-9a-f]+) .*\brate ([0-9.]+)([KMGT]?)bit\b/.exec(line);
     if (found === null) return [];
     const [, minor = "", rate = "", unit = ""] = found;
-    const [serviceIndex, bitsPerSecond] = [Number.parseInt(minor, 16), Number(rate) * (UNITS[unit] ?? 1)];
+    const serviceIndex = Number.parseInt(minor, 16);
+    const bitsPerSecond = Number(rate) * (UNITS[unit] ?? 1);
     return [{ link, serviceIndex, bitsPerSecond, hasQueue: / leaf [1-9a-f]/.test(line) }];
   });
 }

@@ -8,7 +8,8 @@ import { NFT_TABLE } from "../planning/names.ts";
 
 /** Returns a function that reads a namespace's denied packets. A firewall's reload restarts the kernel's count, but not this one. */
 export function denialCounter(setCounters: SetCounters): () => number {
-  let [earlier, last] = [0, 0];
+  let earlier = 0;
+  let last = 0;
   return () => {
     const counters = setCounters(NFT_TABLE, DENIALS);
     if (counters.length === 0) return earlier + last;

@@ -121,7 +121,9 @@ export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
   const tunnelStatus = (peerId: string): TunnelPeerStatus | undefined =>
     kernel.tunnelPeers.get(tunnelPeers.get(peerId)?.publicKey ?? "");
   return {
-    ...{ pending, isLinked, tunnelStatus },
+    pending,
+    isLinked,
+    tunnelStatus,
     host: [...tableFaults(kernel), ...pending("host"), ...sysctlFaults(kernel)],
     /** An entry needs an open link. An exit knows only the links that it dials itself. */
     link(peerId: string, isEntry: boolean): string[] {

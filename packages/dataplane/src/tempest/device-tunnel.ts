@@ -101,7 +101,10 @@ export class DeviceTunnel {
     const status = this.#state === "up" ? await wireguard?.status() : undefined;
     if (status !== undefined) this.#handshakes.record(status);
     const peers = [...(status ?? [])].map(([public_key, { handshakeAt, endpoint, bytesIn, bytesOut }]) => ({
-      ...{ public_key, endpoint, bytes_in: bytesIn, bytes_out: bytesOut },
+      public_key,
+      endpoint,
+      bytes_in: bytesIn,
+      bytes_out: bytesOut,
       handshake_at: handshakeAt === undefined ? undefined : new Date(handshakeAt).toISOString(),
     }));
     return { port, missing, has_device_path: true, peers, history: await this.#handshakes.history() };

@@ -33,7 +33,8 @@ export class SteadyClock {
 
   /** The same statuses, with their handshakes dated by this clock. A handshake keeps the date that it got first. */
   date(statuses: Statuses): Statuses {
-    const [now, known] = [this.now(), this.#handshakeByKey];
+    const now = this.now();
+    const known = this.#handshakeByKey;
     this.#handshakeByKey = new Map();
     return new Map(
       [...statuses].map(([key, status]) => {

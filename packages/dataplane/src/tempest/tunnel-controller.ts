@@ -139,9 +139,11 @@ export class TunnelController {
    */
   async poll(): Promise<void> {
     const { wireguard } = this.#options;
-    const [tunnel, peerKeys] = [this.#tunnel, this.#peerKeys];
+    const tunnel = this.#tunnel;
+    const peerKeys = this.#peerKeys;
     if (wireguard === undefined || tunnel === undefined || peerKeys === undefined || this.#state !== "up") return;
-    const [status, now] = [this.#clock.date(await wireguard.status()), this.#clock.now()];
+    const status = this.#clock.date(await wireguard.status());
+    const now = this.#clock.now();
     this.#noteEndpoints(status);
     const { changed, trying } = peerKeys.follow(status, now, this.#ownKey ?? { publicKey: "", at: 0 });
     // A key that is being tried has no session, but that does not mean that the peer's endpoint has failed.

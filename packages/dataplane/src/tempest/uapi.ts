@@ -38,7 +38,8 @@ export function uapiDeviceFrom(lines: readonly string[]): WireguardDevice {
   let peer = emptyPeer("");
   for (const line of lines) {
     const at = line.indexOf("=");
-    const [key, value] = [line.slice(0, at), line.slice(at + 1)];
+    const key = line.slice(0, at);
+    const value = line.slice(at + 1);
     if (key === "public_key") {
       peer = emptyPeer(Buffer.from(value, "hex").toString("base64url"));
       device.peers.push(peer);

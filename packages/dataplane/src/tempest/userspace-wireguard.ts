@@ -58,7 +58,8 @@ export class UserspaceWireguard implements Wireguard {
       output?.setEncoding("utf8").on("data", (chunk: string) => {
         errorOutput = (errorOutput + chunk).slice(-2_000);
       });
-    const [isWorking, hasAnswered] = [makesProgress(child.pid), answersAt(this.#socketPath)];
+    const isWorking = makesProgress(child.pid);
+    const hasAnswered = answersAt(this.#socketPath);
     const endWatch = watchForHang(
       () => (this.#child === child ? hasAnswered() : isWorking()),
       () => {

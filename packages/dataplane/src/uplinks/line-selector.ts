@@ -47,7 +47,8 @@ export class LineSelector {
   }
 
   #measured(setting: UplinkSetting): MeasuredLine {
-    const [udp, tcp] = [this.udp.healthOf(setting.name), this.tcp.healthOf(setting.name)];
+    const udp = this.udp.healthOf(setting.name);
+    const tcp = this.tcp.healthOf(setting.name);
     const state = udp === undefined || tcp === undefined ? "missing" : stateOf(udp, tcp);
     if (udp?.state === "up")
       return { ...setting, state, rttMs: this.udp.rttMsOf(setting.name), loss: udp.loss, recentLoss: udp.recentLoss };

@@ -64,7 +64,8 @@ export class LinkTraffic {
   }
 
   bitsPerSecond(name: string): readonly [inward: number, outward: number] {
-    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
+    const first = this.#samples[0];
+    const last = this.#samples.at(-1);
     if (first === undefined || last === undefined || first.at === last.at) return [0, 0];
     const after = last.byLink.get(name) ?? NONE;
     const before = first.byLink.get(name) ?? after;

@@ -34,7 +34,8 @@ export class QuickTable {
 
   /** Calls `written` when the kernel has the rules, unless it had them already. Of several waiting changes, the last one counts. */
   set(rules: readonly string[], written = (): void => {}): void {
-    const [table, chain] = [`inet ${this.#name}`, `inet ${this.#name} sent`];
+    const table = `inet ${this.#name}`;
+    const chain = `inet ${this.#name} sent`;
     const lines = rules.map((rule) => `add rule ${chain} ${rule}`);
     const text = [
       `add table ${table}`,

@@ -153,10 +153,18 @@ export class Uplinks {
       const [rateIn, rateOut] = this.#traffic.bitsPerSecond(name);
       const place = state === "down" || state === "missing" ? -1 : usable.indexOf(line);
       return {
-        ...{ name, is_backup: line.isBackup, state, reason: fault, addresses: [...addresses], loss },
+        name,
+        is_backup: line.isBackup,
+        state,
+        reason: fault,
+        addresses: [...addresses],
+        loss,
         carries: place < 0 ? "nothing" : place === 0 ? "all" : "tcp",
         rtt_ms: rttMs === undefined ? undefined : Math.round(rttMs * 10) / 10,
-        ...{ bytes_in: bytesIn, bytes_out: bytesOut, rate_in_bps: rateIn, rate_out_bps: rateOut },
+        bytes_in: bytesIn,
+        bytes_out: bytesOut,
+        rate_in_bps: rateIn,
+        rate_out_bps: rateOut,
       };
     });
   }

@@ -9,7 +9,8 @@ beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"
 afterEach(() => void vi.useRealTimers());
 
 test("a child hangs after ten silent seconds in a row, and is reported once", () => {
-  const [showsLife, onHang] = [vi.fn(() => false), vi.fn()];
+  const showsLife = vi.fn(() => false);
+  const onHang = vi.fn();
   watchForHang(showsLife, onHang);
   vi.advanceTimersByTime(9000);
   showsLife.mockReturnValueOnce(true);

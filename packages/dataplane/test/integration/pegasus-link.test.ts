@@ -319,8 +319,14 @@ describe("links", () => {
   ])("of %i peers that dial at once have room for %i handshakes", async (count, room) => {
     const port = await freePort();
     const network = await PeerNetwork.listen({
-      ...{ identity: identities.dialled, linkPort: port, worker: 0, workers: 1, memory: new MemoryBudget() },
-      ...{ hasFormerWorkers: () => false, onConnection: () => {}, onRefused: () => {} },
+      identity: identities.dialled,
+      linkPort: port,
+      worker: 0,
+      workers: 1,
+      memory: new MemoryBudget(),
+      hasFormerWorkers: () => false,
+      onConnection: () => {},
+      onRefused: () => {},
     });
     cleanUps.push(() => network.close("the test is over"));
     const peerAt = (_: unknown, at: number) => ({

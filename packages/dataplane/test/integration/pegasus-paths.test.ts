@@ -25,8 +25,11 @@ const loopback = parseAddress("127.0.0.1");
 if (loopback === undefined) throw new Error("no address");
 const endpoint = { address: loopback, port: 1 };
 const REQUEST: OpenRequest = {
-  ...{ serviceId: SERVICE_ID, source: endpoint, destination: endpoint },
-  ...{ transparent: false, byInterface: false },
+  serviceId: SERVICE_ID,
+  source: endpoint,
+  destination: endpoint,
+  transparent: false,
+  byInterface: false,
 };
 
 interface Host {
@@ -49,7 +52,11 @@ async function startHost(letter: string, count = 1, predecessor?: Host): Promise
   const workers: PeerNetwork[] = [];
   for (let worker = 0; worker < count; worker += 1) {
     const paths = await PeerNetwork.listen({
-      ...{ identity, linkPort, worker, workers: count, memory: new MemoryBudget() },
+      identity,
+      linkPort,
+      worker,
+      workers: count,
+      memory: new MemoryBudget(),
       hasFormerWorkers: () => false,
       onConnection: echo,
       onRefused: (reason) => void refusals.push(reason),
@@ -68,7 +75,11 @@ async function startHost(letter: string, count = 1, predecessor?: Host): Promise
   };
   const peer = { peerId: `peer_${letter}`, addresses: ["127.0.0.1"], port: linkPort };
   return {
-    ...{ identity, workers, refusals, apply, close },
+    identity,
+    workers,
+    refusals,
+    apply,
+    close,
     peer: { ...peer, tlsFingerprint: identity.tlsFingerprint },
   };
 }
@@ -88,7 +99,12 @@ function echo(flow: Flow): void {
 }
 
 const service = (role: PegasusService["role"], { peerId }: PegasusPeer): PegasusService => ({
-  ...{ serviceId: SERVICE_ID, role, peerId, fullyTransparent: false, limitBps: 0, routes: [] },
+  serviceId: SERVICE_ID,
+  role,
+  peerId,
+  fullyTransparent: false,
+  limitBps: 0,
+  routes: [],
 });
 
 /** The same peer without any address. */
@@ -133,7 +149,8 @@ function openFlow(mux: Mux | undefined) {
 
 /** Two hosts that know no address of each other, and relays that both know. */
 async function startHidden(relays: readonly Host[], workers = 1) {
-  const [entry, exit] = [await startHost("A", workers), await startHost("B")];
+  const entry = await startHost("A", workers);
+  const exit = await startHost("B");
   const known = relays.map(({ peer }) => asRelay(peer));
   const relayPlan = planOf({ isRelay: true, peers: [entry.peer, exit.peer].map(hidden) });
   for (const relay of relays) relay.apply(relayPlan);
@@ -224,23 +241,28 @@ describe("two hosts that cannot dial each other", () => {
 });
 
 test("the tunnel's packets travel over the links if UDP does not pass", async () => {
-  const [entry, exit] = [await startHost("A"), await startHost("B")];
-  const [atEntry, atExit] = [createSocket("udp4"), createSocket("udp4")];
+  const entry = await startHost("A");
+  const exit = await startHost("B");
+  const atEntry = createSocket("udp4");
+  const atExit = createSocket("udp4");
   for (const socket of [atEntry, atExit]) {
     socket.bind(0, "127.0.0.1");
     await once(socket, "listening");
     cleanUps.push(() => socket.close());
   }
-  const [entryPort, exitPort] = [await freePort(), await freePort()];
+  const entryPort = await freePort();
+  const exitPort = await freePort();
   entry.apply(
     planOf({
-      ...{ services: [service("entry", exit.peer)], tunnelPort: atEntry.address().port },
+      services: [service("entry", exit.peer)],
+      tunnelPort: atEntry.address().port,
       peers: [{ ...exit.peer, packetPort: entryPort }],
     }),
   );
   exit.apply(
     planOf({
-      ...{ services: [service("exit", entry.peer)], tunnelPort: atExit.address().port },
+      services: [service("exit", entry.peer)],
+      tunnelPort: atExit.address().port,
       peers: [{ ...entry.peer, packetPort: exitPort }],
     }),
   );
@@ -272,7 +294,8 @@ describe("several lines", () => {
   const bytes = Buffer.alloc(2_000_000, "some bytes");
 
   test.each(["entry", "exit"])("of the %s get a link each, and a flow outlives the loss of one", async (owner) => {
-    const [entry, exit] = [await startHost("A"), await startHost("B")];
+    const entry = await startHost("A");
+    const exit = await startHost("B");
     const use = (uplinks: (typeof first)[]) => {
       const [ofEntry, ofExit] = owner === "entry" ? [{ uplinks }, {}] : [{}, { uplinks }];
       exit.apply(planOf({ peers: [entry.peer], services: [service("exit", entry.peer)], ...ofExit }));

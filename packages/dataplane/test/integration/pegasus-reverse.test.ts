@@ -14,7 +14,8 @@ afterEach(() => {
   for (const cleanUp of cleanUps.splice(0).reverse()) cleanUp();
 });
 
-const [entry, exit] = [createTlsIdentity(), createTlsIdentity()];
+const entry = createTlsIdentity();
+const exit = createTlsIdentity();
 
 function peerOf({ tlsFingerprint }: TlsIdentity, port: number, addresses: readonly string[]): PegasusPeer {
   return { peerId: "peer_01ARZ3NDEKTSV4RRFFQ69G5FAA", addresses, port, tlsFingerprint };

@@ -132,7 +132,11 @@ describeUnlessMissing(missing, "a connection to a transparent listener", () => {
     const [socket] = await accepted;
     cleanUps.push(() => socket.destroy());
     const { fd } = (socket as unknown as { _handle: { fd: number } })._handle;
-    const [SOL_SOCKET, SO_KEEPALIVE, TCP, TCP_NODELAY, TCP_KEEPIDLE] = [1, 9, 6, 1, 4];
+    const SOL_SOCKET = 1;
+    const SO_KEEPALIVE = 9;
+    const TCP = 6;
+    const TCP_NODELAY = 1;
+    const TCP_KEEPIDLE = 4;
     expect(optionOf(fd, TCP, TCP_NODELAY)).toBe(1);
     expect(optionOf(fd, SOL_SOCKET, SO_KEEPALIVE)).toBe(1);
     expect(optionOf(fd, TCP, TCP_KEEPIDLE)).toBe(KEEP_ALIVE.idleS);

@@ -30,16 +30,14 @@ test("Pegasus reports why its workers do not start, until one does", async () =>
   writeFileSync(workerPath, worker);
   chmodSync(folder, 0o755);
   const pool = await WorkerPool.start({
-    ...{
-      workers: 1,
-      command: workerCommand(process.execPath, workerPath, undefined),
-      log,
-      folder,
-      packetLog: undefined,
-      onExits: () => {},
-      onLinks: () => {},
-      onFlow: () => {},
-    },
+    workers: 1,
+    command: workerCommand(process.execPath, workerPath, undefined),
+    log,
+    folder,
+    packetLog: undefined,
+    onExits: () => {},
+    onLinks: () => {},
+    onFlow: () => {},
     former: await FormerWorkers.find(folder, log),
     settings: {} as WorkerPoolOptions["settings"],
   });

@@ -117,7 +117,8 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
 
   test("connections are counted by outcome, at the entry and at the exit", async () => {
     const counted = async () => {
-      const [entry, exit] = [await pair.service("a", SERVICE_ROUTED), await pair.service("b", SERVICE_ROUTED)];
+      const entry = await pair.service("a", SERVICE_ROUTED);
+      const exit = await pair.service("b", SERVICE_ROUTED);
       return { entry: entry.connects, exit: exit.connects };
     };
     const before = await counted();
@@ -189,11 +190,9 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
   });
 
   test("an unchanged plan changes nothing in the kernel, and counters continue", async () => {
-    const [links, table, before] = [
-      await ipOnA("-o", "link"),
-      await handles(),
-      await pair.service("a", SERVICE_ROUTED),
-    ];
+    const links = await ipOnA("-o", "link");
+    const table = await handles();
+    const before = await pair.service("a", SERVICE_ROUTED);
     await pair.apply([routed("entry"), onLan("entry")], [routed("exit"), onLan("exit")]);
     expect(await ipOnA("-o", "link")).toBe(links);
     expect(await handles()).toBe(table);

@@ -19,7 +19,8 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
 
   beforeAll(async () => {
     pair = await startPair();
-    const [a, b] = [await pair.client("a").identity(), await pair.client("b").identity()];
+    const a = await pair.client("a").identity();
+    const b = await pair.client("b").identity();
     const both = (host: "a" | "b", peerId: string): PlanService[] => [
       service(THERE, host === "a" ? "entry" : "exit", peerId, { routes: EVERYTHING }),
       service(BACK, host === "a" ? "exit" : "entry", peerId, { routes: EVERYTHING }),
@@ -44,7 +45,8 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
     Object.values(connects).reduce((sum, count) => sum + count, 0);
 
   const entered = async (): Promise<number> => {
-    const [there, back] = [await pair.service("a", THERE), await pair.service("b", BACK)];
+    const there = await pair.service("a", THERE);
+    const back = await pair.service("b", BACK);
     return there.tempest.packets_in + back.tempest.packets_in;
   };
 
@@ -73,14 +75,16 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
   test.each(["198.51.100.9", "2001:db8::9"])(
     "reset TCP to nobody instead of passing it to and fro: %s",
     async (nobody) => {
-      const [there, back] = [await pair.service("a", THERE), await pair.service("b", BACK)];
+      const there = await pair.service("a", THERE);
+      const back = await pair.service("b", BACK);
       const dial = `
       const socket = require("net").connect(80, "${nobody}");
       socket.on("error", () => {}).on("close", () => process.exit(0)).resume();
       setTimeout(() => process.exit(1), 12000);
     `;
       await pair.world.inside("client", process.execPath, "-e", dial);
-      const [thereAfter, backAfter] = [await pair.service("a", THERE), await pair.service("b", BACK)];
+      const thereAfter = await pair.service("a", THERE);
+      const backAfter = await pair.service("b", BACK);
       expect(attempts(thereAfter) - attempts(there)).toBeGreaterThanOrEqual(1);
       expect(attempts(thereAfter) - attempts(there)).toBeLessThanOrEqual(2);
       expect(attempts(backAfter) - attempts(back)).toBeLessThanOrEqual(2);

@@ -33,7 +33,8 @@ describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
     const [tcpMs, udpMs] = await Promise.all([world.answered("tcp", from, to), world.answered("udp", from, to)]);
     const client = world.steadyClient(from, to);
     await client.waitFor(/sending/);
-    const [relayId, overLinks] = [isRelayed(from, to) ? world.relayId : undefined, !isUdpDirect(from, to)];
+    const relayId = isRelayed(from, to) ? world.relayId : undefined;
+    const overLinks = !isUdpDirect(from, to);
     await expect
       .poll(async () => {
         const peer = await world.peerAt(from, to);

@@ -62,7 +62,8 @@ describeUnlessMissing(await missingForWorld(), "overlapping routes in the kernel
       .record({ source: side(sources), destination: side(destinations), priority: fc.integer({ min: 0, max: 2 }) })
       .filter(({ source, destination }) => source !== undefined || destination !== undefined);
     const plans = fc.array(fc.array(route, { minLength: 1, maxLength: 3 }), { minLength: 3, maxLength: 6 });
-    let [led, most] = [0, 0];
+    let led = 0;
+    let most = 0;
     for (const routesOfAll of fc.sample(plans, { seed: 19, numRuns: ROUNDS })) {
       const made = routesOfAll.map((routes, at) => ({
         serviceId: `svc_01CX5ZZKBKACTAV9WEVGEMM${String(at).padStart(3, "0")}`,

@@ -128,7 +128,11 @@ test("a link whose address changes gets its routes again, because the kernel del
   const made = desired.links.find((one) => one.kind === "macvlan");
   if (made?.kind !== "macvlan") throw new Error("the service has an interface");
   const held = link(made.name, ["10.71.1.99/24"], {
-    ...{ kind: "macvlan", isOurs: true, alias: made.alias, mac: made.mac, lower: made.lower },
+    kind: "macvlan",
+    isOurs: true,
+    alias: made.alias,
+    mac: made.mac,
+    lower: made.lower,
   });
   const route = {
     family: 4,

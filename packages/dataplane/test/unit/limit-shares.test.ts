@@ -59,7 +59,12 @@ describe("a limit over TCP and the tunnel", () => {
       nowMs: () => now,
     });
     const limit: BandwidthLimit = {
-      ...{ link: "arx-x", serviceIndex: 7, mark: 1, bitsPerSecond: LIMIT, owner: "svc", role: "entry" },
+      link: "arx-x",
+      serviceIndex: 7,
+      mark: 1,
+      bitsPerSecond: LIMIT,
+      owner: "svc",
+      role: "entry",
     };
     limits.setLimits([limit]);
     limits.stop();

@@ -17,7 +17,12 @@ const running = (lastError?: string): PegasusReport => ({
     flowsAtMost: 4_000,
     services: [
       {
-        ...{ serviceId: ROUTED, role: "entry", flowsOpen: 1, flowsTotal: 2, bytesIn: 3, bytesOut: 4 },
+        serviceId: ROUTED,
+        role: "entry",
+        flowsOpen: 1,
+        flowsTotal: 2,
+        bytesIn: 3,
+        bytesOut: 4,
         connects: { connected: 1, timed_out: 1 },
       },
     ],

@@ -76,7 +76,10 @@ test("the host's routes are read with their links, whatever else ip prints", () 
     { priority: 5, not: null, sport_start: 1, sport_end: 9, table: 7 },
   ];
   expect(routingFromIp(4, JSON.stringify(rules), JSON.stringify(routes))).toEqual({
-    ...{ routes: [], rules: [], rulePriorities: [1000, 5], localNetworks: ["10.71.1.1/32"] },
+    routes: [],
+    rules: [],
+    rulePriorities: [1000, 5],
+    localNetworks: ["10.71.1.1/32"],
     foreignRoutes: [
       { ...route("0.0.0.0/0", "wan0", "wan1"), gateways: { wan0: "10.0.0.1" } },
       { ...route("10.9.0.1/32", "core0"), gateways: { core0: "inet6 fe80::1" }, selectors: [] },

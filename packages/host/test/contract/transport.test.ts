@@ -81,7 +81,9 @@ describe("the host's transport", () => {
 
   it("reports a port as closed only when the other end has read everything, or is silent", async () => {
     const { port1, port2 } = new MessageChannel();
-    const [near, far, lonely] = [pipeOf(port1), pipeOf(port2), pipeOf(new MessageChannel().port1)];
+    const near = pipeOf(port1);
+    const far = pipeOf(port2);
+    const lonely = pipeOf(new MessageChannel().port1);
     const log: string[] = [];
     far.start(
       () => log.push("read"),

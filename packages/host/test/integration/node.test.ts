@@ -109,7 +109,8 @@ describe("a member whose only server has moved", () => {
   it.each(["an invite", "the option connection", "connect"])(
     "learns the new address by %s, and keeps it",
     async (how) => {
-      const [serverStore, store] = [memoryBackend(), memoryBackend()];
+      const serverStore = memoryBackend();
+      const store = memoryBackend();
       const before = await openForTest({ store: serverStore, listen: LOOPBACK });
       await (await openForTest({ store, invite: before.invite() })).close();
       await before.close();

@@ -52,7 +52,9 @@ describe("an open store", () => {
 
   it("is whole in a copy of its file, in SQLite's copy and in a backup", async () => {
     const { folder, store, team } = await filled();
-    const [copy, vacuumed, backup] = [join(folder, "b.db"), join(folder, "c.db"), join(folder, "new", "d.db")];
+    const copy = join(folder, "b.db");
+    const vacuumed = join(folder, "c.db");
+    const backup = join(folder, "new", "d.db");
     await team.backup(backup);
     await team.notes.delete("note 0");
     const memory = memoryBackend();

@@ -14,7 +14,8 @@ describe("the winner among changes", () => {
   ])("is the later of two made apart, however often each saved, after one by a clock that was %s", (_, firstAt) => {
     const first = change("carl", firstAt);
     const often = change("anna", 12, first, change("anna", 11, first, change("anna", 10, first)));
-    const [earlier, later] = [change("ben", 11, first), change("ben", 13, first)];
+    const earlier = change("ben", 11, first);
+    const later = change("ben", 13, first);
     expect([winnerOf([first, often, earlier]), winnerOf([later, often, first])]).toEqual([often, later]);
   });
 

@@ -18,7 +18,9 @@ import {
   serviceIdOf,
 } from "../../../../packages/core/test/support/fixtures.ts";
 
-const [alice, bob, carol] = [identityOf("alice"), identityOf("bob"), identityOf("carol")];
+const alice = identityOf("alice");
+const bob = identityOf("bob");
+const carol = identityOf("carol");
 const founder = operatorOf("founder");
 const service = (label: string) => recordOf(alice, "service", serviceIdOf(label), { body: serviceBody(bob.peerId) });
 const note = (id: string, kind = "app.note") => recordOf(bob, kind, id, { body: { id } });

@@ -16,7 +16,9 @@ import {
 } from "../../../../packages/core/test/support/fixtures.ts";
 import { twin } from "./license-cases.ts";
 
-const [founder, ann, ben] = [operatorOf("founder"), operatorOf("ann"), operatorOf("ben")];
+const founder = operatorOf("founder");
+const ann = operatorOf("ann");
+const ben = operatorOf("ben");
 const annsNext = operatorOf("ann's next", ann.clientId);
 
 /** The keys that follow from clients' secrets. */

@@ -256,8 +256,10 @@ function own(): ValidationCase[] {
 }
 
 function frames(): { name: string; records: readonly unknown[] }[] {
-  const [c, d] = [identityOf("c"), identityOf("d")];
-  const [dan, eve] = [operatorOf("dan"), operatorOf("eve")];
+  const c = identityOf("c");
+  const d = identityOf("d");
+  const dan = operatorOf("dan");
+  const eve = operatorOf("eve");
   return [
     { name: "nothing", records: [] },
     {

@@ -57,8 +57,15 @@ const STEPS = 6;
 export const FIXED_PORTS = { first: 5000, last: 5999 } as const;
 const FIXED = `udp/${FIXED_PORTS.first}-${FIXED_PORTS.last}`;
 const PORTS = [
-  ...["all", "all", "all", "tcp", "udp,icmp", `tcp/${PORT.main},icmp`, `${FIXED},esp`],
-  ...[`tcp/${PORT.main}-${PORT.barred},udp/${PORT.other},${FIXED}`, `tcp/${PORT.barred},udp/${PORT.main},esp,icmp`],
+  "all",
+  "all",
+  "all",
+  "tcp",
+  "udp,icmp",
+  `tcp/${PORT.main},icmp`,
+  `${FIXED},esp`,
+  `tcp/${PORT.main}-${PORT.barred},udp/${PORT.other},${FIXED}`,
+  `tcp/${PORT.barred},udp/${PORT.main},esp,icmp`,
 ];
 
 export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / SEEDS_PER_SETUP);
@@ -328,7 +335,23 @@ const DEVICE_CHANGES = [
   ...Array<Change>(6).fill(moveLaptop),
 ];
 const CHANGES = [
-  ...[addRule, changeRule, changeRule, deleteRule, deleteRule, addOrDeleteNetwork, addOrDeleteNetwork],
-  ...[changeNetwork, changeNetwork, changeNetwork, changeInternet, changeOrder, changeServices],
-  ...[fail, fail, reload, reload, restart, restart],
+  addRule,
+  changeRule,
+  changeRule,
+  deleteRule,
+  deleteRule,
+  addOrDeleteNetwork,
+  addOrDeleteNetwork,
+  changeNetwork,
+  changeNetwork,
+  changeNetwork,
+  changeInternet,
+  changeOrder,
+  changeServices,
+  fail,
+  fail,
+  reload,
+  reload,
+  restart,
+  restart,
 ];

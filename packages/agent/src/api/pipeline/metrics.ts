@@ -109,9 +109,11 @@ function measureMembers(context: ApiContext, peer: LocalPeer, { gauge, counter }
   const handshake = gauge("peer_handshake_age_seconds");
   const skew = gauge("peer_clock_skew_seconds");
   const differ = gauge("peer_hashes_differ_seconds");
-  const [path, overTcp] = [gauge("peer_path"), gauge("peer_udp_over_tcp")];
+  const path = gauge("peer_path");
+  const overTcp = gauge("peer_udp_over_tcp");
   const bytes = counter("peer_link_bytes_total");
-  const [sent, resent] = [counter("peer_segments_sent_total"), counter("peer_segments_resent_total")];
+  const sent = counter("peer_segments_sent_total");
+  const resent = counter("peer_segments_resent_total");
   for (const view of peer.node.peers.list()) {
     members.inc({ standing: view.standing });
     if (view.standing !== "member" || peer.isFollower(view.peerId)) continue;
@@ -147,7 +149,8 @@ function measureProblems(context: ApiContext, peer: LocalPeer, { gauge }: Readin
 }
 
 function measureRepairs(peer: LocalPeer, { gauge, counter }: Readings): void {
-  const [lost, active] = [gauge("peer_loss_ratio"), gauge("peer_repairing")];
+  const lost = gauge("peer_loss_ratio");
+  const active = gauge("peer_repairing");
   const bytes = counter("peer_repair_bytes_total");
   for (const { peerId: peer_id } of peer.otherMembers()) {
     const repair = peer.dataplane.repairTo(peer_id);
@@ -159,8 +162,10 @@ function measureRepairs(peer: LocalPeer, { gauge, counter }: Readings): void {
 }
 
 function measureUplinks(peer: LocalPeer, { gauge, counter }: Readings): void {
-  const [states, carried] = [gauge("uplink_state"), gauge("uplink_carries")];
-  const [rtt, lost] = [gauge("uplink_rtt_seconds"), gauge("uplink_loss_ratio")];
+  const states = gauge("uplink_state");
+  const carried = gauge("uplink_carries");
+  const rtt = gauge("uplink_rtt_seconds");
+  const lost = gauge("uplink_loss_ratio");
   const bytes = counter("uplink_bytes_total");
   for (const { name: uplink, state, carries, rtt_ms, loss, bytes_in, bytes_out } of peer.dataplane.uplinks ?? []) {
     for (const name of UPLINK_STATES) states.set({ uplink, state: name }, state === name ? 1 : 0);

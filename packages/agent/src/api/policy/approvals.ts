@@ -62,7 +62,9 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   const changedIds = new Set(changed_routes.map(({ route_id }) => route_id));
   const after: Partial<Approval> = {
-    ...{ requires_interface: false, fully_transparent: false, ...before },
+    requires_interface: false,
+    fully_transparent: false,
+    ...before,
     ...Object.fromEntries(given.map(([key, value]) => [key, value ?? undefined])),
     routes: [...routes.filter(({ route_id }) => !changedIds.has(route_id)), ...changed_routes].filter(
       ({ source_cidr, dest_cidr }) => (source_cidr ?? dest_cidr) !== undefined,

@@ -68,7 +68,8 @@ function topologyOf(peer: LocalPeer): Parameters<typeof followConnection>[1] {
 }
 
 function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
-  const [source, destination] = [parseAddress(query.source), parseAddress(query.destination)];
+  const source = parseAddress(query.source);
+  const destination = parseAddress(query.destination);
   if (source === undefined || source.family !== destination?.family)
     throw new Problem("INVALID_REQUEST", `${query.source} and ${query.destination} are not addresses of one family`);
   const range = parsePorts(query.port);
@@ -97,7 +98,8 @@ function withoutFailovers({ policy }: LocalPeer): PlanSource["policy"] {
 
 /** A peer decides by its plan, which follows from the records, and by what it has reported. */
 function hopAt(peer: LocalPeer, id: PeerId): Hop {
-  const [own, report] = [peer.planSource(), gatewayReportOf(peer, id)];
+  const own = peer.planSource();
+  const report = gatewayReportOf(peer, id);
   const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
   const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
   const { links, needsProxy: isOld } = gatewaysIn(own)(id);

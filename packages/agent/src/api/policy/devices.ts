@@ -57,7 +57,8 @@ export const deviceHandlers: Pick<
   getDevice: (call) => reply(withTunnel(call)),
   putDevice: async (call) => {
     await announcementOf(call, call.body.peer_id);
-    const [peer, { name }] = [call.peer(), call.params];
+    const peer = call.peer();
+    const { name } = call.params;
     const before = current(call, "device", peer.policy.devices);
     const reinstated = reinstatedKey(call, before === undefined);
     const address = call.body.address ?? before?.address ?? newAddress(peer, call.body.public_key);
@@ -102,7 +103,8 @@ export const deviceHandlers: Pick<
     return reply(undefined);
   },
   putDeviceRange: (call) => {
-    const [{ policy }, { cidr }] = [call.peer(), call.body];
+    const { policy } = call.peer();
+    const { cidr } = call.body;
     const range = parseCidr(cidr) as Cidr;
     checkAddresses(cidr);
     if (range.prefix < 8 || range.prefix > 30)

@@ -48,7 +48,8 @@ export const networkHandlers: Pick<
     return reply({ networks: items.map((network) => networkFrom(scene, network)), ...next });
   },
   putNetwork: (call) => {
-    const [peer, { tickets }] = [call.peer(), call.context];
+    const peer = call.peer();
+    const { tickets } = call.context;
     const { name = call.params.name } = call.body;
     const value = valueOfNetwork(call.body);
     const before = current(call, "network", peer.policy.networks);
@@ -174,7 +175,8 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
     );
   for (const text of [cidr, as]) checkAddresses(text);
   const { devices, deviceRange = devices.length > 0 ? usualRange(devices, []) : undefined } = peer.policy;
-  const [range, addresses] = [parseCidr(deviceRange ?? ""), parseCidr(as ?? cidr)];
+  const range = parseCidr(deviceRange ?? "");
+  const addresses = parseCidr(as ?? cidr);
   if (range && addresses?.prefix && overlaps(range, addresses) && (before?.as ?? before?.cidr) !== (as ?? cidr))
     throw new Problem(
       "CONFLICT",
@@ -223,7 +225,10 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
   const problem = lasting ?? refused_by.flatMap((id) => faultsOf(network, gateways(id))).join("; ");
   const faults = conflict ? [fault("network_conflict", { detail: `it ${conflict}` })] : gatewayFaults(scene, network);
   return {
-    ...{ ...network, peer_ids: [...network.peer_ids], groups: [...network.groups], etag: etagFor(peer, network) },
+    ...network,
+    peer_ids: [...network.peer_ids],
+    groups: [...network.groups],
+    etag: etagFor(peer, network),
     ...(problem && { problem }),
     ...(refused_by.length > 0 && { refused_by }),
     ...stateOf(peer, network),

@@ -83,7 +83,8 @@ export function skewedClocks(peer: LocalPeer): { readonly peers: string; readonl
 
 /** If this host's clock differs from most neighbours, it is wrong. If it differs from a few, those report theirs. */
 function clock(peer: LocalPeer): Fault[] {
-  const [skewed, { clockSkewMs }] = [skewedClocks(peer), peer.node.cluster];
+  const skewed = skewedClocks(peer);
+  const { clockSkewMs } = peer.node.cluster;
   if (skewed !== undefined) return skewed.areMost ? [fault("clock_wrong", { peers: skewed.peers })] : [];
   return clockSkewMs === undefined ? [] : [fault("clock_fell_back", { by: minutes(-clockSkewMs) })];
 }
@@ -132,7 +133,8 @@ function uplinks({ dataplane }: LocalPeer): Fault[] {
 
 /** The line's own loss towards a peer, from 0 to 1. While copies hide it from TCP, the probes tell it. */
 export function lossTo({ dataplane }: LocalPeer, id: PeerId): number | undefined {
-  const [path, repair] = [dataplane.linkTo(id)?.path, dataplane.repairTo(id)];
+  const path = dataplane.linkTo(id)?.path;
+  const repair = dataplane.repairTo(id);
   const resent = path === undefined || path.segments_sent === 0 ? undefined : path.segments_resent / path.segments_sent;
   return repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
 }

@@ -14,7 +14,9 @@ export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> 
     return reply({ tickets: tickets.filter(({ type }) => hasScope(call, `${TOPIC[type]}.read`)), partial_at });
   },
   deleteTicket: (call) => {
-    const [peer, { tickets, clock }, { id }] = [call.peer(), call.context, call.params];
+    const peer = call.peer();
+    const { tickets, clock } = call.context;
+    const { id } = call.params;
     const listed = openTickets(peer, tickets, clock.now()).tickets.find((ticket) => ticket.id === id);
     if (listed === undefined)
       throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or it has ended`);

@@ -37,8 +37,12 @@ export interface ScriptedDataplane {
 /** The report of a host with these addresses on its LAN link. */
 export function reportWith(addresses: readonly string[], more: Partial<GatewayReport> = {}): GatewayReport {
   return {
-    ...{ links: [{ name: "lan0", is_uplink: false, addresses: [...addresses] }], lans: [], port_forwards: [] },
-    ...{ exit_policy: { allowHost: [], allow: [], sources: [] }, faults: [], probed: { reached: [], missed: [] } },
+    links: [{ name: "lan0", is_uplink: false, addresses: [...addresses] }],
+    lans: [],
+    port_forwards: [],
+    exit_policy: { allowHost: [], allow: [], sources: [] },
+    faults: [],
+    probed: { reached: [], missed: [] },
     ...more,
   };
 }
@@ -83,7 +87,10 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
       });
   }).listen(path);
   const dataplane: ScriptedDataplane = {
-    ...{ report, plan: undefined, twins: [], repairs: [] },
+    report,
+    plan: undefined,
+    twins: [],
+    repairs: [],
     restart(next) {
       dataplane.report = next;
       for (const socket of sockets) socket.destroy();

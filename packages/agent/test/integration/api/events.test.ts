@@ -50,7 +50,8 @@ describe("the events of a cluster of two", () => {
   });
 
   it("report a signed change of another peer, and the state of its service", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const listener = listen(b.client);
     await listener.heard({ type: "opened", peer_id: b.made.peer_id, cluster_id: a.made.cluster_id, replays: false });
     const made = await a.client.createService({ name: "seen", target_peer_id: b.made.peer_id });
@@ -65,7 +66,8 @@ describe("the events of a cluster of two", () => {
   });
 
   it("report that a peer is gone and that it is back", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const listener = listen(a.client);
     await listener.heard({ type: "opened" });
     await b.agent.restart();
@@ -92,7 +94,8 @@ describe("the events of a cluster of two", () => {
   it("hide services and clients from readers without the scope for them", async () => {
     const { client, agent, made } = cluster.at(0);
     const narrow = clientOf(agent, await client.createCredential({ scopes: ["peers.read"] }));
-    const [all, few] = [listen(client), listen(narrow)];
+    const all = listen(client);
+    const few = listen(narrow);
     await Promise.all([all.heard({ type: "opened" }), few.heard({ type: "opened" })]);
     const service = await client.createService({ name: "hidden", target_peer_id: cluster.at(1).made.peer_id });
     await client.rotateClusterCredentials();
@@ -107,7 +110,8 @@ describe("the events of a cluster of two", () => {
   });
 
   it("end at once when the listener's client is revoked on another peer", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const doomed = await a.client.createCredential({ scopes: ["peers.read"] });
     await cluster.settle();
     const client = clientOf(b.agent, doomed);
@@ -120,7 +124,8 @@ describe("the events of a cluster of two", () => {
   });
 
   it("are not relayed, and need the scope peers.read", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const relayed = a.client.viaPeer(b.made.peer_id).events();
     await expect(relayed.next()).rejects.toMatchObject({
       status: 400,

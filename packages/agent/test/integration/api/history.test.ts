@@ -17,7 +17,8 @@ it("has each change of a service at once, and a comparison of everything finds n
       .filter(({ type }) => type === "service")
       .map((one) => `${one.action} ${one.name}`);
   const create = (name: string) => client.createService({ name, target_peer_id: cluster.at(1).made.peer_id });
-  const [kept, gone] = [await create("kept"), await create("gone")];
+  const kept = await create("kept");
+  const gone = await create("gone");
   expect(await actions()).toEqual(["created gone", "created kept"]);
   await client.deleteService(gone.id);
   await client.updateService(kept.id, { bandwidth_limit_mbps: 5 });

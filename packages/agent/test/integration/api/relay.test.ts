@@ -76,7 +76,9 @@ describe("a request to another peer through this one", () => {
   });
 
   it("is forwarded to the owner over two links", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const made = await a.client
       .viaPeer(b.made.peer_id)
       .createService({ source_peer_id: c.made.peer_id, target_peer_id: a.made.peer_id });
@@ -99,7 +101,8 @@ describe("a write that is repeated with its Idempotency-Key", () => {
     ["here", 0],
     ["on its owner", 1],
   ])("is done once %s, also when both come at the same time", async (_, source) => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const body = {
       source_peer_id: cluster.at(source).made.peer_id,
       target_peer_id: cluster.at(1 - source).made.peer_id,
@@ -144,7 +147,8 @@ describe("a write that is repeated with its Idempotency-Key", () => {
   it("is not executed again after a restart", async () => {
     const { agent, made } = cluster.at(1);
     const target_peer_id = cluster.at(0).made.peer_id;
-    const [key, secretKey] = [newKey(), newKey()];
+    const key = newKey();
+    const secretKey = newKey();
     const client = clientOf(agent, cluster.at(0).made);
     const first = await client.withIdempotencyKey(key).createService({ target_peer_id });
     await client.withIdempotencyKey(secretKey).createCredential({ scopes: ["peers.read"] });
@@ -186,7 +190,8 @@ describe("a write that is repeated with its Idempotency-Key", () => {
 describe("a write whose owner is away", () => {
   it("changes nothing while the owner is unreachable, and works later with the same key", async () => {
     const cluster = await startCluster(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     try {
       const service = await b.client.createService({ name: "kept", target_peer_id: a.made.peer_id });
       await cluster.settle();

@@ -68,7 +68,8 @@ describe("a request that its operator signed", () => {
   });
 
   it("is answered only by the peer that it names, and must name the peer that it concerns", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const forB = signed(LIST, { peer: b.made.peer_id });
     expect(await sendRaw(b.agent, forB)).toMatchObject({ status: 200 });
     expect(await sendRaw(a.agent, forB)).toMatchObject(unauthorized);
@@ -95,7 +96,8 @@ describe("a request that its operator signed", () => {
   });
 
   it("is executed once, however often and by whichever path it arrives", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const create = signed(serviceFrom(1, "once"));
     const first = await sendRaw(b.agent, create);
     expect(first).toMatchObject({ status: 201 });
@@ -118,7 +120,9 @@ describe("a request that its operator signed", () => {
   });
 
   it("is refused if a member, a revoked client or a replaced key signed it", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const { jwk, ...peer } = stolenPeerKey(c.agent.config.stateDir, c.made.peer_id);
     const asPeer = { ...peer, keyId: peer.peerId, clientId: peer.peerId } as never;
     const inOperatorsName = { ...operator, secretKey: peer.secretKey };
@@ -163,7 +167,8 @@ describe("a member that relays a request", () => {
   };
 
   it("can relay it once, and cannot change it", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const body = { name: "relayed", source_peer_id: a.made.peer_id, target_peer_id: b.made.peer_id };
     const create = given("POST", "/v1/services", body);
     const toItself = JSON.stringify({ ...body, target_peer_id: cluster.at(2).made.peer_id });
@@ -178,7 +183,9 @@ describe("a member that relays a request", () => {
   });
 
   it("cannot redirect it to another peer, not even a request to leave", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const forB = given("GET", "/v1/peers", undefined, b.made.peer_id);
     expect(await thief.relay(a.made.peer_id, forB)).toMatchObject(unauthorized);
     expect(await thief.relay(b.made.peer_id, forB)).toMatchObject({ status: 200 });
@@ -202,7 +209,8 @@ describe("a member that relays a request", () => {
 describe("a client with several endpoints", () => {
   it("signs a request about the answering peer for the endpoint that answers", async () => {
     const cluster = await startCluster(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const client = createClient({
       endpoints: [a, b].map(({ agent }) => `https://${agent.address()}`),
       trust: { type: "fingerprints", sha256: [a, b].map(({ made }) => made.tls_fingerprint) },
@@ -229,7 +237,8 @@ describe("a client with several endpoints", () => {
 describe("an honest member that is given a token for an hour", () => {
   it("says that relayed requests must be signed individually", async () => {
     const cluster = await startCluster(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const { access_token: token } = await a.client.getToken();
     const viaB = { "x-arctic-peer": b.made.peer_id };
     const signature = { status: 422, code: "SIGNATURE_NEEDED" };

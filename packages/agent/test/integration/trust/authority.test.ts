@@ -32,7 +32,8 @@ async function agentOf(authority: Authority): Promise<TestAgent> {
 describe("an outsider without a license", () => {
   it("learns nothing of the cluster from a peer that dials its address", async () => {
     const cluster = await clusterOf(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const port = Number(b.agent.address().split(":")[1]);
     await b.agent.agent.stop();
     const heard: Record<string, unknown>[] = [];
@@ -49,7 +50,8 @@ describe("an outsider without a license", () => {
   it("cannot take over a new host, whether it is open or not", async () => {
     const cluster = await clusterOf(1);
     const { authority, license } = cluster;
-    const [open, shut] = [await agentOf(authority), await agentOf(authority)];
+    const open = await agentOf(authority);
+    const shut = await agentOf(authority);
     const made = await bootstrapped(open, license, "open");
     const stranger = shut.stranger();
     const shutMade = await stranger.bootstrap({ license, name: "shut", addresses: [shut.address()] });
@@ -95,7 +97,9 @@ describe("a member", () => {
   /** A cluster whose last member's key was stolen, with a service between the two others. */
   async function betrayed() {
     const cluster = await clusterOf(3);
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const thief = await stealMember(c, cluster.authority);
     cleanups.push(() => thief.stop());
     const say = await thief.linkTo(a.agent.address(), a.made.peer_id);
@@ -201,7 +205,8 @@ describe("a member", () => {
 describe("an operator who may add peers", () => {
   it("does not become an admin by adding peers", async () => {
     const cluster = await clusterOf(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const narrow = await a.client.createCredential({ scopes: ["peers.write"] });
     const client = clientOf(a.agent, narrow);
     cleanups.push(() => client.close());
@@ -223,7 +228,8 @@ describe("an operator who may add peers", () => {
     const say = await thief.linkTo(b.agent.address(), b.made.peer_id);
     const friend = newOperator();
     const by = { crypto, customerId: cluster.license.customer_id, now: Date.now() };
-    const [narrowKey, formerKey] = [operatorOf(narrow), operatorOf(made)];
+    const narrowKey = operatorOf(narrow);
+    const formerKey = operatorOf(made);
     const rotation = { ...friend, clientId: a.made.client_id, keyId: `rot_${friend.keyId.slice(4)}` as const };
     const records = [narrowKey, formerKey].flatMap((operator) => [
       createClient({ ...by, operator }, friend, ["admin"]),
@@ -243,7 +249,9 @@ describe("an operator who may add peers", () => {
 describe("a cluster whose first host is gone", () => {
   it("keeps its id and its operators when another host is added", async () => {
     const cluster = await clusterOf(3);
-    const [first, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const first = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const other = await b.client.createCredential();
     const credentials = await b.client.getClusterCredentials();
     await cluster.settle();

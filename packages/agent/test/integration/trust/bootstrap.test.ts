@@ -150,7 +150,8 @@ describe("the bootstrap of a host", () => {
 
   it("keeps peers of two customers apart", async () => {
     const authority = authorityOf();
-    const [one, two] = [await agentOf(authority), await agentOf(authority)];
+    const one = await agentOf(authority);
+    const two = await agentOf(authority);
     const made = await bootstrapped(one, authority.issue(), "one");
     await bootstrapped(two, authority.issue({ customer_id: createId("cust", crypto, Date.now()) }), "two");
     const client = clientOf(one, made);
@@ -164,7 +165,8 @@ describe("the bootstrap of a host", () => {
 
   it("adds no peer beyond the license's limit, and none with another key than expected", async () => {
     const authority = authorityOf();
-    const [one, two] = [await agentOf(authority), await agentOf(authority)];
+    const one = await agentOf(authority);
+    const two = await agentOf(authority);
     const license = authority.issue({ max_nodes: 1 });
     const made = await bootstrapped(one, license, "one");
     await bootstrapped(two, license, "two");

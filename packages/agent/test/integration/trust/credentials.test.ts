@@ -39,7 +39,9 @@ describe("credentials in a cluster of three", () => {
   });
 
   it("makes a client whose secret is shown once and works on every peer", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const made = await a.client.createCredential({ scopes: ["peers.read", scopeName("services.write")] });
     expect(made).toMatchObject({
       scopes: [scopeName("peers.read"), scopeName("services.write")],
@@ -92,7 +94,9 @@ describe("credentials in a cluster of three", () => {
   });
 
   it("ends a revoked client's tokens at once on every peer", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const made = await a.client.createCredential({ scopes: ["peers.read"] });
     const { access_token } = await as(a.agent, made).getToken();
     await cluster.settle();
@@ -120,7 +124,8 @@ describe("credentials in a cluster of three", () => {
     });
     await expect(client.deleteCredential(newOperator().clientId)).rejects.toMatchObject({ status: 404 });
     const forbidden = { status: 403, code: "FORBIDDEN" };
-    const [one, other] = [await client.createCredential(), await client.createCredential()];
+    const one = await client.createCredential();
+    const other = await client.createCredential();
     const grandchild = await as(agent, one).createCredential();
     await expect(as(agent, one).deleteCredential(made.client_id)).rejects.toMatchObject(forbidden);
     await expect(as(agent, one).deleteCredential(other.client_id)).rejects.toMatchObject(forbidden);
@@ -134,7 +139,8 @@ describe("credentials in a cluster of three", () => {
 
   it("keeps the decisions of a revoked client, except those after the given time", async () => {
     const { client, agent } = cluster.at(0);
-    const [left, stolen] = [await client.createCredential(), await client.createCredential()];
+    const left = await client.createCredential();
+    const stolen = await client.createCredential();
     const heirOfLeft = await as(agent, left).createCredential({ scopes: ["peers.read"] });
     const heirOfStolen = await as(agent, stolen).createCredential({ scopes: ["peers.read"] });
     await client.deleteCredential(left.client_id);
@@ -149,7 +155,9 @@ describe("credentials in a cluster of three", () => {
   });
 
   it("rotates the shared secret on any peer, and keeps the old one valid for a day", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const before = await a.client.getClusterCredentials();
     expect(before).toMatchObject({ client_id: a.made.client_id, secrets: [{ is_current: true }] });
     const rotated = await b.client.rotateClusterCredentials();
@@ -169,7 +177,9 @@ describe("credentials in a cluster of three", () => {
   });
 
   it("accepts both secrets of two simultaneous rotations, and shows the latest as current", async () => {
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const [one, two] = await Promise.all([a.client.rotateClusterCredentials(), c.client.rotateClusterCredentials()]);
     await cluster.settle();
     const current = await Promise.all(
@@ -233,7 +243,8 @@ describe("credentials in a cluster of three", () => {
   });
 
   it("ends the old secret at once on every peer if requested", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const { secrets } = await b.client.getClusterCredentials();
     const stream = b.client.events();
     await stream.next();

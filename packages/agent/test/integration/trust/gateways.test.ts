@@ -4,7 +4,10 @@ import { type Client, createClient } from "../../../src/api/client/index.ts";
 import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";
 import { type GatewayCluster, startGatewayCluster } from "../../helpers/gateway-cluster.ts";
 
-const [HQ, TWIN, LYON, IDLE] = [0, 1, 2, 3];
+const HQ = 0;
+const TWIN = 1;
+const LYON = 2;
+const IDLE = 3;
 const ADDRESSES = [["10.1.0.1/24"], ["10.1.0.2/24"], ["10.2.0.1/24"], ["10.3.0.1/24"]];
 let cluster: GatewayCluster;
 let operator: Client;

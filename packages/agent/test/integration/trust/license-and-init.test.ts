@@ -80,11 +80,13 @@ describe("a host that is open to a cluster", () => {
   it("closes after an hour, and can be opened again to one key or to all clusters", async () => {
     const authority = createAuthority();
     const start = () => startTestAgent(authority.rootsPath);
-    const [founder, guest] = [await start(), await start()];
+    const founder = await start();
+    const guest = await start();
     const license = authority.issue();
     const made = await bootstrapped(founder, license, "founder");
     const guestMade = await bootstrapped(guest, license, "guest");
-    const [client, guestClient] = [clientOf(founder, made), clientOf(guest, guestMade)];
+    const client = clientOf(founder, made);
+    const guestClient = clientOf(guest, guestMade);
     try {
       // For the agents and their operator alike.
       for (const clock of [systemClock, clientClock])
@@ -146,7 +148,8 @@ describe("cluster init", () => {
   it("is refused if there are other members, and says what to do", async () => {
     const cluster = await startCluster(2);
     try {
-      const [a, b] = [cluster.at(0), cluster.at(1)];
+      const a = cluster.at(0);
+      const b = cluster.at(1);
       for (const body of [{}, { force: true }])
         await expect(a.client.initCluster(body)).rejects.toMatchObject({
           status: 409,

@@ -16,7 +16,9 @@ describe("the removal of a peer", () => {
 
   it("returns the result, reaches all peers, and can be repeated", async () => {
     const cluster = await clusterOf(3);
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     const gone = { state: "revoked", revoked_by: a.made.client_id, reason: "the host was sold" };
     const deleted = await a.client.deletePeer(b.made.peer_id, "the host was sold");
     expect(deleted).toMatchObject({ id: b.made.peer_id, ...gone });
@@ -32,7 +34,9 @@ describe("the removal of a peer", () => {
 
   it("reaches the removed peer, which still answers its operators", async () => {
     const cluster = await clusterOf(3);
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     await a.client.deletePeer(b.made.peer_id, "the host was sold");
     const ending = { standing: "revoked", revoked_by: a.made.client_id, reason: "the host was sold" };
     await until("B knows", async () => (await b.client.getStatus()).standing === "revoked");
@@ -52,7 +56,9 @@ describe("the removal of a peer", () => {
 
   it("reaches a peer that was away through any member", async () => {
     const cluster = await clusterOf(3);
-    const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
+    const c = cluster.at(2);
     await b.agent.agent.stop();
     await a.client.deletePeer(b.made.peer_id, "lost");
     await until("C has heard of it", async () => (await c.client.getPeer(b.made.peer_id)).state === "revoked");
@@ -64,7 +70,8 @@ describe("the removal of a peer", () => {
 
   it("keeps the peers that were added through it", async () => {
     const cluster = await clusterOf(2);
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const agent = await startTestAgent(cluster.authority.rootsPath);
     cleanups.push(() => agent.remove());
     const guest = await bootstrapped(agent, cluster.license, "guest");
@@ -84,7 +91,8 @@ describe("the removal of a peer", () => {
   it("is not relayed through the removed peer", async () => {
     const cluster = await startCluster(2);
     cleanups.push(() => cluster.remove());
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     await expect(a.client.viaPeer(b.made.peer_id).deletePeer(a.made.peer_id)).rejects.toMatchObject({
       status: 400,
       message: expect.stringContaining("DELETE /v1/peers/self"),
@@ -99,7 +107,9 @@ describe("the status of a cluster", () => {
   it("contains reachability reports, other licenses and equivocations", async () => {
     const cluster = await startCluster(3);
     try {
-      const [a, b, c] = [cluster.at(0), cluster.at(1), cluster.at(2)];
+      const a = cluster.at(0);
+      const b = cluster.at(1);
+      const c = cluster.at(2);
       await until("everyone has told of the others", async () => {
         const { peers } = await a.client.getStatus();
         return peers.every(({ is_local, reached_by }) => is_local || reached_by === 2);

@@ -83,7 +83,8 @@ describe("a member's key that was stolen", () => {
 
   /** Abuses a member's rights: writes too many services, claims to be the primary, and equivocates. */
   const abusedRights = async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     const service = (name: string) => ({
       name,
       target_peer_id: b.made.peer_id,
@@ -95,7 +96,8 @@ describe("a member's key that was stolen", () => {
       created_at: rfc3339FromMs(Date.now()),
     });
     const newId = () => createId("svc", crypto, Date.now());
-    const [twin, at] = [newId(), Date.now()];
+    const twin = newId();
+    const at = Date.now();
     const records = [
       ...Array.from({ length: 60 }, (_, index) => recordBy("service", newId(), service(`junk ${index}`))),
       recordBy("service", twin, service("one"), at),
@@ -127,7 +129,8 @@ describe("a member's key that was stolen", () => {
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
     // A friend with the license from the stolen disk invites each host into a cluster of its own.
-    const [friend, operator] = [newIdentity(), newOperator()];
+    const friend = newIdentity();
+    const operator = newOperator();
     const { license, authority } = cluster;
     const founded = foundedFor(friend.peerId, operator, license.customer_id);
     const inviter = startBareMember({ identity: friend, license, authority, cluster: founded });
@@ -173,7 +176,8 @@ describe("a member's key that was stolen", () => {
   });
 
   it("is useless afterwards, and all operators keep their rights", async () => {
-    const [a, b] = [cluster.at(0), cluster.at(1)];
+    const a = cluster.at(0);
+    const b = cluster.at(1);
     // From the stolen disk again, which knows nothing of the deletion.
     thief.stop();
     const { license, authority } = cluster;
@@ -210,7 +214,9 @@ describe("a member's key that was stolen", () => {
 
   /** As an operator gave it to the thief before it was known, to be sent on. */
   const signedRequest = (path: string, value: object) => {
-    const [method, id, body] = ["POST", "0123456789abcdef", JSON.stringify(value)];
+    const method = "POST";
+    const id = "0123456789abcdef";
+    const body = JSON.stringify(value);
     const terms = { tokenId: id, ttlSeconds: 60, request: requestDigest(method, path, body) };
     const token = signToken(crypto, operatorOf(cluster.at(0).made), terms, Date.now());
     return { format: 1, hops: 1, id, method, path, token, body };

@@ -36,7 +36,8 @@ const hashOf = (text: string) => base64urlFromBytes(crypto.sha256(Buffer.from(te
 const now = () => rfc3339FromMs(Date.now() + offsetMs);
 async function invited() {
   const identity = createIdentity(crypto, Date.now() + offsetMs);
-  const [proof, key_half] = [random(), random()];
+  const proof = random();
+  const key_half = random();
   await operator.createTicket({ peer_id: identity.peerId, key_half, proof_hash: hashOf(proof) });
   return { identity, proof, key_half };
 }

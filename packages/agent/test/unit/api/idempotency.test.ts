@@ -137,7 +137,8 @@ describe("outcomes by request id", () => {
   });
 
   it("are named only by the id that the caller signed", () => {
-    const [signed, other] = ["0123456789abcdef", "fedcba9876543210"];
+    const signed = "0123456789abcdef";
+    const other = "fedcba9876543210";
     expect(requestIdFrom(new Headers(), signed)).toBe(signed);
     expect(requestIdFrom(new Headers({ "idempotency-key": signed }), signed)).toBe(signed);
     expect(() => requestIdFrom(new Headers({ "idempotency-key": other }), signed)).toThrow(/not the id/);

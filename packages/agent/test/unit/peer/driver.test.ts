@@ -39,7 +39,8 @@ function makeDriver() {
   const clock = createMovedClock();
   const network = createMemoryNetwork();
   const transport = network.transport("192.0.2.1:1");
-  const [operator, member] = [newOperator(), newIdentity().peerId];
+  const operator = newOperator();
+  const member = newIdentity().peerId;
   const cluster = foundedFor(identity.peerId, operator, license.customer_id, member);
   const revocation = revoke({ crypto, operator, customerId: license.customer_id, now: clock.now() }, member, "stolen");
   const driver = bareDriver({ cluster, store, clock, transport, identity, roots: authority.roots, license });

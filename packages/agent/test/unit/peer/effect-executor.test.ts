@@ -9,7 +9,8 @@ import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { newClusterId, newIdentity, recordOf } from "../../helpers/records.ts";
 
-const [self, other] = [newIdentity(), newIdentity()];
+const self = newIdentity();
+const other = newIdentity();
 
 /** An executor whose disk syncs on demand. It records events in order. */
 function executorOnSlowDisk() {

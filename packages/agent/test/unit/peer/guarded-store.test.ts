@@ -127,7 +127,8 @@ describe("the guarded store", () => {
 
   it("stores the latest of each key, and nothing that was dropped meanwhile", () => {
     const { guarded, record, idsOnDisk, fire, give } = smallDisk(1);
-    const [a, b] = [record("foreign", "a"), record("foreign", "b")];
+    const a = record("foreign", "a");
+    const b = record("foreign", "b");
     guarded.write({ records: [a, b] });
     guarded.write({ drop: [recordKey(a)] });
     guarded.write({ records: [record("foreign", "c")] });

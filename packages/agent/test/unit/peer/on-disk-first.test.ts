@@ -16,7 +16,8 @@ const network = createMemoryNetwork();
 
 /** A peer that records in order which descriptions of itself it stores and sends. */
 function peerAt(address: string, told: string[]) {
-  const [identity, operator] = [newIdentity(), newOperator()];
+  const identity = newIdentity();
+  const operator = newOperator();
   const memory = createMemoryStore();
   const written: string[] = [];
   const onDisk = (words: readonly string[]) => told.push(...words.map((word) => `stored ${word}`));
@@ -76,7 +77,8 @@ const descriptionsIn = (text: string) =>
 
 it("a peer stores its own records before it sends them, and received records soon afterwards", async () => {
   const [near, far]: [string[], string[]] = [[], []];
-  const [one, two] = [peerAt("192.0.2.1:1", near), peerAt("192.0.2.2:1", far)];
+  const one = peerAt("192.0.2.1:1", near);
+  const two = peerAt("192.0.2.2:1", far);
   try {
     for (const { write } of [one, two]) write("");
     const by = { crypto, operator: one.operator, customerId: license.customer_id, now: Date.now() };
@@ -91,7 +93,8 @@ it("a peer stores its own records before it sends them, and received records soo
     }
     await until("the other has it", () => far.includes("stored word 5"));
     for (let count = 1; count <= 5; count += 1) {
-      const [stored, sent] = [near.indexOf(`stored word ${count}`), near.indexOf(`sent word ${count}`)];
+      const stored = near.indexOf(`stored word ${count}`);
+      const sent = near.indexOf(`sent word ${count}`);
       expect(sent).toBeGreaterThan(-1);
       expect(stored).toBeGreaterThan(-1);
       expect(stored).toBeLessThan(sent);

@@ -44,7 +44,8 @@ export default class ServicesCreate extends ClusterCommand {
     if (fields.interface_parent !== undefined && fields.requires_interface !== true) {
       throw usageFailure("--interface-parent needs an interface.", "Add --requires-interface.");
     }
-    const [source_cidr, dest_cidr] = [flags["source-cidr"], flags["dest-cidr"]];
+    const source_cidr = flags["source-cidr"];
+    const dest_cidr = flags["dest-cidr"];
     const hasRoute = source_cidr !== undefined || dest_cidr !== undefined;
     const { priority = 0, weight } = flags;
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];

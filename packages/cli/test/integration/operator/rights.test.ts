@@ -88,7 +88,8 @@ test("a renamed network keeps its rules, its old name is free again, and a rollb
 });
 
 test("an apply is one entry on every peer, a rollback undoes all of it, and a second one undoes the rollback", async () => {
-  const [before, after] = [company.at("before.yaml"), company.at("after.yaml")];
+  const before = company.at("before.yaml");
+  const after = company.at("after.yaml");
   await admin.ok(`compose export --out ${before}`);
   const service = "services: [{ name: old, source_peer: b, target_peer: a, routes: [{ dest_cidr: 10.8.0.0/24 }] }]";
   writeFileSync(

@@ -7,7 +7,8 @@ import { parseCompose } from "../../../src/compose/read.ts";
 import { isEqual, stepText } from "../../../src/compose/step-text.ts";
 import { samplePeer } from "../../support/samples.ts";
 
-const [alpha, beta] = [samplePeer("alpha"), samplePeer("beta")];
+const alpha = samplePeer("alpha");
+const beta = samplePeer("beta");
 const PEERS = "version: v1\npeers: [{name: alpha, address: alpha:8080}, {name: beta, address: beta:8080}]\n";
 const NETWORKS = `${PEERS}networks:
   - {name: hq, cidr: 10.1.0.0/24, peer: alpha}

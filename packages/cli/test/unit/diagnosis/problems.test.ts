@@ -10,9 +10,13 @@ const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, fact
 const cluster = (atAlpha: Fault[], atBeta: Fault[], more: Partial<ClusterView> = {}) =>
   problemsOf({
     peers: [samplePeer("alpha", { is_local: true, faults: atAlpha }), samplePeer("beta", { faults: atBeta })],
-    ...{ networks: [], rules: [], services: [], ...more },
+    networks: [],
+    rules: [],
+    services: [],
+    ...more,
   }).map(({ severity, code, subject }) => `${severity} ${code} ${subject.name}`.trim());
-const [toAlpha, toBeta] = [{ peer_id: peerId("a") }, { peer_id: peerId("b") }];
+const toAlpha = { peer_id: peerId("a") };
+const toBeta = { peer_id: peerId("b") };
 const broken = { services: [sampleService("lan", { state: "inactive", reason: "whatever the words are" })] };
 
 test("a cause hides its consequences, on the path and in services", () => {
@@ -54,12 +58,11 @@ test("peers that do not answer, differ in their versions, or have shadowed route
 
 test("a host's resources are reported with a remedy", () => {
   const found = healthFindings({
-    ...{ trackedConnections: { count: 65_000, most: 65_536 }, neighbours: { count: 1_020, most: 1_024 } },
-    ...{
-      isClockKept: false,
-      freeBytes: 9 * 1024 ** 2,
-      missingCapabilities: [{ name: "CAP_NET_RAW", without: "no DHCP" }],
-    },
+    trackedConnections: { count: 65_000, most: 65_536 },
+    neighbours: { count: 1_020, most: 1_024 },
+    isClockKept: false,
+    freeBytes: 9 * 1024 ** 2,
+    missingCapabilities: [{ name: "CAP_NET_RAW", without: "no DHCP" }],
   });
   expect(found.map(({ code, text }) => `${code} ${text}`)).toEqual(
     [

@@ -14,7 +14,8 @@ import { expect, test } from "vitest";
 import { legaciesIn, replacementPlan } from "../../../src/history/replacement-plan.ts";
 import { peerId, samplePeer } from "../../support/samples.ts";
 
-const [alpha, beta] = [samplePeer("alpha"), samplePeer("beta")];
+const alpha = samplePeer("alpha");
+const beta = samplePeer("beta");
 const service = (name: string, more: Settings = {}): Settings => ({
   name,
   source_peer_id: alpha.id,

@@ -25,7 +25,8 @@ export function expire({ registry, kinds, self, time, outbox }: NodeState): bool
 /** Erases expired records, or brings them back. True if any came back. */
 export function reviewExpired(state: NodeState, apply: Apply): boolean {
   const { registry, time, outbox, self } = state;
-  const [forExpiry, forErasure] = [time.forExpiry, time.forErasure];
+  const forExpiry = time.forExpiry;
+  const forErasure = time.forErasure;
   const back: RegistryEntry[] = [];
   for (const entry of registry.expired()) {
     const { key, record } = entry;

@@ -191,7 +191,8 @@ export class OwnRecords {
    */
   #isOutdated(record: SignedRecord, now: Millis): boolean {
     const expiredBefore = now - LIMITS.retentionMs;
-    const [key, { storedAt }] = [recordKey(record), this.#state.time];
+    const key = recordKey(record);
+    const { storedAt } = this.#state.time;
     const isOldCopy = storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
     // A slow clock has dated a record that seems older than the copy, but is not in it.
     const isBackdated = !this.#storedByKey.has(key) && versionAt(record.version) < storedAt;

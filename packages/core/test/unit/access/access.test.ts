@@ -17,7 +17,12 @@ import type { ServiceBody } from "../../../src/kinds/service.ts";
 import { identityOf, serviceBody } from "../../support/fixtures.ts";
 
 const network = (name: string, cidr: string, more: Partial<Network> = {}): Network => ({
-  ...{ name, cidr, peer_ids: [identityOf(name).peerId], groups: [], masquerade: false, ...more },
+  name,
+  cidr,
+  peer_ids: [identityOf(name).peerId],
+  groups: [],
+  masquerade: false,
+  ...more,
 });
 const NETWORKS = [
   network("hq", "10.1.0.0/24"),
@@ -177,9 +182,13 @@ describe("ports and names as people write them", () => {
 });
 
 describe("an approval", () => {
-  const [source, target] = [identityOf("source").peerId, identityOf("target").peerId];
+  const source = identityOf("source").peerId;
+  const target = identityOf("target").peerId;
   const approval: Approval = {
-    ...{ source_peer_id: source, target_peer_id: target, requires_interface: false, fully_transparent: false },
+    source_peer_id: source,
+    target_peer_id: target,
+    requires_interface: false,
+    fully_transparent: false,
     routes: [{ route_id: 1, dest_cidr: "10.1.0.0/16" }],
   };
   const body = (changes = {}) => serviceBody(target, changes) as unknown as ServiceBody;

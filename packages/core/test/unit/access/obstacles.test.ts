@@ -4,7 +4,12 @@ import { formatCidr } from "../../../src/encoding/cidr.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 
 const network = (name: string, cidr: string, peers: string, as?: string): Network => ({
-  ...{ name, cidr, as, peer_ids: peers.split(",") as PeerId[], groups: [], masquerade: false },
+  name,
+  cidr,
+  as,
+  peer_ids: peers.split(",") as PeerId[],
+  groups: [],
+  masquerade: false,
 });
 const NETWORKS = [
   network("hq", "10.1.0.0/24", "paris"),

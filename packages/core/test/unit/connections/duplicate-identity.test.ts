@@ -142,7 +142,8 @@ describe("two running hosts with one identity", () => {
 /** Two live links from alice to bob, on which she sends these boot ids. The newer one replaces the older. */
 function twoLinks(first: string, second: string) {
   const bob = new TestPeer("bob", { records: [admissionOf(operatorOf("bob"), alice.peerId)] });
-  const [older, newer] = [new RawLink(bob), new RawLink(bob)];
+  const older = new RawLink(bob);
+  const newer = new RawLink(bob);
   for (const [link, boot] of [
     [older, first],
     [newer, second],

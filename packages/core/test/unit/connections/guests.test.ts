@@ -45,7 +45,8 @@ describe("a member whose admission has not arrived yet", () => {
     // dave is admitted at alice by a client that bob has not heard of.
     network.cut(alice, bob);
     network.cut(carol, bob);
-    const [ann, ben] = [operatorOf("ann"), operatorOf("ben")];
+    const ann = operatorOf("ann");
+    const ben = operatorOf("ben");
     const founder = by(alice.operator, network.now);
     decide(network, alice, createClient(founder, ann, ["admin"]), createClient(by(ann, network.now), ben, ["admin"]));
     const dave = identityOf("dave");
@@ -142,7 +143,8 @@ describe("a stranger", () => {
     expect(bob.node.registry.hashes).not.toEqual(hashes);
   });
   it("learns what ended its admission if a key of this cluster signed that admission", () => {
-    const [newcomer, client] = [identityOf("newcomer"), operatorOf("a client")];
+    const newcomer = identityOf("newcomer");
+    const client = operatorOf("a client");
     const admitted = admissionOf(client, newcomer.peerId);
     const { bob } = memberLink();
     const made = createClient(by(bob.operator, NOW - MINUTE_MS), client, ["admin"]);

@@ -6,7 +6,8 @@ import { memberLink, refusalsOf } from "../../support/member-link.ts";
 import { RawLink } from "../../support/raw-link.ts";
 import type { TestPeer } from "../../support/test-peer.ts";
 
-const [alice, bob] = [identityOf("alice"), identityOf("bob")];
+const alice = identityOf("alice");
+const bob = identityOf("bob");
 const others = ["carol", "dave", "erin", "frank"].map((name) => identityOf(name));
 const [carol, dave, erin, frank] = others as [typeof alice, typeof alice, typeof alice, typeof alice];
 
@@ -91,7 +92,8 @@ describe("a member's connectivity report", () => {
   });
   it("is neither stored nor hashed, and only the newest of an owner counts", () => {
     const { bob: peer, link } = setUp();
-    const [hashes, size] = [peer.node.registry.hashes, peer.node.registry.size];
+    const hashes = peer.node.registry.hashes;
+    const size = peer.node.registry.size;
     const { effects } = link.push(suspects(dave));
     expect(effects.some(({ type }) => type === "persist")).toBe(false);
     expect(peer.node.registry.hashes).toEqual(hashes);

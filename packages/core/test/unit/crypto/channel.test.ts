@@ -25,7 +25,8 @@ describe("X25519", () => {
         type: "pkcs8",
       });
     for (let round = 0; round < 20; round += 1) {
-      const [ours, theirs] = [randomBytes(32), randomBytes(32)];
+      const ours = randomBytes(32);
+      const theirs = randomBytes(32);
       const publicKey = createPublicKey(pkcs8(theirs));
       const raw = publicKey.export({ format: "der", type: "spki" }).subarray(-32);
       expect(x25519(ours, new Uint8Array(raw))).toEqual(
@@ -76,7 +77,8 @@ describe("the Noise handshake", () => {
     expect(responder.read(first?.sealed as Uint8Array)).toEqual(first?.plain);
     expect(responder.write(second?.plain)).toEqual(second?.sealed);
     expect(initiator.read(second?.sealed as Uint8Array)).toEqual(second?.plain);
-    const [near, far] = [initiator.split(true), responder.split(false)];
+    const near = initiator.split(true);
+    const far = responder.split(false);
     expect(near.handshakeHash).toEqual(hex(vector.hash));
     expect(far.handshakeHash).toEqual(hex(vector.hash));
     for (const [at, { plain, sealed }] of later.entries()) {

@@ -28,7 +28,9 @@ const cases = signatureCases();
 describe("strict Ed25519", () => {
   for (const [name, provider] of Object.entries(providers)) {
     it.each(cases)(`${name}: $name → $valid`, ({ public_key, message, signature, valid }) => {
-      const [key, text, sig] = [bytesFromHex(public_key), bytesFromHex(message), bytesFromHex(signature)];
+      const key = bytesFromHex(public_key);
+      const text = bytesFromHex(message);
+      const sig = bytesFromHex(signature);
       expect(verifySignature(key, text, sig, provider)).toBe(valid);
     });
     it(`${name} accepts exactly the keys that are canonical, not small and free of torsion`, () => {

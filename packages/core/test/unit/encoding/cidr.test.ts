@@ -2,7 +2,8 @@ import { describe, expect, it } from "vitest";
 import { isInCidr, parseAddress, parseCidr } from "../../../src/encoding/cidr.ts";
 
 const inCidr = (cidr: string, address: string) => {
-  const [network, host] = [parseCidr(cidr), parseAddress(address)];
+  const network = parseCidr(cidr);
+  const host = parseAddress(address);
   if (network === undefined || host === undefined) throw new Error(`${cidr} or ${address} does not parse`);
   return isInCidr(network, host);
 };

@@ -15,7 +15,8 @@ import { crypto, identityOf, NOW } from "../../support/fixtures.ts";
 describe("ids", () => {
   it("an id contains its creation time and sorts by it", () => {
     const drawn = createTestCrypto("ids");
-    const [older, newer] = [createId("svc", drawn, NOW), createId("svc", drawn, NOW + 1)];
+    const older = createId("svc", drawn, NOW);
+    const newer = createId("svc", drawn, NOW + 1);
     expect(isId("svc", older)).toBe(true);
     expect(mintedAt(older)).toBe(NOW);
     expect(ulidOf(older) < ulidOf(newer)).toBe(true);
@@ -28,7 +29,8 @@ describe("ids", () => {
     for (const id of ["", "svc_8ZZZZZZZZZZZZZZZZZZZZZZZZZ"]) expect(() => mintedAt(id)).toThrow(/Malformed ULID/);
   });
   it("a peer id commits to its key: a change of either gives another id", () => {
-    const [alice, bob] = [identityOf("alice"), identityOf("bob")];
+    const alice = identityOf("alice");
+    const bob = identityOf("bob");
     expect(doesIdCommitToKey(crypto, alice.peerId, alice.publicKey)).toBe(true);
     expect(doesIdCommitToKey(crypto, alice.peerId, bob.publicKey)).toBe(false);
     expect(doesIdCommitToKey(crypto, bob.peerId, alice.publicKey)).toBe(false);
@@ -44,7 +46,8 @@ describe("ids", () => {
   });
   it("all ids of one key have the same fingerprint", () => {
     const { publicKey } = identityOf("alice");
-    const [first, second] = [peerIdFromKey(crypto, publicKey, 0), peerIdFromKey(crypto, publicKey, NOW)];
+    const first = peerIdFromKey(crypto, publicKey, 0);
+    const second = peerIdFromKey(crypto, publicKey, NOW);
     expect(first).not.toBe(second);
     expect(fingerprintOf(first)).toBe(fingerprintOf(second));
   });

@@ -7,7 +7,8 @@ import { Network } from "../../support/network.ts";
 import { RawLink } from "../../support/raw-link.ts";
 import { TestPeer } from "../../support/test-peer.ts";
 
-const [alice, bob] = [identityOf("alice"), identityOf("bob")];
+const alice = identityOf("alice");
+const bob = identityOf("bob");
 const notes = (owner: typeof alice, count: number, from = 0) =>
   Array.from({ length: count }, (_, index) => recordOf(owner, "app.note", `${from + index}`, { body: { text: "x" } }));
 

@@ -88,7 +88,8 @@ describe("new records one after the other", () => {
 
   it("are not sent to a peer that has shown that it holds them", () => {
     const { bob, link } = memberLink();
-    const [first, second] = [note("one"), note("two")];
+    const first = note("one");
+    const second = note("two");
     link.push(first);
     const { heard } = link;
     bob.handle({ type: "write", kind: "service", id: serviceIdOf("own"), body: serviceBody(alice.peerId) }, link.now);
@@ -124,7 +125,8 @@ describe("a member that this peer never met", () => {
     const world = memberLink();
     const { bob, link } = world;
     link.push(...newcomer(0));
-    let [failed, saidAfter] = [0, 0];
+    let failed = 0;
+    let saidAfter = 0;
     for (let turn = 0; turn < 500 && saidAfter === 0; turn += 1) {
       const effects = wake(world, Math.max(link.now + 1, bob.node.wakeAt));
       for (const { dial } of dialsIn(effects)) {

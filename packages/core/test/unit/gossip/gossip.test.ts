@@ -291,7 +291,8 @@ describe("links", () => {
     network.enqueue(bob, network.joinOf(bob, alice));
     network.run();
     network.advance(30 * SECOND_MS);
-    const [a, b] = [alice.node.peers.get(bob.id)?.link, bob.node.peers.get(alice.id)?.link];
+    const a = alice.node.peers.get(bob.id)?.link;
+    const b = bob.node.peers.get(alice.id)?.link;
     expect(a?.split("-")[0]).toBe(b?.split("-")[0]);
     expect(a).toBeDefined();
     expect(alice.node.registry.hashes).toEqual(bob.node.registry.hashes);

@@ -7,7 +7,8 @@ import { memberLink } from "../../support/member-link.ts";
 import { RawLink } from "../../support/raw-link.ts";
 
 const VICTIM = "victim.example:443";
-const [alice, carol] = [identityOf("alice"), identityOf("carol")];
+const alice = identityOf("alice");
+const carol = identityOf("carol");
 
 /** bob in a cluster with alice, carol and many admitted strangers. Each stranger announces the victim's address or its own. */
 function crowded(count: number, addressOf: (index: number) => string = () => VICTIM) {
@@ -56,9 +57,11 @@ describe("hundreds of strangers that an operator admitted", () => {
   });
 
   it("are removed by one decision if a stolen key admitted them: their links close, and none of their records arrives", () => {
-    const [thief, strangers] = [operatorOf("thief"), ["one", "two", "three"].map((name) => identityOf(name))];
+    const thief = operatorOf("thief");
+    const strangers = ["one", "two", "three"].map((name) => identityOf(name));
     const { bob, link, operator } = memberLink({ others: [carol] });
-    const [theftAt, theirs] = [NOW - 30 * MINUTE_MS, strangers.map(({ peerId }) => admissionOf(thief, peerId, NOW))];
+    const theftAt = NOW - 30 * MINUTE_MS;
+    const theirs = strangers.map(({ peerId }) => admissionOf(thief, peerId, NOW));
     link.push(createClient(by(operator), thief, ["admin"]), ...theirs);
     const links = strangers.map((stranger) => {
       const strangersLink = new RawLink(bob);

@@ -7,7 +7,8 @@ const sha256 = (bytes: Uint8Array) => new Uint8Array(createHash("sha256").update
 
 test("a bucket hashes its records as the protocol frames them, up to the longest key and version", () => {
   const keys = ["a|peer_1|x", `${"k".repeat(63)}!|peer_${"0".repeat(26)}|${"i".repeat(128)}`];
-  const [version, hash] = [Number.MAX_SAFE_INTEGER, sha256(Uint8Array.of(1))];
+  const version = Number.MAX_SAFE_INTEGER;
+  const hash = sha256(Uint8Array.of(1));
   const digest = new Digest({ sha256 });
   for (const key of keys.toReversed()) digest.put(0, key, version, hash);
   const framed = concatBytes(...keys.flatMap((key) => [lengthPrefixed(key, String(version)), hash]));

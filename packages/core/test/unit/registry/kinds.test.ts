@@ -5,7 +5,8 @@ import { isTombstone } from "../../../src/registry/record.ts";
 import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
 import { by, identityOf, NOW, operatorOf, peerBody, serviceBody, serviceIdOf } from "../../support/fixtures.ts";
 
-const [owner, other] = [identityOf("owner").peerId, identityOf("other").peerId];
+const owner = identityOf("owner").peerId;
+const other = identityOf("other").peerId;
 const operator = operatorOf("ann");
 const kinds = kindTable();
 const complaintOf = (kind: string, id: string, body: object) => {

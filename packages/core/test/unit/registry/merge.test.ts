@@ -28,7 +28,8 @@ describe("the order of records", () => {
     expect(compareRecords(dead(V + 1), dead(V))).toBe(1);
   });
   it("of two contents under one version the larger SHA-256 is kept, and it is an equivocation", () => {
-    const [a, b] = [live(V, "a"), live(V, "b")];
+    const a = live(V, "a");
+    const b = live(V, "b");
     const isALarger = hexFromBytes(a.hash) > hexFromBytes(b.hash);
     expect(compareRecords(a, b)).toBe(isALarger ? 1 : -1);
     expect(compareRecords(b, a)).toBe(isALarger ? -1 : 1);

@@ -19,7 +19,9 @@ import {
   serviceIdOf,
 } from "../../support/fixtures.ts";
 
-const [alice, bob, founder] = [identityOf("alice"), identityOf("bob"), operatorOf("founder")];
+const alice = identityOf("alice");
+const bob = identityOf("bob");
+const founder = operatorOf("founder");
 const license = licenseOf({ max_services: 0 });
 const now = { wall: NOW, monotonic: 0 };
 

@@ -8,7 +8,8 @@ import { crypto, identityOf, licenseOf, NOW, operatorOf, recordOf } from "../../
 import { TestPeer } from "../../support/test-peer.ts";
 
 const YEAR_MS = 365 * DAY_MS;
-const [founder, admin] = [operatorOf("bob"), operatorOf("admin")];
+const founder = operatorOf("bob");
+const admin = operatorOf("admin");
 const alice = identityOf("alice");
 const by = (operator: typeof founder, now: number, after?: number): Decider => ({
   crypto,

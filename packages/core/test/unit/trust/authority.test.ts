@@ -15,8 +15,11 @@ import {
   revocationOf,
 } from "../../support/fixtures.ts";
 
-const [founder, ann] = [operatorOf("founder"), operatorOf("ann")];
-const [a, b, c] = [identityOf("a"), identityOf("b"), identityOf("c")];
+const founder = operatorOf("founder");
+const ann = operatorOf("ann");
+const a = identityOf("a");
+const b = identityOf("b");
+const c = identityOf("c");
 const founding = foundingOf(founder, a.peerId);
 const START = NOW - 10 * HOUR_MS;
 

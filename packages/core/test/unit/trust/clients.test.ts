@@ -8,7 +8,10 @@ import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decisio
 import { authorityOf } from "../../support/authority.ts";
 import { by, foundingOf, NOW, operatorOf, recordOf } from "../../support/fixtures.ts";
 
-const [founder, ann, ben, cem] = [operatorOf("founder"), operatorOf("ann"), operatorOf("ben"), operatorOf("cem")];
+const founder = operatorOf("founder");
+const ann = operatorOf("ann");
+const ben = operatorOf("ben");
+const cem = operatorOf("cem");
 const founding = foundingOf(founder);
 const START = NOW - 10 * HOUR_MS;
 /** A client that another one makes, so many minutes after the start. */
@@ -96,7 +99,8 @@ describe("the consent of a new key", () => {
 
 describe("a rotation", () => {
   const at = START + HOUR_MS;
-  const [second, third] = [operatorOf("second", ann.clientId), operatorOf("third", ann.clientId)];
+  const second = operatorOf("second", ann.clientId);
+  const third = operatorOf("third", ann.clientId);
   const credential = made(founder, ann, 1);
   const opening = (records: readonly SignedRecord[], now: number) =>
     (clientsOf(records).get(ann.clientId)?.keys ?? [])
@@ -196,7 +200,8 @@ describe("a revocation of a client", () => {
     expect(clientsOf([made(founder, ann, 1), ...early, first, second, third]).get(ben.clientId)).toBeUndefined();
   });
   it("ends the client's own rotations from then on, whichever of its keys signed them", () => {
-    const [second, third] = [operatorOf("second", ann.clientId), operatorOf("third", ann.clientId)];
+    const second = operatorOf("second", ann.clientId);
+    const third = operatorOf("third", ann.clientId);
     const rotations = [
       rotateKey(by(ann, START + 10 * MINUTE_MS), second, [ann.keyId], 0),
       rotateKey(by(second, START + 20 * MINUTE_MS), third, [second.keyId], 0),

@@ -6,7 +6,8 @@ import { admissionOf, by, identityOf, NOW, operatorOf, revocationOf } from "../.
 import { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
-const [ann, ben] = [operatorOf("ann"), operatorOf("ben")];
+const ann = operatorOf("ann");
+const ben = operatorOf("ben");
 const carol = identityOf("carol").peerId;
 
 describe("decisions from an operator", () => {

@@ -7,7 +7,8 @@ import { checkVoucher, issueVoucher } from "../../../src/trust/voucher.ts";
 import { createTestCrypto } from "../../support/crypto.ts";
 import { CUSTOMER, crypto, identityOf, NOW } from "../../support/fixtures.ts";
 
-const [signer, newcomer] = [identityOf("signer"), identityOf("newcomer")];
+const signer = identityOf("signer");
+const newcomer = identityOf("newcomer");
 const voucher = issueVoucher(createTestCrypto("voucher"), signer, newcomer, CUSTOMER, NOW);
 const isTaken = (value: unknown, now = NOW, provider = crypto) =>
   checkVoucher(provider, value, signer.publicKey, CUSTOMER, now).ok;

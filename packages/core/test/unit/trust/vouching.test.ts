@@ -6,7 +6,9 @@ import { memberLink } from "../../support/member-link.ts";
 import { RawLink } from "../../support/raw-link.ts";
 import type { TestPeer } from "../../support/test-peer.ts";
 
-const [alice, bob, carol] = [identityOf("alice"), identityOf("bob"), identityOf("carol")];
+const alice = identityOf("alice");
+const bob = identityOf("bob");
+const carol = identityOf("carol");
 const { customer_id: customerId } = licenseOf();
 const voucherFor = (subject: typeof bob, signer: typeof alice, at: number) =>
   issueVoucher(crypto, signer, { peerId: subject.peerId, publicKey: subject.publicKey }, customerId, at);

@@ -107,7 +107,8 @@ const portsOf = (protocol: OwnPort["protocol"], ports: readonly number[]): OwnPo
  */
 function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostInfo): CapturedRoute[] {
   const own = table.networks.map(({ real }) => real);
-  const [named, outward] = [new Prefixes(foreign), outwardLinks(table, host)];
+  const named = new Prefixes(foreign);
+  const outward = outwardLinks(table, host);
   const routes = host.routes.filter(({ network, selectors }) => network.prefix > 1 && selectors === undefined);
   const connected = new Set(connectedNetworksOf(host.links).map(({ network }) => formatCidr(network)));
   // A wider route by an uplink says as little about these addresses as the default route.

@@ -70,7 +70,10 @@ export function hostRouting(input: RoutingInput): Pick<DesiredObjects, "routes" 
     const first = firstPriority(family, input.hostInfo);
     const priority = (step: Step): number => first + STEPS.indexOf(step);
     const rule: MakeRule = (step, match, action) => ({
-      ...{ family, priority: priority(step), owner, ...match },
+      family,
+      priority: priority(step),
+      owner,
+      ...match,
       action: typeof action === "number" ? `lookup ${action}` : isStep(action) ? `goto ${priority(action)}` : action,
     });
     const ofDevices = input.hasDevices && family === 6 ? [deviceIpv6Parts(rule)] : [];
@@ -243,7 +246,8 @@ function interfaceParts(family: 4 | 6, rule: MakeRule, { interfaces, hostInfo, c
   const parts = interfaces.map((one): Required<Parts> => {
     const { serviceIndex, service } = one.numbered;
     const of = { owner: service.service_id };
-    const [high, low] = [one.capturePort >> 8, one.capturePort & 0xff];
+    const high = one.capturePort >> 8;
+    const low = one.capturePort & 0xff;
     const gateway = family === 4 ? `169.254.${high}.${low}` : `fe80::${one.capturePort.toString(16)}`;
     const addresses = one.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
     const table = nextHopTable(serviceIndex);

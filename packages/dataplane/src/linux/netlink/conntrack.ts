@@ -78,12 +78,15 @@ export function kernelConntrack(within: Within): DeleteFlows {
 function flowFrom(body: Buffer): TrackedFlow | undefined {
   const values = valuesIn(body.subarray(NFGENMSG_BYTES));
   const originalParts = valuesIn(values.get(CTA.original));
-  const [original, reply] = [tupleFrom(originalParts), tupleFrom(valuesIn(values.get(CTA.reply)))];
+  const original = tupleFrom(originalParts);
+  const reply = tupleFrom(valuesIn(values.get(CTA.reply)));
   if (original === undefined || reply === undefined) return undefined;
   const status = values.get(CTA.status)?.readUInt32BE() ?? 0;
   const labels = values.get(CTA.labels);
   return {
-    ...{ original, reply, mark: values.get(CTA.mark)?.readUInt32BE() ?? 0 },
+    original,
+    reply,
+    mark: values.get(CTA.mark)?.readUInt32BE() ?? 0,
     zone: (values.get(CTA.zone) ?? originalParts.get(CTA_TUPLE.zone))?.readUInt16BE() ?? 0,
     hasSeenReply: (status & IPS_SEEN_REPLY) !== 0,
     isExpected: (status & IPS_EXPECTED) !== 0,

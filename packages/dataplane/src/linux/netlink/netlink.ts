@@ -160,7 +160,8 @@ export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
 
 /** Follows a path of types through nested attributes. Empty if one is missing. */
 export function valueAt(bytes: Buffer, ...path: readonly number[]): Buffer {
-  let [at, end] = [0, bytes.length];
+  let at = 0;
+  let end = bytes.length;
   for (let depth = 0; depth < path.length; ) {
     const length = at + 4 <= end ? bytes.readUInt16LE(at) : 0;
     if (length < 4 || at + length > end) return Buffer.alloc(0);

@@ -39,16 +39,23 @@ const NFT_MSG_GETSETELEM = (10 << 8) | 13;
 /** struct nfgenmsg. */
 const INET = Buffer.from([1, 0, 0, 0]);
 /** The attributes, as in linux/netfilter/nf_tables.h. */
-const [LIST_TABLE, LIST_SET, LIST_ELEMENTS] = [1, 2, 3];
-const [ELEM_KEY, ELEM_EXPR, DATA_VALUE, EXPR_DATA] = [1, 7, 1, 2];
-const [COUNTER_BYTES, COUNTER_PACKETS] = [1, 2];
+const LIST_TABLE = 1;
+const LIST_SET = 2;
+const LIST_ELEMENTS = 3;
+const ELEM_KEY = 1;
+const ELEM_EXPR = 7;
+const DATA_VALUE = 1;
+const EXPR_DATA = 2;
+const COUNTER_BYTES = 1;
+const COUNTER_PACKETS = 2;
 
 const name = (type: number, text: string): Buffer => attribute(type, Buffer.from(`${text}\0`, "latin1"));
 
 function countersFrom(body: Buffer): ElementCounter[] {
   return attributesFrom(valueAt(body.subarray(INET.length), LIST_ELEMENTS)).map(({ value: element }) => {
     const counter = valueAt(element, ELEM_EXPR, EXPR_DATA);
-    const [packets, bytes] = [numberOf(valueAt(counter, COUNTER_PACKETS)), numberOf(valueAt(counter, COUNTER_BYTES))];
+    const packets = numberOf(valueAt(counter, COUNTER_PACKETS));
+    const bytes = numberOf(valueAt(counter, COUNTER_BYTES));
     return { key: valueAt(element, ELEM_KEY, DATA_VALUE), packets, bytes };
   });
 }

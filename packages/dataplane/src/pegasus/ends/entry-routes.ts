@@ -117,7 +117,8 @@ export class EntryRoutes {
 
   /** Active FTP needs a route from the server to the client. */
   asFtp(flow: Flow<OpenRequest>): Flow {
-    const [client, server] = [flow.request.source.address, flow.request.destination.address];
+    const client = flow.request.source.address;
+    const server = flow.request.destination.address;
     const hasReturnRoute = this.#table.matcher("exit")({ source: server, destination: client }).length > 0;
     return hasReturnRoute ? mappingFtp(flow, atThisSite(this.#table, client), client) : refusingActiveFtp(flow);
   }

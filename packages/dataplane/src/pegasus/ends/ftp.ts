@@ -16,7 +16,8 @@ const REFUSAL = Buffer.from(
 /** The same flow, but this site's machine names its mapped address in place of its real one. */
 export function mappingFtp(flow: Flow, real: IpAddress, seen: IpAddress): Flow {
   if (real.value === seen.value) return flow;
-  const [from, to] = [formatAddress(real), formatAddress(seen)];
+  const from = formatAddress(real);
+  const to = formatAddress(seen);
   const commas = (address: string): string => `${address.replaceAll(".", ",")},`;
   return {
     ...sameAs(flow),

@@ -23,7 +23,8 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
   };
   return {
     isHostAddress: (address) => {
-      const [facts, text] = [current(), formatAddress(address)];
+      const facts = current();
+      const text = formatAddress(address);
       // Node's list omits the interfaces without carrier.
       const isOwn = isOwnByAddress.get(text) ?? (facts.isHostAddress(address) || isBindable(address) === true);
       isOwnByAddress.set(text, isOwn);

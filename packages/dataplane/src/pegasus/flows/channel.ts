@@ -275,7 +275,10 @@ export function segmentReader(
   receive: (channel: number, offset: number, bytes: Buffer) => void,
 ): (chunk: Buffer) => void {
   const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
-  let [filled, channel, offset, missing] = [0, 0, 0, 0];
+  let filled = 0;
+  let channel = 0;
+  let offset = 0;
+  let missing = 0;
   return (chunk) => {
     for (let at = 0; at < chunk.length; ) {
       if (missing > 0) {

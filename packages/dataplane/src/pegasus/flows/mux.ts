@@ -75,7 +75,9 @@ export class Mux {
     const { memory, nowMs, defer, onStuck } = options;
     this.#options = options;
     this.#pool = new CreditPool({
-      ...{ memory, nowMs, roundTripMs: () => this.#roundTripMs },
+      memory,
+      nowMs,
+      roundTripMs: () => this.#roundTripMs,
       send: (frame) => this.#scheduler.sendControl(frame),
     });
     this.#scheduler = new Scheduler({ defer, onStuck, pool: this.#pool, onOver: (flow) => this.#forget(flow) });

@@ -102,7 +102,8 @@ export interface AcceptedEndpoints {
 export function acceptedEndpoints(socket: net.Socket): AcceptedEndpoints | undefined {
   const fd = fdOf(socket);
   if (fd === undefined) return undefined;
-  const [source, destination] = [endpointBy("getpeername", fd), endpointBy("getsockname", fd)];
+  const source = endpointBy("getpeername", fd);
+  const destination = endpointBy("getsockname", fd);
   return source === undefined || destination === undefined ? undefined : { source, destination };
 }
 

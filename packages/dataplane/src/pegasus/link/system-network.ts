@@ -72,7 +72,8 @@ export function handshake(
     done({ error: `${where}: ${error}` });
   };
   const begin = (): void => {
-    const [ALPNProtocols, secureContext] = [[...PROTOCOLS[kind]], contextOf(identity)];
+    const ALPNProtocols = [...PROTOCOLS[kind]];
+    const secureContext = contextOf(identity);
     const secured = connect({ ...LINK_TLS, ALPNProtocols, secureContext, socket: stream });
     socket = secured;
     secured.on("error", (error) => fail(error.message));

@@ -92,7 +92,8 @@ function addLinks(a: LinkCounts, b: LinkCounts): LinkCounts {
   const relayId = b.relayId ?? a.relayId;
   const path = addPaths(a.path, b.path);
   return {
-    ...{ peerId: a.peerId, open: a.open + b.open },
+    peerId: a.peerId,
+    open: a.open + b.open,
     ...(lastError === undefined ? {} : { lastError }),
     ...(relayId === undefined ? {} : { relayId }),
     ...(path === undefined ? {} : { path }),

@@ -61,7 +61,8 @@ export class PacketCarriers {
     const stunServers = () =>
       [...this.#peersById.values()].filter((peer) => peer.isRelay === true).flatMap(endpointsOf);
     return new PacketCarrier({
-      ...{ port, tunnelPort },
+      port,
+      tunnelPort,
       whenUp: (take) => {
         const links = this.#linksTo(peerId);
         if (links === undefined) take(undefined);

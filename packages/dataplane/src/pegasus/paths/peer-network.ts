@@ -85,7 +85,10 @@ export class PeerNetwork {
       onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
     });
     this.#served = new ServedLinks({
-      ...{ clock: network.clock, worker, workers, memory },
+      clock: network.clock,
+      worker,
+      workers,
+      memory,
       hasFormerWorkers: () => options.hasFormerWorkers(),
       lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
       isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
@@ -96,7 +99,9 @@ export class PeerNetwork {
       onLost: (fingerprint) => this.#lost(fingerprint),
     });
     this.#links = new LinksByPeer({
-      ...{ network, worker, memory },
+      network,
+      worker,
+      memory,
       onAbort: (request, peerId) => options.onAbortFromExit?.(request, peerId),
       viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
@@ -104,7 +109,9 @@ export class PeerNetwork {
           .map(([, client]) => client.attemptTo(tlsFingerprint)),
     });
     this.#relayLinks = new LinksByPeer({
-      ...{ network, worker: RELAY_WORKER, memory },
+      network,
+      worker: RELAY_WORKER,
+      memory,
       onDown: (peerId) => this.#relayClients.get(peerId)?.lost(),
     });
     this.#packetCarriers = worker === 0 ? new PacketCarriers((peerId) => this.#links.linksTo(peerId)) : undefined;
@@ -220,7 +227,8 @@ export class PeerNetwork {
   #useRelay(peerId: string, relay: PegasusPeer): void {
     if (this.#relayClients.has(peerId)) return;
     const client = new RelayClient({
-      ...{ identity: this.#options.identity, relay },
+      identity: this.#options.identity,
+      relay,
       links: () => this.#relayLinks.linksTo(peerId),
       isListening: () => this.#reverseDialers.size > 0,
       accept: (stream) => this.#server?.acceptRelayed(stream),

@@ -308,7 +308,8 @@ export class PeerLinks {
     });
     const cancelTimeout = this.#clock.after(TIMERS.prefaceReplyMs, () => link.close("no reply to the preface"));
     this.#slots[at] = { state: "joining", link };
-    const [{ id }, { worker }] = [session, this.#options];
+    const { id } = session;
+    const { worker } = this.#options;
     const preface = { sessionId: id, worker, channel: at, isResumed: this.#hasJoined, received: session.leave(at) };
     link.write(encodePreface(preface));
   }

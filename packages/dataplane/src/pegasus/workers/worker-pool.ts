@@ -195,7 +195,11 @@ export class WorkerPool {
     await worker.listen({
       type: "start",
       ...settings,
-      ...{ worker: number, workers, hasFormerWorkers, packetLogGroup, plan: this.#share() },
+      worker: number,
+      workers,
+      hasFormerWorkers,
+      packetLogGroup,
+      plan: this.#share(),
     });
     slot.fault = undefined;
     if (hasFormerWorkers && !former.isServing) worker.notifyFormerWorkersEnded();

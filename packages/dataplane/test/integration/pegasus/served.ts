@@ -8,8 +8,13 @@ type Options = Pick<LinkServerOptions, "identity" | "port"> & Partial<LinkServer
 /** The side that is dialled, on a real port. By default it is the only worker, knows everybody and refuses every flow. */
 export async function serveLinks(options: Options) {
   const server = new ServedLinks({
-    ...{ clock: systemClock, worker: 0, workers: 1, memory: new MemoryBudget() },
-    ...{ isKnown: () => true, hasFormerWorkers: () => false, onLost: () => {} },
+    clock: systemClock,
+    worker: 0,
+    workers: 1,
+    memory: new MemoryBudget(),
+    isKnown: () => true,
+    hasFormerWorkers: () => false,
+    onLost: () => {},
     onOpen: (flow) => flow.reset("not_admitted"),
     onReverse: (connection) => connection.close(),
     ...options,

@@ -69,7 +69,8 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
   };
   const links = new PeerLinks(peer, {
     network: systemNetwork(identities.entry),
-    ...{ worker: 0, memory: new MemoryBudget() },
+    worker: 0,
+    memory: new MemoryBudget(),
   });
   await new Promise<void>((resolve, reject) =>
     links.whenUp(5000, (mux) => (mux === undefined ? reject(new Error(links.lastError)) : resolve())),

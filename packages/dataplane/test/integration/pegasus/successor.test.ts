@@ -57,7 +57,8 @@ test("a worker waits for a successor that has connected, however late its plan i
 });
 
 test("a worker stays if it learns only after a successor's arrival that earlier data planes have left", async () => {
-  const [leaveFirst, leaveSecond] = [await connectSuccessor(), await connectSuccessor()];
+  const leaveFirst = await connectSuccessor();
+  const leaveSecond = await connectSuccessor();
   successors.countGone();
   await leaveFirst();
   vi.advanceTimersByTime(HOUR_MS);

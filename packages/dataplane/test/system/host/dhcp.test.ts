@@ -79,7 +79,8 @@ describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", ()
   });
 
   test("the lease is renewed, and the address stays", async () => {
-    const [before, answered] = [await addressOf(LINK), server.output().split("sending ACK").length];
+    const before = await addressOf(LINK);
+    const answered = server.output().split("sending ACK").length;
     await renew();
     await expect.poll(() => server.output().split("sending ACK").length, { timeout: 100_000 }).toBe(answered + 1);
     await sleep(1_000);
@@ -101,7 +102,8 @@ describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", ()
   });
 
   test("after kill -9 the interface gets the same MAC and address again", async () => {
-    const [address, mac] = [await addressOf(LINK), await macOf(LINK)];
+    const address = await addressOf(LINK);
+    const mac = await macOf(LINK);
     await pair.process("a").end("SIGKILL");
     await pair.world.inside("a", "ip", "link", "del", LINK);
     await pair.restart("a");

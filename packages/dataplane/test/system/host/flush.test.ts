@@ -38,7 +38,8 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     ["the veth", "ip link delete arx-0"],
     ["the veth's carrier", "ip link set arx-0 down"],
   ])("is restored at once and leaks no traffic: %s", async (_, command) => {
-    const [leaked, tried] = [await probe.leaked(), await probe.tried()];
+    const leaked = await probe.leaked();
+    const tried = await probe.tried();
     const told = pair.process("a").output().length;
     await onA(command);
     // Less than a second on a quiet machine; the look at the kernel that nothing hurries comes after 30 s.

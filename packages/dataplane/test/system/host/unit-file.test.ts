@@ -35,10 +35,23 @@ describeUnlessMissing(missing, "a data plane with the rights of its unit file", 
     start = (...env) =>
       world.start(
         "a",
-        ...["env", ...env, "setpriv", `--bounding-set=-all,${bounds.join(",")}`, "--no-new-privs"],
-        ...[process.execPath, "--conditions=arctic-source", MAIN, "--remove-on-stop", "--log-format", "text"],
-        ...["--state-dir", `${world.folder}/a`, "--control-socket", `${world.folder}/a.sock`],
-        ...["--control-group", "60001"],
+        "env",
+        ...env,
+        "setpriv",
+        `--bounding-set=-all,${bounds.join(",")}`,
+        "--no-new-privs",
+        process.execPath,
+        "--conditions=arctic-source",
+        MAIN,
+        "--remove-on-stop",
+        "--log-format",
+        "text",
+        "--state-dir",
+        `${world.folder}/a`,
+        "--control-socket",
+        `${world.folder}/a.sock`,
+        "--control-group",
+        "60001",
       );
     child = start();
     await child.waitFor(/dataplane_started/);

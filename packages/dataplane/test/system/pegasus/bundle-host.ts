@@ -14,8 +14,13 @@ export async function hostProgram(folder: string): Promise<string> {
   if (process.env.ARCTIC_TEST_BUILT !== "1") return source;
   const outfile = join(folder, "pegasus-host.mjs");
   await build({
-    ...{ entryPoints: [source], outfile, bundle: true, format: "esm", platform: "node" },
-    ...{ conditions: ["arctic-source"], external: ["koffi"] },
+    entryPoints: [source],
+    outfile,
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    conditions: ["arctic-source"],
+    external: ["koffi"],
     banner: { js: 'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);' },
   });
   await symlink(pathOf("../../../dist/pegasus-worker.js"), join(folder, "pegasus-worker.js"));

@@ -53,7 +53,8 @@ function askOverUdp(): void {
 
 function askSteadily(): void {
   const socket = createSocket("udp4");
-  let [sent, answers] = [0, 0];
+  let sent = 0;
+  let answers = 0;
   socket.on("error", () => {});
   socket.on("message", () => {
     answers += 1;

@@ -103,13 +103,15 @@ async function populate(world: World<string>, sites: readonly Site[], built?: st
   };
   const peers = new Map<Site, PlanPeer>();
   for (const site of sites) {
-    const [id, identity] = [peerIdOf(site.number), await clientOf(site.number).identity()];
+    const id = peerIdOf(site.number);
+    const identity = await clientOf(site.number).identity();
     // Nobody has told the others the public address of a site behind NAT.
     peers.set(site, planPeer(id, `site ${site.number}`, [`${netOf(site)}.2`], identity));
   }
   const relay = { ...planPeer(peerIdOf(0), "relay", [RELAY], await clientOf(0).identity()), is_relay: true };
   await clientOf(0).apply({ ...planOf(peerIdOf(0), [...peers.values()], []), is_relay: true });
-  const [entries, exits] = [sites.filter(({ role }) => role === "entry"), sites.filter(({ role }) => role === "exit")];
+  const entries = sites.filter(({ role }) => role === "entry");
+  const exits = sites.filter(({ role }) => role === "exit");
   let createdAt = 0;
   return {
     world,
@@ -164,7 +166,9 @@ async function plug(world: World<string>, host: string, address: string): Promis
 
 async function build(world: World<string>, site: Site, sites: readonly Site[]): Promise<void> {
   const { number, kind } = site;
-  const [lan, host, router] = [`lan${number}`, `host${number}`, `router${number}`];
+  const lan = `lan${number}`;
+  const host = `host${number}`;
+  const router = `router${number}`;
   const cable = (left: string, leftLink: string, right: string, rightLink: string) =>
     world.inside(left, "ip", "link", "add", leftLink, "type", "veth", "peer", rightLink, "netns", world.name(right));
   const shell = (where: string, ...lines: readonly string[]) => world.inside(where, "sh", "-ec", lines.join("\n"));
@@ -213,8 +217,13 @@ async function start(world: World<string>, number: number, built?: string): Prom
     `host${number}`,
     process.execPath,
     ...(built === undefined ? programArguments("arctic-dataplane") : [built]),
-    ...["--state-dir", `${world.folder}/${number}`, "--control-socket", socket],
-    ...["--remove-on-stop", "--log-format", "text"],
+    "--state-dir",
+    `${world.folder}/${number}`,
+    "--control-socket",
+    socket,
+    "--remove-on-stop",
+    "--log-format",
+    "text",
   );
   await child.waitFor(/dataplane_started/);
   return connectDataplane(socket);

@@ -127,7 +127,12 @@ function launch(world: World, host: DataplaneHost, command: readonly string[]): 
   return world.start(
     host,
     ...command,
-    ...["--state-dir", `${world.folder}/${host}`, "--control-socket", `${world.folder}/${host}.sock`],
-    ...["--remove-on-stop", "--log-format", "text"],
+    "--state-dir",
+    `${world.folder}/${host}`,
+    "--control-socket",
+    `${world.folder}/${host}.sock`,
+    "--remove-on-stop",
+    "--log-format",
+    "text",
   );
 }

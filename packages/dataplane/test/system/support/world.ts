@@ -203,10 +203,8 @@ async function wire(world: World, hosts: readonly Host[], wires: readonly Wire[]
     );
   }
   for (const [left, leftLink, right, rightLink, net] of wires) {
-    const [one, other] = [
-      [leftLink, "netns", world.name(left)],
-      [rightLink, "netns", world.name(right)],
-    ];
+    const one = [leftLink, "netns", world.name(left)];
+    const other = [rightLink, "netns", world.name(right)];
     await run("ip", ["link", "add", ...one, "type", "veth", "peer", "name", ...other]);
     await address(world, left, leftLink, net, isClient(left) ? 2 : 1);
     await address(world, right, rightLink, net, isClient(left) ? 1 : 2);

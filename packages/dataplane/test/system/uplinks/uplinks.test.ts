@@ -36,7 +36,8 @@ describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind N
     await shell("b", `ip link set ${nat} master br0`);
     await shell(
       nat,
-      ...[up("out", `198.18.0.1${number}/24`), up("site", `10.70.${number}.1/24`)],
+      up("out", `198.18.0.1${number}/24`),
+      up("site", `10.70.${number}.1/24`),
       "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.rp_filter=1",
       "nft 'table ip line { chain nat { type nat hook postrouting priority 100; oifname out masquerade; }; chain cut { type filter hook forward priority 0; }; }'",
     );

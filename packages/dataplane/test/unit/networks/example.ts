@@ -6,14 +6,17 @@ import type { HostConfig, HostInfo } from "../../../src/planning/host-info.ts";
 import { CONFIG, hostInfoFor, link, PEER_B, plan, route, routesOf, service } from "../support/example.ts";
 
 /** The gateway of 10.1.0.0/24, with the far network 10.2.0.0/24. */
-export const [OUT, IN] = ["svc_7000000000000000000000000A", "svc_7000000000000000000000000B"];
+export const OUT = "svc_7000000000000000000000000A";
+export const IN = "svc_7000000000000000000000000B";
 export const LINKS = [link("lan0", ["10.1.0.1/24"]), link("wan0", ["203.0.113.2/24"])];
 
 export const ip = (text: string) => parseAddress(text) ?? expect.fail(`${text} is no address`);
 
 export const leg = (id: string, role: "entry" | "exit", from: string, to: string, more: Partial<PlanService> = {}) =>
   service(id, role, {
-    ...{ peer_id: PEER_B, is_filtered: true, fully_transparent: true },
+    peer_id: PEER_B,
+    is_filtered: true,
+    fully_transparent: true,
     routes: [{ route_id: 1, priority: 1, source_cidr: from, dest_cidr: to }],
     ...more,
   });

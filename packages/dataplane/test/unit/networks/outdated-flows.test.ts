@@ -28,8 +28,14 @@ function entry(text: string, labels: number[] = [], more: Partial<TrackedFlow> =
     sourcePort: 5060,
   });
   return {
-    ...{ original: tuple(source, destination), reply: tuple(replySource, replyDestination) },
-    ...{ mark: 0, zone: 0, hasSeenReply: true, isExpected: false, hasLabel: (bit) => labels.includes(bit), ...more },
+    original: tuple(source, destination),
+    reply: tuple(replySource, replyDestination),
+    mark: 0,
+    zone: 0,
+    hasSeenReply: true,
+    isExpected: false,
+    hasLabel: (bit) => labels.includes(bit),
+    ...more,
   };
 }
 

@@ -16,7 +16,8 @@ test("an address that has left a gateway counts as its twin's for a minute", () 
 });
 
 test("the plan of a gateway without a twin stays as it is", () => {
-  const [plan, shared] = [gatewayPlan({ cidr: "10.1.0.0/24" }), new SharedAddresses()];
+  const plan = gatewayPlan({ cidr: "10.1.0.0/24" });
+  const shared = new SharedAddresses();
   shared.note([ip("10.1.0.1")], 0);
   expect(shared.amend(plan)).toBe(plan);
 });

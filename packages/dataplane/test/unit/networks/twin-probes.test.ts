@@ -2,7 +2,10 @@ import { expect, test } from "vitest";
 import { PROBE_EVERY_MS, TwinProbes } from "../../../src/twins/twin-probes.ts";
 import { cidr, link, routesOf } from "../support/example.ts";
 
-const [FIRST, SECOND, SERVER, PRINTER] = ["10.1.0.2", "10.1.0.3", "10.1.0.10", "10.1.0.11"];
+const FIRST = "10.1.0.2";
+const SECOND = "10.1.0.3";
+const SERVER = "10.1.0.10";
+const PRINTER = "10.1.0.11";
 
 /** A gateway and its kernel's neighbour table. Its twin hears of its probes one round later. */
 function gateway(own: string, twin: string, known: readonly string[]) {
@@ -24,7 +27,8 @@ function gateway(own: string, twin: string, known: readonly string[]) {
 }
 
 function site(knownToFirst = [SERVER, PRINTER], knownToSecond: string[] = []) {
-  const [first, second] = [gateway(FIRST, SECOND, knownToFirst), gateway(SECOND, FIRST, knownToSecond)];
+  const first = gateway(FIRST, SECOND, knownToFirst);
+  const second = gateway(SECOND, FIRST, knownToSecond);
   /** Returns who has given way at any time, and who does so at the end. */
   return (seconds: number, reaches: (from: string, to: string) => boolean) => {
     const ever = new Set<string>();

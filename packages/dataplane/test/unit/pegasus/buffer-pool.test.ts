@@ -5,7 +5,8 @@ const LARGE = 64 * 1024;
 
 test("the pool reuses the buffer that was returned last, also for a copy that is a little smaller", () => {
   const pool = new BufferPool();
-  const [one, other] = [pool.copy(Buffer.alloc(LARGE, 1)), pool.copy(Buffer.alloc(LARGE, 2))];
+  const one = pool.copy(Buffer.alloc(LARGE, 1));
+  const other = pool.copy(Buffer.alloc(LARGE, 2));
   one.giveBack();
   other.giveBack();
   const next = pool.copy(Buffer.alloc(LARGE - 100, 3));

@@ -46,7 +46,8 @@ const text = (...pieces: Buffer[]) => Buffer.concat(pieces).toString();
 describe("a channel", () => {
   test("continues over the next link after the last byte received, even within a write", () => {
     const { channel } = createChannel();
-    const [first, second] = [linkThat(), linkThat()];
+    const first = linkThat();
+    const second = linkThat();
     channel.join(first.link, 0);
     channel.write([Buffer.from("one "), Buffer.from("two ")], 8);
     first.take();

@@ -58,13 +58,14 @@ test("a new link counts as an answer", () => {
 test("a peer that never acknowledges receives a bounded number of bytes", async () => {
   const address = parseAddress("10.0.0.1");
   if (address === undefined) throw new Error("no address");
-  const [source, destination] = [
-    { address, port: 1 },
-    { address, port: 2 },
-  ];
+  const source = { address, port: 1 };
+  const destination = { address, port: 2 };
   const flows: Flow[] = [];
   const session = new Session({
-    ...{ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} },
+    id: "00",
+    clock: systemClock,
+    memory: new MemoryBudget(),
+    onClosed: () => {},
     onOpen: (flow) => {
       flow.attach({ accepted: () => {}, data: () => {}, ended: () => {}, reset: () => {}, writable: () => {} });
       flows.push(flow);

@@ -70,7 +70,8 @@ describe("a receiver", () => {
   });
 
   test("shrinks a large window whose data waits for a slower reader, and never leaves that reader without data", () => {
-    const [receiver, sender] = [new ReceiveWindow(16 << 20), new SendWindow(16 << 20)];
+    const receiver = new ReceiveWindow(16 << 20);
+    const sender = new SendWindow(16 << 20);
     const read = 32 * 1024;
     for (let now = 0; now < 10_000; now += 1) {
       const bytes = Math.min(sender.available, 2 * read);

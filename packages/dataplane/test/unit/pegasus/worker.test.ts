@@ -8,8 +8,13 @@ import { workerCommand, workerPathFrom } from "../../../src/pegasus/workers/work
 describe("a worker", () => {
   test("starts in the inner namespace, and can gain no rights", () => {
     expect(workerCommand("/node", "/x/worker.ts", "/proc/1/fd/3").args).toEqual([
-      ...["--no-new-privs", "nsenter", "--net=/proc/1/fd/3"],
-      ...["/node", "--conditions=arctic-source", "--no-warnings", "/x/worker.ts"],
+      "--no-new-privs",
+      "nsenter",
+      "--net=/proc/1/fd/3",
+      "/node",
+      "--conditions=arctic-source",
+      "--no-warnings",
+      "/x/worker.ts",
     ]);
   });
 
@@ -45,7 +50,9 @@ test("a worker collects garbage if it has grown or most of its flows have ended,
 });
 
 test("a quiet process that always grows again collects ever more rarely, but soon after a load", () => {
-  const [quiet, collectedAt, loadAt] = [new QuietTime(), [] as number[], 200];
+  const quiet = new QuietTime();
+  const collectedAt = [] as number[];
+  const loadAt = 200;
   for (let check = 1; check <= 210; check += 1) {
     quiet.note(check !== loadAt);
     if (!quiet.isLongEnough) continue;

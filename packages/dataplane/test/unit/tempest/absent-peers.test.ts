@@ -56,7 +56,10 @@ test("retries keep to their budget, and a fresh failure goes first", () => {
 function networkWith(time: Time, result: object) {
   const dialled: number[] = [];
   const network: Network = {
-    ...{ clock: time, retries: new RetryQueue(time), random: () => 0.5, randomId: () => "" },
+    clock: time,
+    retries: new RetryQueue(time),
+    random: () => 0.5,
+    randomId: () => "",
     connect: ({ port }, done) => {
       dialled.push(port);
       return time.after(10, () => done(result as AuthenticatedSocket));
@@ -68,7 +71,10 @@ function networkWith(time: Time, result: object) {
 /** Peers at the ports from 1 on. */
 const peersOf = (count: number) =>
   Array.from({ length: count }, (_, at) => at + 1).map((port) => ({
-    ...{ peerId: `${port}`, tlsFingerprint: `${port}`, addresses: ["192.0.2.1"], port },
+    peerId: `${port}`,
+    tlsFingerprint: `${port}`,
+    addresses: ["192.0.2.1"],
+    port,
   }));
 
 /** Starts a reverse dialer for each peer. Returns the ports that get dialled. */
@@ -81,7 +87,9 @@ function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_
 
 /** The dials for each second, while something waits for a link to each of so many absent peers. */
 function dialsWhileWaiting(count: number, isBudgeted: boolean): number {
-  const [time, peers, seconds] = [new Time(), peersOf(count), 60];
+  const time = new Time();
+  const peers = peersOf(count);
+  const seconds = 60;
   const { network, dialled } = networkWith(time, { error: "no answer" });
   const links = new LinksByPeer({ network, worker: 0, memory: new MemoryBudget() });
   links.apply(new Map(peers.map((peer) => [peer.peerId, peer])));
@@ -104,7 +112,9 @@ test.each([
   ["do not answer", { error: "no answer" }],
   ["answer, but do not use the link", { kind: "reverse", fingerprint: "" }],
 ])("reverse dials to peers that %s keep to the budget", (_, result) => {
-  const [time, peers, seconds] = [new Time(), 200, 60];
+  const time = new Time();
+  const peers = 200;
+  const seconds = 60;
   const dialled = dialReverse(time, peers, result);
   time.run(seconds * 1000);
   expect(new Set(dialled).size).toBe(peers);

@@ -16,7 +16,8 @@ const SEEDS = Array.from({ length: Number(process.env.ARCTIC_TEST_SEEDS ?? 12) }
 /** Simulated time, so it says nothing about this machine. */
 function msToDownload(lines: Line[], bytes: number): number {
   const { time, open } = simulate(lines);
-  const [startedAt, { near }] = [time.nowMs(), open(0, bytes)];
+  const startedAt = time.nowMs();
+  const { near } = open(0, bytes);
   time.run(600_000, () => near?.outcome !== "open");
   expect([near?.outcome, near?.received]).toEqual(["ended", bytes]);
   return time.nowMs() - startedAt;
@@ -38,9 +39,11 @@ describe("over simulated lines", () => {
   test.each([[[0]], [[1]], [[0, 1]]])(
     "flows pause for less than half a second if directions %j of a line die",
     (dead) => {
-      const [first, second] = [line(50, 20), line(30, 60)];
+      const first = line(50, 20);
+      const second = line(30, 60);
       const { time, open } = simulate([first, second]);
-      const [down, up] = [open(0, 12 * MB), open(12 * MB, 0)];
+      const down = open(0, 12 * MB);
+      const up = open(12 * MB, 0);
       time.run(1000);
       first.dead = dead;
       time.run(60_000, () => down.near?.outcome !== "open" && up.far?.outcome !== "open");
@@ -64,7 +67,8 @@ describe("over simulated lines", () => {
     const flows = Array.from({ length: 40 }, () => {
       Object.assign(lines[random(lines.length)] ?? {}, { dead: [[], [], [0], [1], [0, 1]][random(5)] });
       time.run(random([100, 100, 1500, 1500, 15_000][random(5)] ?? 0));
-      const [up, down] = [random(2 ** random(21)), random(2 ** random(21))];
+      const up = random(2 ** random(21));
+      const down = random(2 ** random(21));
       const flow = open(up, down);
       if (flow.near) flow.near.isStalled = random(4) === 0;
       time.after(random(5000), () => flow.near?.resume());

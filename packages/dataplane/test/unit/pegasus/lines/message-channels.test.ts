@@ -22,7 +22,8 @@ function converse(line: Line, flows: number, options: Options = {}) {
 
 describe("message channels", () => {
   test.each([{}, { hidden: 1 }])("spare 40 flows most of each other's losses, with %j", (options) => {
-    const [shared, spread] = [converse(lossyLine(), 40, { version: 3 }), converse(lossyLine(), 40, options)];
+    const shared = converse(lossyLine(), 40, { version: 3 });
+    const spread = converse(lossyLine(), 40, options);
     expect([shared.links, spread.links]).toEqual([2, 10]);
     expect(spread.delayMs).toBeLessThan(shared.delayMs / 3);
   });
@@ -56,7 +57,8 @@ describe("message channels", () => {
   });
 
   test("pause for less than a second if the best of two lines dies", () => {
-    const [first, second] = [lossyLine(1, 20), lossyLine(2, 40)];
+    const first = lossyLine(1, 20);
+    const second = lossyLine(2, 40);
     const { time, talk } = simulate([first, second]);
     const talks = Array.from({ length: 24 }, () => talk(60));
     time.run(3000);

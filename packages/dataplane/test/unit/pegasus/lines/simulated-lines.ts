@@ -14,8 +14,11 @@ import { connectionPair, type Line, randomFrom, Time } from "./simulated-network
 const address = parseAddress("10.0.0.1") ?? { family: 4, value: 0n };
 const endpoint = { address, port: 1 };
 const REQUEST = {
-  ...{ serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV", transparent: false, byInterface: false },
-  ...{ source: endpoint, destination: endpoint },
+  serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV",
+  transparent: false,
+  byInterface: false,
+  source: endpoint,
+  destination: endpoint,
 };
 const PERIOD = 251;
 const PATTERN = Buffer.from(Array.from({ length: 256 * 1024 + PERIOD }, (_, at) => at % PERIOD));
@@ -24,7 +27,8 @@ const patternAt = (offset: number, length: number) => PATTERN.subarray(offset % 
 /** One end of a flow. It sends a pattern, and checks the one that it receives. */
 export function drive(flow: Flow, bytes: number, nowMs: () => number) {
   const end = { received: 0, unread: 0, isStalled: false, outcome: "open", longestPauseMs: 0, resume };
-  let [sent, receivedAt] = [0, Number.NaN];
+  let sent = 0;
+  let receivedAt = Number.NaN;
   function resume() {
     end.isStalled = false;
     const { unread } = end;
@@ -80,7 +84,8 @@ const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
   const { seed = 0, version = 5, memoryBytes, owner = 0, hidden, otherPeers = 0, isMetered = false } = options;
-  const [time, random] = [new Time(), randomFrom(seed + 0.5)];
+  const time = new Time();
+  const random = randomFrom(seed + 0.5);
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
   const wires = lines.map((line, at) => ({ line, name: `line ${at}`, addresses: [`10.0.${at}.1`], freeAt: [0, 0] }));
   const addressesOf = (host: number) => (host === owner ? wires.flatMap(({ addresses }) => addresses) : [FAR_ADDRESS]);
@@ -143,8 +148,13 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     });
   let entry = newEntry();
   const exit = new ServedLinks({
-    ...{ clock: time, worker: 0, workers: 1, memory: memories[1] },
-    ...{ hasFormerWorkers: () => false, isKnown: () => true, onReverse: () => {} },
+    clock: time,
+    worker: 0,
+    workers: 1,
+    memory: memories[1],
+    hasFormerWorkers: () => false,
+    isKnown: () => true,
+    onReverse: () => {},
     isMetered: () => isMetered,
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
     onAbort: ({ source }) => aborted.atExit.push(source.port),
@@ -155,7 +165,8 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   const dialers = [undefined, ...uplinksOf(1)].map(
     (uplink) =>
       new ReverseDialer(peerOf("entry", addressesOf(0)), {
-        ...{ network: networkOf(1), ...(uplink && { uplink }) },
+        network: networkOf(1),
+        ...(uplink && { uplink }),
         isDialledBy: () => (uplink ? !exit.lacksLine("entry", uplink.addresses) : exit.isDialledBy("entry")),
         stateOf: () => exit.stateOf("entry"),
         serve: (connection, used) => void exit.serve(connection, used),
@@ -206,7 +217,8 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     const result = { waitsMs: [] as number[], outcome: "open" };
     const sentAt: number[] = [];
     const handlers = {
-      ...{ accepted: () => {}, writable: () => {} },
+      accepted: () => {},
+      writable: () => {},
       reset: (code: string) => Object.assign(result, { outcome: code }),
     };
     const port = expected.push((far) => {

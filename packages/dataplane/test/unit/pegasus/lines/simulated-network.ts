@@ -68,7 +68,8 @@ export function connectionPair(wire: Wire) {
   const endAt = (from: 0 | 1) => {
     const other = () => ends[from === 0 ? 1 : 0];
     const queue: (() => void)[] = [];
-    let [arrivesAt, isOpen] = [0, true];
+    let arrivesAt = 0;
+    let isOpen = true;
     let receive: Receiver | undefined;
     let onClosed: LinkHandlers["onClosed"] | undefined;
     const deliver = (): void => {
@@ -92,10 +93,17 @@ export function connectionPair(wire: Wire) {
     };
     time.after(1000, () => keepAlive(0));
     const fingerprint = from === 0 ? "exit" : "entry";
-    const [localAddress, remoteAddress] = [wire.addresses[from], wire.addresses[1 - from]];
+    const localAddress = wire.addresses[from];
+    const remoteAddress = wire.addresses[1 - from];
     const link: PeerLink = {
-      ...{ fingerprint, localAddress, remoteAddress, isRelayed: false, segments: { sent: 0, resent: 0 } },
-      ...{ version: wire.version, roundTripMs: line.roundTripMs, writeBytes: 32 * 1024 },
+      fingerprint,
+      localAddress,
+      remoteAddress,
+      isRelayed: false,
+      segments: { sent: 0, resent: 0 },
+      version: wire.version,
+      roundTripMs: line.roundTripMs,
+      writeBytes: 32 * 1024,
       hasLostPackets: line.isLost !== undefined,
       write: (bytes, written = () => {}) => {
         if (!isOpen) return;
@@ -111,7 +119,9 @@ export function connectionPair(wire: Wire) {
       close,
     };
     const connection: AuthenticatedSocket = {
-      ...{ kind: wire.kind, fingerprint, where: String(remoteAddress) },
+      kind: wire.kind,
+      fingerprint,
+      where: String(remoteAddress),
       open: (handlers) => {
         onClosed = handlers.onClosed;
         // A preface is a write of its own, and writes arrive whole.

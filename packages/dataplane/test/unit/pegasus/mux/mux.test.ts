@@ -242,7 +242,8 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
 
   test("the bytes of several flows in one write at the end of the turn", async () => {
     const { mux, runUntil, untils } = await createEnd("dialler", version);
-    const [one, other] = [mux.open(request), mux.open(request)];
+    const one = mux.open(request);
+    const other = mux.open(request);
     await runUntil("next_turn");
     one.write(Buffer.from("one"));
     other.write(Buffer.from("other"));
@@ -386,7 +387,8 @@ describe.each(VERSIONS)("several channels of version %i", (version) => {
 
   test("keep the first one for small flows", () => {
     const { open, run, writes } = createPair({ version, channels: 2 });
-    const [bulk, small] = [open(), open()];
+    const bulk = open();
+    const small = open();
     bulk.exit.flow.accept();
     for (let turn = 0; turn < 10; turn++) {
       bulk.entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES));
