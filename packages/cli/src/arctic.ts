@@ -15,7 +15,7 @@ export async function arctic(argv: string[]): Promise<void> {
     }
   } catch (error) {
     const failure = failureFromError(error);
-    // The raw line is searched because it may be what oclif could not parse.
+    // Search the raw arguments, because oclif may have failed to parse them.
     const isJson = /(^| )(--json|-j|-o ?json|--output[ =]json)( |$)/i.test(argv.join(" "));
     say(isJson ? failureJson(failure) : failureText(failure));
     process.exitCode = failure.exitCode;
@@ -33,12 +33,12 @@ function failureFromError(error: unknown): Failure {
   });
 }
 
-/** oclif throws these for unknown flags and wrong values. */
+/** Returns true for the errors that oclif throws for unknown flags and invalid values. */
 function isParseError(error: Error): boolean {
   return "oclif" in error;
 }
 
-/** Removes the advice that oclif appends. Its errors have no field without it. */
+/** Removes the help hint that oclif appends. Its errors have no field with the bare message. */
 function parseErrorText(message: string): string {
   return lowerFirst(message.replace(/\nSee more help with --help$/, "").trim());
 }
@@ -47,12 +47,12 @@ function lowerFirst(text: string): string {
   return text.charAt(0).toLowerCase() + text.slice(1);
 }
 
-/** The text for stderr. */
+/** Formats a failure as text for stderr. */
 function failureText(failure: Failure): string {
   return failure.next === undefined ? `arctic: ${failure.text}` : `arctic: ${failure.text}\n  ${failure.next}`;
 }
 
-/** The JSON for stderr. */
+/** Formats a failure as JSON for stderr. */
 function failureJson(failure: Failure): string {
   const { text, code, next, details } = failure;
   return JSON.stringify({ error: text, code, next, details });

@@ -4,10 +4,12 @@ import { run as runOclif } from "@oclif/core/run";
 import manifest from "../package.json" with { type: "json" };
 import { assumeShell } from "./host/environment.ts";
 
-/** oclif finds the commands in `commands/`: beside this file in the sources, and beside the built program. */
+/**
+ * oclif finds the commands in `commands/`, which is next to this file in the source tree and next to the built program.
+ */
 const options = { root: import.meta.dirname, pjson: { ...manifest, name: "arctic" } } as unknown as Options;
 
-/** Runs the command that the words name. Throws what the command throws. */
+/** Runs the command that `argv` names, and propagates its errors. */
 export async function run(argv: string[]): Promise<void> {
   assumeShell();
   await runOclif(argv, options);

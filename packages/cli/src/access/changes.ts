@@ -1,4 +1,4 @@
-/** Changes of networks and rules that several commands make. */
+/** Changes to networks and rules that several commands share. */
 import {
   ApiError,
   type Client,
@@ -13,7 +13,7 @@ import { readName } from "@arctic/core/access";
 import { EXIT, Failure, valueFrom } from "../host/failure.ts";
 import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
 
-/** The network or rule of that name. */
+/** Returns the network, device or rule with this name. Throws a Failure if there is none. */
 export function pickNamed<T extends { readonly name: string }>(
   what: "network" | "device" | "rule",
   all: readonly T[],
@@ -30,12 +30,14 @@ export function pickNamed<T extends { readonly name: string }>(
   });
 }
 
-/** What `putNetwork` needs to leave the network as it is. */
+/** Returns the input for `putNetwork` that leaves the network unchanged. */
 export function inputOf({ cidr, as, peer_ids, groups, masquerade }: Network): NetworkInput {
   return { cidr, as, peer_ids, groups, masquerade };
 }
 
-/** As the client's `putRule`, but explains the refusal of an agent that does not know rules without the proxy. */
+/**
+ * Calls the client's `putRule`. Throws an explanatory Failure if the agent is too old for rules that bypass the proxy.
+ */
 export async function putRule(client: Client, name: string, rule: RuleInput): Promise<Rule> {
   try {
     return await client.putRule(name, rule);
@@ -61,8 +63,9 @@ interface SiteFlags {
 }
 
 /**
- * Names the LAN of a new peer, if the flags have one. It replaces the network of an earlier invitation that no host has used.
- * @param peerName absent if the peer has none yet
+ * Creates the network for a new peer's LAN, if the flags name a LAN. Replaces the network of an earlier invitation that
+ * no host has used.
+ * @param peerName absent if the peer has no name yet
  */
 export async function addSite(
   client: Client,

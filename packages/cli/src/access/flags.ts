@@ -7,20 +7,20 @@ import { usageFailure, valueFrom } from "../host/failure.ts";
 import { flagReadBy } from "../oclif/read-flags.ts";
 import { pickPeer } from "../session/pick.ts";
 
-/** A flag that may be repeated, and whose values may have commas between them. */
+/** A flag that can be repeated and accepts comma-separated values. */
 const listFlag = (helpValue: string, summary: string, more: { required?: boolean; dependsOn?: string[] } = {}) =>
   Flags.string({ helpValue, summary, multiple: true, multipleNonGreedy: true, ...more });
 
 export const nameFlag = flagReadBy(readName);
 export const cidrFlag = flagReadBy(readNetwork);
 
-/** It replaces the global flag `--peer`. */
+/** The flag that names a network's gateways. It overrides the global `--peer` flag. */
 export const gatewayFlag = (required: boolean) =>
   listFlag("PEER", "Name or id of its gateway. Several are used in this order, each while those before it are down.", {
     required,
   });
 
-/** @param dependsOn the flag that names the network, if it is optional */
+/** @param dependsOn the flag that names the network, for commands in which the network is optional */
 export const networkFlags = (...dependsOn: string[]) => ({
   group: listFlag("NAME", "Groups of the network, with commas between them. Rules can name a group.", { dependsOn }),
   as: cidrFlag({
@@ -36,7 +36,7 @@ export const networkFlags = (...dependsOn: string[]) => ({
   }),
 });
 
-/** For commands that add a peer together with its LAN. */
+/** Flags for commands that add a peer together with its LAN. */
 export const siteFlags = {
   network: cidrFlag({ helpValue: "CIDR", summary: "The LAN behind the host. It becomes a network of the cluster." }),
   "network-name": nameFlag({ helpValue: "NAME", summary: "Name of that network.", dependsOn: ["network"] }),
@@ -61,7 +61,7 @@ interface NetworkFlags {
   readonly masquerade?: boolean | undefined;
 }
 
-/** The fields that the flags set. `--group ""` sets an empty list. */
+/** Returns the network fields that the flags set. `--group ""` sets an empty list. */
 export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): Partial<NetworkInput> {
   const { peer, group, as, masquerade } = flags;
   const names = peer?.flatMap((text) => (peers.some(({ name }) => name === text) ? text : text.split(",")));
@@ -73,7 +73,10 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
   };
 }
 
-/** The fields that the flags set. `--ports all` sets `ports` to `undefined`, and `--proxy` does so with `proxy`. */
+/**
+ * Returns the rule fields that the flags set. `--ports all` sets `ports` to `undefined`, and `--proxy` sets `proxy` to
+ * `undefined`.
+ */
 export function ruleFieldsFrom(
   flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> & Pick<RuleInput, "proxy">,
 ): Partial<RuleInput> {
@@ -96,7 +99,7 @@ function listFrom(flag: string, texts: readonly string[], reader: Reader<string>
   return [...new Set(texts.flatMap((text) => valueFrom(flag, text, (given) => readList(String(given)))))];
 }
 
-/** Turns any text into the name of a network or a rule. */
+/** Converts any text to a valid network or rule name. */
 export function nameFrom(text: string): string {
   const plain = text
     .toLowerCase()
@@ -105,7 +108,7 @@ export function nameFrom(text: string): string {
   return (/[a-z]/.test(plain) && plain !== "all" ? plain : `net-${plain}`).slice(0, 60);
 }
 
-/** The name, with a number if it is taken. */
+/** Returns the name, with a numeric suffix if it is already taken. */
 export function freeName(name: string, taken: readonly { readonly name: string }[]): string {
   const names = new Set(taken.map((one) => one.name));
   let free = name;

@@ -1,4 +1,4 @@
-/** Says what a change of networks breaks, before it is made. */
+/** Warns about the access and the rules that a network change would break, before the change is made. */
 import { previewOf } from "@arctic/agent/client/portable";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";

@@ -28,7 +28,7 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
   );
 }
 
-/** Empty for a network whose host is still invited. */
+/** Describes the network's problems. Returns an empty string if its invited host has not joined yet. */
 export function problemText({ faults, problem, reason = "", overall_state, state }: Network): string {
   if (faults === undefined) return problem ?? reason;
   if (faults.length === 0 && overall_state === undefined && state === "inactive") return reason;
@@ -53,7 +53,7 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
   );
 }
 
-/** `10.1.0.0/24 behind paris, in the group branches`. */
+/** Describes a network, for example `10.1.0.0/24 behind paris, in the group branches`. */
 export function networkText(network: Network, peers: readonly Peer[]): string {
   const { cidr, as, groups, masquerade } = network;
   return [
@@ -63,7 +63,7 @@ export function networkText(network: Network, peers: readonly Peer[]): string {
   ].join(", ");
 }
 
-/** `branches → hq on tcp/443`. */
+/** Describes a rule, for example `branches → hq on tcp/443`. */
 export function ruleText({ from, to, ports, proxy }: Pick<Rule, "from" | "to" | "ports" | "proxy">): string {
   return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}${proxy === false ? ", without the proxy" : ""}`;
 }
@@ -72,13 +72,13 @@ export function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): str
   return peer_ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(",");
 }
 
-/** Says which of these rules cannot take effect, and why. */
+/** Warns about each rule that cannot take effect, and gives the reason. */
 export function warnOfProblems(rules: readonly Rule[]): void {
   for (const { name, problem } of rules)
     if (problem !== undefined) say(oneLine(`Warning: the rule ${name}: ${problem}`));
 }
 
-/** Names the peers on which a change of networks, rules or approvals has no effect. */
+/** Warns about peers that are too old to apply changes to networks, rules or approvals. */
 export async function warnOfOutdated(client: Client): Promise<void> {
   const peers = (await client.getAccess()).outdated_peers.map(({ name }) => name).join(", ");
   if (peers !== "") say(`Warning: ${CATALOG.peers_outdated.text({ peers })}`);

@@ -102,7 +102,10 @@ export default class BootstrapCommand extends ClusterCommand {
   }
 }
 
-/** Saves the new cluster. It becomes the current one, unless the host will join another cluster. */
+/**
+ * Saves the new cluster and makes it current, unless the host will join another cluster and a current cluster exists.
+ * Returns true if the new cluster is now current.
+ */
 function save(path: string, { cluster }: BootstrapResult, flags: BootstrapFlags): boolean {
   try {
     const config = readConfig(path);
@@ -127,7 +130,7 @@ function acceptedBy(flags: BootstrapFlags) {
   return flags["accept-key"] === undefined ? {} : { accept_key: flags["accept-key"] };
 }
 
-/** How the host joins another cluster. */
+/** Returns instructions for adding the host to another cluster. */
 function nextStep(flags: BootstrapFlags, url: string): string {
   const add = `arctic peers add ${url.replace(/^https:\/\//, "")}`;
   if (flags["accept-anybody"])

@@ -42,7 +42,7 @@ export default class Bugreport extends ClusterCommand {
 type Section = NonNullable<Report["texts"]>[number];
 
 async function sectionsFrom(member: Client): Promise<Section[]> {
-  // A peer with api_access internal answers only the first.
+  // A peer whose `api_access` is `internal` answers only the first request.
   const [{ texts = [], ...report }, status, metrics] = await Promise.all([
     member.getReport("texts"),
     member.getStatus().then((value) => JSON.stringify(value, null, 1), String),

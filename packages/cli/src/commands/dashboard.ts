@@ -30,7 +30,7 @@ export default class Dashboard extends ClusterCommand {
   }
 }
 
-/** Instructions for opening the link. */
+/** Returns instructions for opening the link. */
 function hintsFor(url: string, fingerprints: readonly string[]): string[] {
   const { host, port, isTls } = parseEndpoint(new URL(url).origin);
   const code = new URL(url).hash;

@@ -19,7 +19,7 @@ export default class Doctor extends ClusterCommand {
     const { flags } = await this.parse(Doctor);
     const { client } = await this.connect(flags);
     const { missing, ...cluster } = await readCluster(client);
-    // Only a peer before 0.4 has to check its host now.
+    // Only peers older than 0.4 need to run a host check now. Newer peers already publish their faults.
     const answers = await askMembers(client, cluster.peers, (member, { faults }) =>
       member.getReport(faults ? "state" : "host"),
     );

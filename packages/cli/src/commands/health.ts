@@ -15,7 +15,7 @@ import { table } from "../view/table.ts";
 interface Target {
   readonly context: string;
   readonly endpoint: string;
-  /** The same for all endpoints of one agent. */
+  /** Identifies the agent, which can have several endpoints. */
   readonly peerId?: string | undefined;
   /** `undefined` accepts any certificate, because no secret is sent. */
   readonly trust: Trust | undefined;
@@ -58,7 +58,10 @@ export default class Health extends ClusterCommand {
     process.exitCode = exitCodeOf(answers);
   }
 
-  /** Adds the hosts that have joined by ticket to the configuration. Returns none if the agent does not list them. */
+  /**
+   * Adds the hosts that have joined by ticket to the configuration, and returns them. Returns an empty list if the
+   * agent does not list its peers.
+   */
   async #joinedSince(flags: GlobalFlags, before: Config): Promise<Target[]> {
     const known = new Set(currentCluster(before)?.peers.map(({ peer_id }) => peer_id));
     try {
@@ -89,7 +92,7 @@ function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean
 
 function targetsOf(cluster: KnownCluster, flags: GlobalFlags): Target[] {
   return endpointsOf(cluster).flatMap((endpoint) => {
-    // Two sites may have the same LAN address. Only the certificate then tells which of them has answered.
+    // Two sites can have the same LAN address. In that case, pin the peer's certificate to tell which site answered.
     const peers = cluster.peers.filter(({ endpoints }) => endpoints.includes(endpoint));
     return peers.map(({ peer_id, tls_fingerprint }) => ({
       context: cluster.name ?? cluster.cluster_id,
@@ -100,7 +103,10 @@ function targetsOf(cluster: KnownCluster, flags: GlobalFlags): Target[] {
   });
 }
 
-/** A gateway also announces its LAN's address, which other sites do not reach. */
+/**
+ * Drops a peer's silent endpoints if another endpoint answered. A gateway also announces its LAN address, which other
+ * sites cannot reach.
+ */
 function withoutUnusedEndpoints(answersOfPeer: readonly Answer[]): readonly Answer[] {
   const answered = answersOfPeer.filter(({ status }) => status !== "no_answer");
   return answered.length === 0 ? answersOfPeer : answered;

@@ -92,7 +92,10 @@ function memberText({ peer_id, cluster_id }: ClusterIdentity, isKnown: boolean):
   return `This host is already a member of ${cluster_id} (${peer_id}). Nothing was changed. ${next}`;
 }
 
-/** Ids and signatures contain the time. Hosts without a battery clock start in 1970. */
+/**
+ * Throws a Failure if the clock is clearly wrong. Ids and signatures contain the time, and hosts without a
+ * battery-backed clock start in 1970.
+ */
 function checkClock(): void {
   const now = Date.now();
   if (now >= Date.UTC(2026, 0)) return;
@@ -101,7 +104,7 @@ function checkClock(): void {
   });
 }
 
-/** The key of the license root. If an interrupted run left a key file, this run uses it. */
+/** Returns the key of the license root. Reuses an existing key file, such as one left by an interrupted run. */
 function readOrCreateKey(path: string): RootKey {
   if (readPrivate(path, "the license key") !== undefined) return readRootKey(path);
   const key = createRootKey(createId("cust", nobleCrypto, Date.now()));
@@ -128,7 +131,10 @@ async function createCluster(local: LocalAgent, key: RootKey, name: string): Pro
   return { ...clusterFrom(reply, name, local.url), license_root: license_root.public_key };
 }
 
-/** The license and the peer stay. The clients of the old cluster lose access. */
+/**
+ * Replaces the peer's cluster with a new one. The license and the peer are kept, and the old cluster's credentials lose
+ * access.
+ */
 async function recreateCluster(
   { client, url }: LocalAgent,
   identity: ClusterIdentity,

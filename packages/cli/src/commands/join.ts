@@ -15,10 +15,12 @@ import { ticketFrom } from "../ticket/ticket.ts";
 import { countText } from "../view/format.ts";
 
 const CONNECT_LIMIT_MS = 20_000;
-/** A member behind NAT dials the newcomer within this time, or cannot reach it at all. */
+/** A member behind NAT either dials the new peer within this time or cannot reach it at all. */
 const DIALLED_WITHIN_MS = 6_000;
 const POLL_MS = 200;
-/** For each address of the inviting host. It may have some that only its own site can reach. */
+/**
+ * The timeout for each address of the inviting host. Some addresses may be reachable only from that host's own site.
+ */
 const ADDRESS_LIMIT_SECONDS = 8;
 
 export default class Join extends ClusterCommand {
@@ -27,7 +29,7 @@ export default class Join extends ClusterCommand {
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
     "is interrupted, run it again: within the hour, the ticket still works on this host.";
   static override examples = ["arctic join arctic1:7Qk… --name site-b", "arctic join - --name site-b < ticket"];
-  // A wrapped ticket can arrive as several words.
+  // A line-wrapped ticket can arrive as several arguments.
   static override strict = false;
   static override args = {
     ticket: Args.string({ required: true, ignoreStdin: true, description: "The ticket, or - to read it from stdin." }),
@@ -38,7 +40,7 @@ export default class Join extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, argv, flags } = await this.parse(Join);
-    // Others on this host can read the command line of a process.
+    // Hide the ticket, because other users on this host can read a process's command line.
     process.title = "arctic join";
     const ticket = ticketFrom(args.ticket === "-" ? readText("-", "the ticket") : argv.join(" "));
     const local = await openLocalAgent(flags);
@@ -73,7 +75,10 @@ function memberElsewhere(clusterId: string): Failure {
   );
 }
 
-/** The local agent's status once it is connected to every member that is up, or as it is after the time limit. */
+/**
+ * Waits until the local agent is connected to every member that is up, or until the timeout. Returns the agent's
+ * status.
+ */
 async function connectedStatus({ client }: LocalAgent): Promise<ClusterStatus> {
   const startedAt = performance.now();
   for (;;) {

@@ -20,7 +20,7 @@ export default class Login extends ClusterCommand {
     "Another operator prints the ticket with arctic credentials invite. This saves the client and the cluster's peers in your " +
     "configuration, and makes the cluster the current one. It needs neither root nor an agent on this machine.";
   static override examples = ["arctic login arctic-login1:7Qk…", "arctic login - < ticket"];
-  // A wrapped ticket can arrive as several words.
+  // A line-wrapped ticket can arrive as several arguments.
   static override strict = false;
   static override args = {
     ticket: Args.string({ required: true, ignoreStdin: true, description: "The ticket, or - to read it from stdin." }),
@@ -28,7 +28,7 @@ export default class Login extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, argv, flags } = await this.parse(Login);
-    // Others on this machine can read the command line of a process.
+    // Hide the ticket, because other users on this machine can read a process's command line.
     process.title = "arctic login";
     const ticket = loginTicketFrom(args.ticket === "-" ? readText("-", "the ticket") : argv.join(" "));
     const { secret, clusterId: cluster_id, tlsFingerprint: tls_fingerprint } = ticket;

@@ -51,7 +51,8 @@ export default class Rollback extends ClusterCommand {
     const { to } = flags;
     if (to !== undefined && args.change !== undefined) throw usageFailure("give either a change or --to, not both.");
     const { client } = await this.connect(flags);
-    // In this order, a change between the two reads makes its step fail.
+    // Read the configuration before the history. If something changes between the two reads, the step that undoes the
+    // change then fails.
     const present = await readConfiguration(client);
     const { peers } = present;
     const undone = await (to === undefined ? changesFrom(client, peers, args.change) : changesAfter(client, peers, to));
@@ -95,11 +96,11 @@ function headline({ id, at, by_name }: HistoryEntry, count: number): string {
   return `To undo the change ${id} by ${by_name} at ${at.replace(/\.\d+Z$/, "Z")}${later}:`;
 }
 
-/** What the operator asks to undo. */
+/** The changes that the operator asks to undo. */
 interface Undone {
   readonly history: History;
   readonly point: RollbackPoint;
-  /** The newest first. */
+  /** Ordered from newest to oldest. */
   readonly changes: readonly Change[];
   /** The id of the chosen entry or step. Absent with `--to`. */
   readonly target?: string;
@@ -116,7 +117,7 @@ async function requireNoGap(
   throw new Failure(EXIT.general, "HISTORY_GAP", oneLine(message), { next: oneLine(gap.remedy) });
 }
 
-/** The given change and all later ones, or else the latest one. */
+/** Finds the given change and all later changes. Without `text`, finds the latest change. */
 async function changesFrom(client: Client, peers: readonly Peer[], text: string | undefined): Promise<Undone> {
   const wanted = text?.trim().toLowerCase();
   const isMeant = ({ id, steps }: HistoryEntry) =>
@@ -128,7 +129,7 @@ async function changesFrom(client: Client, peers: readonly Peer[], text: string 
     const point = { at: (changes.at(-1) ?? entry).at, isLatest: wanted === undefined };
     return { history, point, changes, target: wanted ?? entry.id };
   };
-  // The steps of a command may go on in the next page.
+  // Read past the wanted entry, because a command's steps can continue on the next page.
   const history = await readHistory(client, (read) => entriesOf(read).slice(0, -1).some(isMeant));
   const undone = undoneIn(history);
   if (undone !== undefined) return undone;

@@ -12,7 +12,7 @@ import { type Column, oneLine, table } from "../view/table.ts";
 
 type Site = Overview["sites"][number];
 
-/** Of each list, so that all fit on one screen. */
+/** The number of rows shown per list, so that all lists fit on one screen. */
 const MAX_ROWS = 8;
 
 const REPAIR: Column<Site> = {
@@ -82,7 +82,7 @@ function overviewText(
     section<Overview["networks"][number]>(
       [
         { head: "network", cell: ({ name }) => name },
-        // No rule leads from this host into such a network.
+        // The state is unknown if no rule leads from this host to the network.
         { ...state, cell: (network) => (network.state === "unknown" ? "-" : network.state) },
         { head: "addresses", cell: ({ cidr }) => cidr },
         { head: "gateway", cell: ({ gateways }) => gateways.join(", ") },

@@ -6,7 +6,7 @@ import type { Named } from "../session/name-cache.ts";
 export type Commands = Readonly<Record<string, KnownCommand>>;
 type KnownCommand = Pick<Command.Cached, "args" | "flags" | "summary">;
 
-/** A word that can follow in the line, and its description. */
+/** A word that can come next on the command line, with its description. */
 export interface Candidate {
   readonly value: string;
   readonly description: string;
@@ -17,14 +17,14 @@ export type Completions =
   | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
   | { readonly type: "files" };
 
-/** The objects that a line can name. */
+/** The objects that a command line can name. */
 export interface KnownNames {
   readonly peers: readonly Named[];
   readonly services: readonly Named[];
   readonly clusters: readonly Named[];
 }
 
-/** Completes a line. `words` are the words after `arctic`. The last one is being typed and may be empty. */
+/** Completes a command line. `words` are the words after `arctic`. The last word is being typed and may be empty. */
 export function completionsFor(words: readonly string[], commands: Commands, names: KnownNames): Completions {
   const typed = words.at(-1) ?? "";
   const before = withPluralTopic(words.slice(0, -1));
@@ -51,7 +51,7 @@ export function completionsFor(words: readonly string[], commands: Commands, nam
   return valuesNamed(arg.name, typed, names);
 }
 
-/** The command that the line starts with, and the words after it. */
+/** Returns the command at the start of `words`, and the words that follow it. */
 function commandIn(words: readonly string[], commands: Commands) {
   for (let length = words.length; length > 0; length -= 1) {
     const command = commands[words.slice(0, length).join(":")];
@@ -60,7 +60,7 @@ function commandIn(words: readonly string[], commands: Commands) {
   return undefined;
 }
 
-/** The topics or verbs that can follow these words. */
+/** Returns the topics or verbs that can follow these words. */
 function nextWords(before: readonly string[], commands: Commands): Candidate[] {
   const summaries = new Map<string, string>();
   for (const [id, { summary = "" }] of Object.entries(commands)) {
@@ -95,7 +95,7 @@ function nameOfFlag(word: string, command: KnownCommand): string | undefined {
   return Object.entries(command.flags).find(([, { char }]) => char !== undefined && word === `-${char}`)?.[0];
 }
 
-/** The flags that the line does not have yet. */
+/** Returns the flags that are not on the command line yet. */
 function flagsOf(command: KnownCommand, given: readonly string[]): Candidate[] {
   return Object.entries(command.flags)
     .flatMap(([name, flag]) => {
@@ -117,7 +117,7 @@ function valuesOfFlag(
   return valuesNamed(name, typed, names);
 }
 
-/** The values of the argument or flag with this name. */
+/** Completes the value of the argument or flag with this name. */
 function valuesNamed(name: string, typed: string, names: KnownNames): Completions {
   switch (name) {
     case "peer":
@@ -138,7 +138,7 @@ function valuesNamed(name: string, typed: string, names: KnownNames): Completion
   }
 }
 
-/** Offers names first. Offers ids when the first letters match. */
+/** Returns the names. Adds the ids once the user has typed at least one character. */
 function namesAndIds(typed: string, all: readonly Named[]): Candidate[] {
   const byName = all.filter(({ name }) => name !== "").map(({ id, name }) => ({ value: name, description: id }));
   const byId = all.map(({ id, name }) => ({ value: id, description: name }));

@@ -7,15 +7,18 @@ import { readNames } from "../session/name-cache.ts";
 import { type Candidate, type Commands, type Completions, completionsFor, type KnownNames } from "./candidates.ts";
 
 /**
- * Answers the completion scripts: `__complete SHELL WORD…`, with the words after `arctic`. Writes one candidate a line,
- * with its description if the shell shows it. `:files` asks the shell to complete file names.
+ * Handles `__complete SHELL WORD…` for the completion scripts, where the words are those after `arctic`. Writes one
+ * candidate per line, with its description if the shell can show it. `:files` asks the shell to complete file names.
  */
 export async function complete([shell = "", ...words]: readonly string[]): Promise<void> {
   const completions = completionsFor(words, await loadCommands(), knownNames(words));
   process.stdout.write(completionsText(completions, shell));
 }
 
-/** The built program has a manifest of its commands beside it. The sources have none, so oclif loads every command. */
+/**
+ * Reads the commands from the manifest next to the built program. The source tree has no manifest, so there oclif loads
+ * every command.
+ */
 export async function loadCommands(): Promise<Commands> {
   const manifest = join(import.meta.dirname, "oclif.manifest.json");
   if (existsSync(manifest)) return JSON.parse(readFileSync(manifest, "utf8")).commands;
@@ -29,7 +32,7 @@ function completionsText(completions: Completions, shell: string): string {
   return completions.candidates.map((candidate) => `${lineOf(candidate, shell)}\n`).join("");
 }
 
-/** Names come from other hosts, so control characters are removed. */
+/** Formats a candidate for the shell. Removes control characters, because names come from other hosts. */
 function lineOf({ value, description }: Candidate, shell: string): string {
   const clean = (text: string) => text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]/gu, "");
   const word = clean(value);
@@ -43,7 +46,10 @@ function lineOf({ value, description }: Candidate, shell: string): string {
   }
 }
 
-/** Reads the configuration and the cache. A shell cannot show errors here, so there are no names if that fails. */
+/**
+ * Reads names from the configuration and the cache. Returns no names on failure, because a shell cannot show errors
+ * during completion.
+ */
 function knownNames(words: readonly string[]): KnownNames {
   try {
     const environment = environmentOf();

@@ -50,9 +50,9 @@ export interface ObservedAccess {
   readonly requiresApproval: boolean;
 }
 
-/** Creates or updates a network, a device or a rule. */
+/** A step that creates or updates a network, a device or a rule. */
 interface Put {
-  /** What the plan saw. Absent if there was nothing of that name. */
+  /** The ETag at planning time. Absent if no item had that name. */
   readonly etag: string | undefined;
   /** The fields that an update changes. */
   readonly differs: readonly string[];
@@ -63,7 +63,10 @@ export type AccessStep =
   | FailoverStep
   | (Put & { readonly type: "put_network"; readonly network: ComposeNetwork })
   | (Put & { readonly type: "put_rule"; readonly rule: ComposeRule })
-  /** `isKeyMoved`: an earlier step takes the key from another device, which revokes it. This step reinstates it. */
+  /**
+   * `isKeyMoved` is true if an earlier step takes the key from another device, which revokes the key. This step
+   * reinstates it.
+   */
   | (Put & { readonly type: "put_device"; readonly device: ComposeDevice; readonly isKeyMoved: boolean })
   | (Put & { readonly type: "put_defaults"; readonly defaults: DeviceSettings })
   | { readonly type: "put_range"; readonly cidr: string; readonly etag?: undefined }
@@ -78,24 +81,26 @@ export type AccessStep =
 
 const REASON_TO_DELETE = {
   pruned: "it is not in the file",
-  /** A later step creates the rule anew. */
+  /** A later step recreates the rule. */
   replaced: "it names a network that is not in the file",
   revoked: "in the file, one of its sides has only devices whose keys are revoked",
 };
 
 export interface AccessPlan extends AccessDifference {
   readonly steps: readonly AccessStep[];
-  /** Networks and rules that are not in the file and stay, such as `rule web`. */
+  /** Networks and rules that are kept although the file does not list them, such as `rule web`. */
   readonly unlisted: readonly string[];
-  /** What is left out because of revoked keys. */
+  /** The parts of the file that are skipped because of revoked keys. */
   readonly skipped: readonly Skipped[];
-  /** Present if a network of the file overlaps one that stays. */
+  /** Present if a network in the file overlaps a network that is kept. */
   readonly conflict?: string;
 }
 
 const NOTHING: ObservedAccess = { networks: [], rules: [], requiresApproval: false };
 
-/** Reads a cluster's networks and rules. Returns `undefined` if the agent is of 0.2, or if the client may not read them. */
+/**
+ * Reads a cluster's networks and rules. Returns `undefined` for a 0.2 agent, or if the credential may not read them.
+ */
 export async function observeAccess(client: Client): Promise<ObservedAccess | undefined> {
   try {
     const [networks, rules, status] = await Promise.all([client.allNetworks(), client.allRules(), client.getAccess()]);
@@ -119,8 +124,9 @@ export async function observeDevices(
 }
 
 /**
- * Deletions come first, so that no step overlaps what a later one removes. A file without any of these sections leaves them
- * alone, and one without `devices` leaves the devices.
+ * Plans the changes to networks, devices and rules. Deletions come first, so that nothing new overlaps something that a
+ * later step removes. A file without any access section changes none of them, and a file without `devices` does not
+ * change the devices.
  */
 export function planAccess(
   compose: Pick<
@@ -219,7 +225,7 @@ function isNeeded({ etag, differs }: Put): boolean {
   return etag === undefined || differs.length > 0;
 }
 
-/** @param narrow takes the devices that stay deleted out of a rule */
+/** @param narrow removes the devices that stay deleted from a rule */
 function planRules(
   listed: readonly ComposeRule[],
   present: readonly Rule[],
@@ -234,7 +240,7 @@ function planRules(
     const rule = narrow(given);
     if (rule !== given)
       skipped.push({ text: `${rule ? "part of the " : ""}rule ${name}`, reason: narrowedRuleText(given, rule) });
-    // The present rule may allow what the file takes away.
+    // If nothing remains of the rule, delete the existing rule, which may allow traffic that the file no longer allows.
     if (rule === undefined) return current ? [{ type: "delete_rule", name, etag: current.etag, why: "revoked" }] : [];
     const put = putOf("rule", current, rule);
     return isNeeded(put) ? [{ type: "put_rule", rule, ...put }] : [];
@@ -242,7 +248,7 @@ function planRules(
   return { steps, skipped };
 }
 
-/** A file without the section leaves the defaults alone. The section replaces all of them. */
+/** Plans the device defaults. The section replaces all defaults. A file without the section leaves them unchanged. */
 function planDefaults(wanted: DeviceSettings | undefined, present: DeviceDefaults | undefined): AccessStep[] {
   if (wanted === undefined) return [];
   const defaults = valueOfDefaults(wanted);
@@ -285,7 +291,7 @@ export function isAccessStep(step: { readonly type: string }): step is AccessSte
   return /^(put|delete)_(network|failover|device|range|defaults|rule)$/.test(step.type);
 }
 
-/** The network or rule that a step is about. */
+/** Returns a label for the item that a step changes, such as `rule web`. */
 export function subjectOf(step: AccessStep): string {
   if (step.type === "put_network") return `network ${step.network.name}`;
   if (step.type === "put_failover") return `failover ${step.name}`;

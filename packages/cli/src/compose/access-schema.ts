@@ -13,7 +13,7 @@ import type { Issue } from "../config/yaml-issue.ts";
 
 const name = readBy(readName, z.string());
 
-/** A list may also be one text with commas in it. */
+/** Accepts a list or a comma-separated string. */
 const listOr = <T>(list: z.ZodType<T>) =>
   z.preprocess((given) => (typeof given === "string" ? given.split(",").map((item) => item.trim()) : given), list);
 
@@ -46,7 +46,7 @@ export const networkSchema = z
   }));
 export type ComposeNetwork = z.infer<typeof networkSchema>;
 
-/** As {@link listOr}, with a word that stands for an empty list. */
+/** Like {@link listOr}, but also accepts a keyword that stands for an empty list. */
 const listOrWord = <T>(word: string, list: z.ZodType<T>) =>
   z.preprocess((given) => (typeof given === "string" && given.toLowerCase() === word ? [] : given), listOr(list));
 
@@ -70,7 +70,10 @@ export type ComposeDevice = z.infer<typeof deviceSchema>;
 
 export const failoverSchema = z.strictObject({ name, peers: peers.transform((list) => [...new Set(list)]) });
 
-/** The networks of devices. One without an address gets a stand-in from a reserved range (RFC 1112), which no network has. */
+/**
+ * Returns the networks of the devices. A device without an address gets a placeholder from a reserved range (RFC 1112)
+ * that no network uses.
+ */
 export function networksOfDevices(
   devices: readonly ComposeDevice[],
   idOf: (peer: string) => string | undefined,
@@ -89,24 +92,26 @@ export const ruleSchema = z.strictObject({
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
   ports: ruleInputSchema.shape.ports,
-  // An agent of 0.3 refuses the field, so the default is left out.
+  // Omit the default value, because a 0.3 agent rejects the field.
   proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;
 
 const ACCESS_SECTIONS = ["networks", "access", "failovers", "devices", "device_range", "device_defaults"] as const;
 
-/** A file without any of these sections leaves the cluster's networks and rules alone. */
+/**
+ * Returns true if the file has an access section. A file without one leaves the cluster's networks and rules unchanged.
+ */
 export function hasAccessSections(compose: Partial<Record<(typeof ACCESS_SECTIONS)[number], unknown>>): boolean {
   return ACCESS_SECTIONS.some((section) => compose[section] !== undefined);
 }
 
-/** The network with its gateways' ids. A peer that has no id yet keeps its name. */
+/** Returns the network with its gateways resolved to ids. A peer that has no id yet keeps its name. */
 export function networkOf({ peers, ...network }: ComposeNetwork, idOf: (peer: string) => string | undefined): Network {
   return { ...network, peer_ids: peers.map((peer) => (idOf(peer) ?? peer) as PeerId) };
 }
 
-/** Networks that overlap, and rules that name what the file does not have. */
+/** Finds overlapping networks, and rules that refer to something that the file does not define. */
 export function accessIssues(
   networks: readonly ComposeNetwork[] = [],
   rules: readonly ComposeRule[] = [],

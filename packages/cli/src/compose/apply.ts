@@ -24,13 +24,13 @@ export interface ApplyOptions {
 export interface Applied {
   readonly clusterId: string | undefined;
   readonly done: readonly Step[];
-  /** What was skipped for a revoked key, or with `isIgnoringUnreachable`. */
+  /** The items skipped because of a revoked key or `isIgnoringUnreachable`. */
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
 }
 
 const CONVERGE_TIMEOUT_MS = 60_000;
 
-/** Carries out the plan. If it is interrupted, the next run continues from there. A Failure says which steps were made. */
+/** Applies the plan. The next run resumes an interrupted plan. A thrown Failure lists the completed steps. */
 export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
   const runner = new PlanRunner(prepared, options);
   try {
@@ -77,7 +77,7 @@ class PlanRunner {
     const joins = steps.filter((step) => step.type === "bootstrap" || step.type === "add");
     const rest = steps.filter((step) => step.type !== "bootstrap" && step.type !== "add" && !closesApi(step));
     const { store } = this.#options.access;
-    // If this run is interrupted, the next one finds the cluster here.
+    // Save the cluster first, so that the next run finds it if this run is interrupted.
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
       store.save(this.#hub.cluster, "make_current");
     for (const step of joins) await this.#attempt(step);
@@ -85,7 +85,7 @@ class PlanRunner {
     for (const step of rest) await this.#attempt(step);
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#savePeers();
-    // An internal peer answers no further request, and the hub relays those for the others.
+    // Close the APIs last, and the hub's at the very end: an internal peer refuses requests, and the hub relays them.
     const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
     for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b))) await this.#attempt(step);
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed };
@@ -209,7 +209,7 @@ class PlanRunner {
     await client.reopen({ accept_key: this.#requireHub().publicKey });
   }
 
-  /** The peers that do not know all others yet. */
+  /** Lists the peers that do not know all other peers yet. */
   async #missingPeers(): Promise<string[]> {
     const members = await this.#requireHub().client.allPeers();
     const unknownAmong = (peers: readonly Peer[]) =>
@@ -222,7 +222,7 @@ class PlanRunner {
     return [...unknownAmong(members).map((text) => `${this.#requireHub().name}: ${text}`), ...missing];
   }
 
-  /** The peers whose services do not match the file yet. */
+  /** Lists the peers whose services, networks or rules do not match the file yet. */
   async #missingServices(): Promise<string[]> {
     const { compose, plan } = this.#prepared;
     if (compose.services.length === 0 && !plan.steps.some(isAccessStep) && !this.#options.isPruning) return [];
@@ -234,11 +234,11 @@ class PlanRunner {
     );
   }
 
-  /** Collects what each member in the file still lacks. Errors count too, because they can be temporary. */
+  /** Collects what each member in the file still lacks. Errors are included, because they can be temporary. */
   async #askAll(members: readonly Peer[], ask: (client: Client) => Promise<string[]>): Promise<string[]> {
     const missing = [...this.#idByName].map(async ([name, id]) => {
       const peer = members.find((candidate) => candidate.id === id);
-      // An internal peer takes relayed changes, but answers no questions.
+      // Skip internal peers, which accept relayed changes but do not answer queries.
       if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
       if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
       try {
@@ -251,7 +251,7 @@ class PlanRunner {
     return (await Promise.all(missing)).flat();
   }
 
-  /** The changes of networks and rules that a peer lacks. A peer of 0.2 is not waited for. */
+  /** Returns the changes to networks and rules that a peer still lacks. Returns none for a 0.2 peer. */
   async #accessLeft(client: Client): Promise<Step[]> {
     const made = new Set(this.done.filter(isAccessStep).map(subjectOf));
     const observed = made.size === 0 ? undefined : await observeAccess(client);
@@ -265,7 +265,7 @@ class PlanRunner {
     return steps.filter((step) => made.has(subjectOf(step)));
   }
 
-  /** The steps that a plan for these services would have. */
+  /** Returns the steps that are still needed to make these services match the file. */
   #stepsLeft(members: readonly Peer[], services: readonly Service[]): Step[] {
     const { compose } = this.#prepared;
     const peerByName = new Map(
@@ -319,8 +319,8 @@ class PlanRunner {
   }
 
   /**
-   * A client for a peer in the file. The hub relays the calls if the peer cannot be called directly.
-   * @param peer the hub's record of the peer. That of a new peer may have no fingerprint yet.
+   * Returns a client for a peer in the file. The hub relays the calls if the peer cannot be called directly.
+   * @param peer the hub's record of the peer. A new peer's record may have no fingerprint yet.
    */
   #clientFor(name: string, peer: Peer): Client {
     const hub = this.#requireHub();

@@ -3,13 +3,16 @@ import { EXIT, Failure } from "../host/failure.ts";
 import type { Observed, Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
-/** Services, networks and rules that are not in the file. */
+/** Returns a warning for each service, network and rule that is not in the file. */
 export function planWarnings(plan: Plan): string[] {
   const services = plan.unlisted.map(({ name, id }) => `service ${name} (${id})`);
   return [...services, ...plan.access.unlisted].map((what) => `the ${what} is not in the file`);
 }
 
-/** Warns of equal routes of one source peer to one target peer. Only the service with the older id is used. */
+/**
+ * Returns a warning for each duplicate route between the same source and target peers. Only the service with the older
+ * id is used.
+ */
 export function fileWarnings({ services }: Compose): string[] {
   const seen = new Map<string, string>();
   return services.flatMap(({ name, source_peer, target_peer, routes }) =>

@@ -1,10 +1,16 @@
-/** Turns the YAML of a compose file into plain data: aliases, merge keys and extension fields, as Docker Compose has them. */
+/**
+ * Converts a compose file's YAML to plain data. Handles aliases, merge keys and extension fields as Docker Compose
+ * does.
+ */
 
 import { foldedWord } from "@arctic/core/readers";
 import { isAlias, isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap } from "yaml";
 import { TOO_DEEP, TOO_MANY, YAML_LIMITS, YamlError, type YamlFile } from "../config/yaml-file.ts";
 
-/** Any other empty field is a mistake: without its `source_cidr`, a route would take more traffic than its author meant. */
+/**
+ * The fields that may be empty. Any other empty field is an error: for example, a route without its `source_cidr` would
+ * match more traffic than its author intended.
+ */
 const SECTIONS = new Set([
   "server",
   "features",
@@ -23,8 +29,8 @@ const SECTIONS = new Set([
 ]);
 
 /**
- * The document's value. Scalars are texts, because the readers decide what `1.000` or `no` means. Keys are folded. Fields
- * that are `null` or begin with `x-` are left out, and so are empty sections.
+ * Returns the document's value. Scalars remain strings, because the readers decide what `1.000` or `no` means. Keys are
+ * normalized with `foldedWord`. Omits fields that are `null` or begin with `x-`, and empty sections.
  * @throws YamlError
  */
 export function expand({ document, lines }: YamlFile): unknown {
@@ -74,7 +80,7 @@ export function expand({ document, lines }: YamlFile): unknown {
   return valueAt(document.contents, 0);
 }
 
-/** An alias stands for the last node with its anchor before it. */
+/** Maps each alias to the closest preceding node that has its anchor. */
 function aliasTargets(document: YamlFile["document"]): Map<Node, Node> {
   const nodeByAnchor = new Map<string, Node>();
   const targetByAlias = new Map<Node, Node>();

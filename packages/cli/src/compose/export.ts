@@ -10,8 +10,8 @@ import { escapeVariables } from "./variables.ts";
 export type ComposeValue = Record<string, unknown>;
 
 /**
- * The compose file of a running cluster. Throws a Failure if a compose file cannot describe the cluster.
- * @param leaveOut gets a phrase for each thing that the file cannot hold
+ * Builds the compose file for a running cluster. Throws a Failure if a compose file cannot describe the cluster.
+ * @param leaveOut called with a description of each item that the file cannot hold
  */
 export function composeFrom(
   peers: readonly Peer[],
@@ -64,10 +64,13 @@ export function composeFrom(
   return JSON.parse(JSON.stringify(value), (_, text) => (typeof text === "string" ? escapeVariables(text) : text));
 }
 
-/** Of two networks or devices that conflict, the one with the later date gives way. */
+/** A date later than any real change. If two networks or devices conflict, the one with the later date loses. */
 const LAST = "9999-12-31T00:00:00.000Z";
 
-/** Leaves out gateways that are no members, and networks and parts of rules that are not in force. */
+/**
+ * Exports the access sections. Omits gateways that are not members, and networks and parts of rules that are not in
+ * force.
+ */
 function accessValue(
   observed: Omit<ObservedAccess, "requiresApproval"> | undefined,
   names: ReadonlyMap<string, string>,
@@ -81,7 +84,7 @@ function accessValue(
   const access = accessOf(
     all.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
     [],
-    // The file keeps an expired device and its rules, unless something in force has taken its name or its addresses.
+    // Export an expired device and its rules, unless an active network or device has taken its name or addresses.
     usable.map((device) => (device.is_expired ? { ...device, is_expired: false, changed_at: LAST } : device)),
   );
   const devices = usable.flatMap(
@@ -193,7 +196,7 @@ function serviceValue(service: Service, source: string, target: string): Compose
   };
 }
 
-/** The peer with the latest claim to the role. */
+/** Returns the peer with the latest claim to the role. */
 function entryOf(peers: readonly Peer[], role: "server" | "fallback"): Peer | undefined {
   return peers
     .filter((peer) => peer.entry?.role === role)

@@ -6,12 +6,12 @@ import { expand } from "./expand.ts";
 import type { ComposeValue } from "./export.ts";
 import { asComposeFile } from "./read.ts";
 
-/** Formats a compose file: fixed order of fields, two spaces. Comments and values stay. */
+/** Formats a compose file with a fixed field order and two-space indentation. Preserves comments and values. */
 export function formatCompose(text: string, path: string): string {
   if (text.includes("\ufffd"))
     throw configFailure(`${path} is not UTF-8, so formatting would lose characters.`, "Save it as UTF-8.");
   const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
-  // It finds repeated fields, and aliases without an anchor.
+  // Expand the file only to detect duplicate fields and aliases without an anchor.
   asComposeFile(path, () => expand(file));
   return canonicalText(file.document);
 }
@@ -81,14 +81,17 @@ function canonicalText(document: Document): string {
   sortFields(document.contents);
   if (isMap(document.contents)) {
     document.contents.items.forEach((pair, index) => {
-      // One empty line before each top-level list.
+      // Put an empty line before each top-level list or mapping.
       if (isCollection(pair.value) && index > 0 && isScalar(pair.key)) pair.key.spaceBefore = true;
     });
   }
   return document.toString({ indent: 2, lineWidth: 0, flowCollectionPadding: true });
 }
 
-/** Returns whether the node has an anchor in it. Such a mapping keeps its order, because an alias must follow its anchor. */
+/**
+ * Sorts the fields recursively, and returns true if the node contains an anchor. A mapping that contains an anchor
+ * keeps its order, because an alias must follow its anchor.
+ */
 function sortFields(node: unknown): boolean {
   const children = isSeq(node) ? node.items : isMap(node) ? node.items.flatMap(({ key, value }) => [key, value]) : [];
   const hasAnchorBelow = children.map(sortFields).includes(true);

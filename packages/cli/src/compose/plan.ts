@@ -39,7 +39,7 @@ export type Step =
       readonly type: "update_service";
       readonly service: ComposeService;
       readonly id: Service["id"];
-      /** The service as the plan saw it. */
+      /** The service's state at planning time. */
       readonly current: Service;
       readonly differs: readonly string[];
       readonly isGranting: boolean;
@@ -48,7 +48,10 @@ export type Step =
       readonly type: "delete_service";
       readonly name: string;
       readonly id: Service["id"];
-      /** `moved`: it is created again on another source peer. `repeated`: its source peer has another one of that name. */
+      /**
+       * `moved`: the service is recreated on another source peer. `repeated`: its source peer has another service with
+       * the same name.
+       */
       readonly why: "moved" | "pruned" | "repeated";
     };
 
@@ -58,11 +61,11 @@ export interface Plan {
   readonly unreachable: readonly { readonly peer: string; readonly reason: string }[];
   /** Services that are not in the file. They stay unless pruned. */
   readonly unlisted: readonly { readonly name: string; readonly id: Service["id"] }[];
-  /** What the steps do to the access between networks. */
+  /** How the steps change the access between networks. */
   readonly access: Omit<AccessPlan, "steps">;
 }
 
-/** The steps that make the cluster match the file, in order. */
+/** Plans the ordered steps that make the cluster match the file. */
 export function composePlan(compose: Compose, observed: Observed, { isPruning = false } = {}): Plan {
   const stateOf = (peer: string): ObservedPeer => observed.peerByName.get(peer) ?? { type: "not_bootstrapped" };
   const hasCluster = compose.peers.some(({ name }) => stateOf(name).type === "member");
@@ -112,7 +115,7 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
       ...accessSteps.filter(isPossible),
       ...services,
       ...(isPruning ? pruned : []),
-      // A peer with api_access internal refuses further requests from here, so this comes last.
+      // These steps come last, because a peer whose `api_access` is `internal` refuses further requests from the CLI.
       ...peerUpdates.filter(closesApi),
     ],
     unreachable,
@@ -153,7 +156,7 @@ export function serviceChange(
     target_peer_id: target,
     desired_ipv4_cidr: service.interface?.ipv4 ?? null,
     desired_ipv6_cidr: service.interface?.ipv6 ?? null,
-    // A source peer of 0.2 refuses this field, even as null.
+    // A 0.2 source peer rejects this field, even if it is null.
     interface_parent: service.interface?.parent ?? (current?.interface_parent === undefined ? undefined : null),
   };
 }
@@ -199,7 +202,10 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   return differs.length === 0 ? [] : [{ type: "update_peer", peer: wanted.name, change, differs, isGranting }];
 }
 
-/** `undefined` if the file has no `server` section. The roles then stay as they are. */
+/**
+ * Returns the peer's primary role, or `undefined` if the file names no server or fallback. The roles then stay
+ * unchanged.
+ */
 function primaryRole(compose: Compose, peer: string): "server" | "fallback" | "none" | undefined {
   const { server } = compose;
   if (server?.peer === undefined && server?.fallback_peer === undefined) return undefined;
@@ -207,7 +213,10 @@ function primaryRole(compose: Compose, peer: string): "server" | "fallback" | "n
   return server.fallback_peer === peer ? "fallback" : "none";
 }
 
-/** With `features.stun`, the server and its fallback relay for peers behind NAT. `undefined` leaves a peer as it is. */
+/**
+ * Returns whether the peer should be a relay, or `undefined` to leave it unchanged. With `features.stun`, the server
+ * and its fallback relay for peers behind NAT.
+ */
 function relayRole({ server }: Compose, peer: string): boolean | undefined {
   return server?.peer === peer || server?.fallback_peer === peer ? server.features?.stun : undefined;
 }
@@ -226,7 +235,7 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
     return [...moved, { type: "create_service", service }];
   }
   const differs = serviceDifferences(service, current, targetId, observed);
-  // A copy would keep carrying the networks that the file no longer has.
+  // Delete duplicates, which would keep carrying networks that the file no longer lists.
   const steps = observed.services
     .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
     .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
@@ -261,7 +270,10 @@ function idOf(peer: ObservedPeer | undefined): string | undefined {
   }
 }
 
-/** Services that are not in the file, and those of another peer with a name that is. */
+/**
+ * Returns the services that are not in the file, including those that share a listed service's name but have another
+ * source peer.
+ */
 function unlistedServices(compose: Compose, observed: Observed): Service[] {
   const listed = new Map(compose.services.map((service) => [service.name, service]));
   return observed.services.filter((candidate) => {
@@ -272,7 +284,7 @@ function unlistedServices(compose: Compose, observed: Observed): Service[] {
   });
 }
 
-/** The fields that differ, as text. */
+/** Describes each field that differs. */
 function serviceDifferences(
   service: ComposeService,
   current: Service,
@@ -296,13 +308,13 @@ function serviceDifferences(
   return pairs.filter(([, a, b]) => a !== b).map(([field, a, b]) => `${field}: ${a} → ${b}`);
 }
 
-/** The name of the peer in the file, or else its id. */
+/** Returns the peer's name in the file, or else its id. */
 function nameOf(peerId: string, observed: Observed): string {
   const found = [...observed.peerByName].find(([, peer]) => idOf(peer) === peerId);
   return found?.[0] ?? peerId;
 }
 
-/** Sorted, because the order of routes has no meaning. */
+/** Formats routes for comparison. They are sorted, because their order has no meaning. */
 function routesText(routes: readonly RouteInput[]): string {
   const texts = routes.map(({ source_cidr = "any", dest_cidr = "any", priority, weight }) =>
     [

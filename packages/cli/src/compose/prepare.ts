@@ -85,14 +85,18 @@ export interface Access {
 async function probePeers(compose: Compose, access: Access): Promise<Map<string, Probe>> {
   const known = new Set(access.store.clusters().flatMap(endpointsOf));
   const probes = compose.peers.map(async ({ name, address }): Promise<[string, Probe]> => {
-    // The other members can speak for one whose agent hangs. A new host has to answer itself.
+    // Use a short timeout for a known member: if its agent hangs, other members can report on it. A new host must
+    // answer itself.
     const isReplaceable = known.has(address) && compose.peers.length > 1;
     return [name, await probe(address, isReplaceable ? access.acceptTimeoutMs : access.timeoutMs, access)];
   });
   return new Map(await Promise.all(probes));
 }
 
-/** The peers that we have credentials for, those of the current cluster first. Empty if no host is bootstrapped yet. */
+/**
+ * Returns the peers for which credentials exist, starting with the current cluster's peers. Empty if no host is
+ * bootstrapped yet.
+ */
 function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub[] {
   const peers = hubCandidates(compose).flatMap((name) => {
     const seen = probes.get(name);
@@ -147,8 +151,8 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
 }
 
 /**
- * Throws a Failure if a new host would get the name of a member. Whoever answers at an address could take that member's
- * place, so only an operator can say that it was reinstalled.
+ * Throws a Failure if a new host would get the name of a member. Any host that answers at the address could take that
+ * member's place, so only an operator can confirm that the member was reinstalled.
  */
 function requireNoneReinstalled(compose: Compose, peerByName: Observed["peerByName"], members: readonly Peer[]): void {
   const listed = new Set([...peerByName.values()].flatMap((one) => (one.type === "member" ? one.peer.id : [])));
@@ -227,7 +231,7 @@ function noCredentials(names: readonly string[]): Failure {
   );
 }
 
-/** The credentials and settings with which a compose command calls the cluster. */
+/** Returns the credentials and settings that a compose command uses to call the cluster. */
 export function accessFrom(
   flags: SessionFlags,
   options: { readonly isConfigSaved: boolean; readonly credentialsPath: string | undefined },

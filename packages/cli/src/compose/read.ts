@@ -15,7 +15,7 @@ export function readComposeText(path: string): string {
   return readText(path, "the compose file", configFailure);
 }
 
-/** Throws a Failure that lists the mistakes of the file with their lines and columns. */
+/** Parses and validates a compose file. Throws a Failure that lists the errors with their lines and columns. */
 export function parseCompose(text: string, path: string, variables: Variables = {}): Compose {
   const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
   const { document, lines } = file;
@@ -31,8 +31,8 @@ export function parseCompose(text: string, path: string, variables: Variables = 
 }
 
 /**
- * The sections that the file names but leaves empty, and from which `--prune` therefore deletes nothing. Their author may
- * have removed the last entry, and expect it to be deleted.
+ * Returns the sections that are present but empty. `--prune` deletes nothing from them, although their author may have
+ * removed the last entry and expect it to be deleted.
  */
 export function unprunedSections(text: string, compose: Compose): string[] {
   const { contents } = parseYaml(text, "failsafe").document;
@@ -43,7 +43,7 @@ export function unprunedSections(text: string, compose: Compose): string[] {
   return sections.filter((section) => named.includes(section) && compose[section] === undefined);
 }
 
-/** Turns a YamlError of `read` into a Failure. */
+/** Calls `read`, and converts a YamlError to a Failure. */
 export function asComposeFile<T>(path: string, read: () => T): T {
   try {
     return read();

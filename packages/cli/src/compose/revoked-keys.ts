@@ -1,4 +1,4 @@
-/** Takes revoked keys out of a compose file, so that the rest of an old file still applies. Pure. */
+/** Removes revoked keys from a compose file, so that the rest of an old file still applies. Pure. */
 import type { Device, RevokedKey } from "@arctic/agent/client";
 import { revocationText, skippedDeviceText } from "@arctic/agent/client/portable";
 import type { ComposeDevice } from "./access-schema.ts";
@@ -10,7 +10,7 @@ export interface Skipped {
 }
 
 interface AllowedDevices {
-  /** A device that has a new key in the cluster has that key here. */
+  /** The devices to apply. A device that was re-keyed in the cluster keeps its new key. */
   readonly devices: readonly ComposeDevice[];
   /** The devices that stay deleted. */
   readonly absent: readonly ComposeDevice[];

@@ -20,7 +20,7 @@ import {
   ruleSchema,
 } from "./access-schema.ts";
 
-// Fields that become part of a request have the API's own schemas, so a valid file makes valid requests.
+// Fields that become part of a request use the API's own schemas, so a valid file produces valid requests.
 const api = createServiceSchema.shape;
 const name = api.name.unwrap().refine((text) => !/\p{Surrogate}/u.test(text), "has half of a character");
 const address = readBy(hostPortReader(8080), z.string());
@@ -71,7 +71,7 @@ const peerSchema = z.strictObject({
   name,
   description: updatePeerSchema.shape.description,
   address,
-  /** What the peer announces, if that is more than `address`. */
+  /** The addresses that the peer announces, if they differ from `address` alone. */
   addresses: z.array(address).min(1).max(16).optional(),
   api_access: updatePeerSchema.shape.api_access,
   dashboard: yesOrNo.optional(),
@@ -136,7 +136,7 @@ export function serviceFields(service: ComposeService) {
   };
 }
 
-/** Spells each reference to a peer as the list of peers does. */
+/** Normalizes each reference to a peer to the spelling in the `peers` list. */
 function withPeersAsListed(compose: Compose): Compose {
   const known = new Map(compose.peers.map(({ name }) => [name, name]));
   const listed = (name: string): string => {
@@ -212,7 +212,7 @@ function referenceIssues(compose: Compose): Issue[] {
   ];
 }
 
-/** The limits of records. */
+/** Checks the number and the size of the services against the record limits. */
 function limitIssues({ services }: Compose): Issue[] {
   const countByPeer = new Map<string, number>();
   return services.flatMap((service, index) => {
@@ -226,7 +226,7 @@ function limitIssues({ services }: Compose): Issue[] {
   });
 }
 
-/** Indexes of values that occur earlier in the list. */
+/** Returns the indexes of values that also occur earlier in the list. */
 function repeated(values: readonly string[]): number[] {
   const firstAt = new Map(values.map((value, index) => [value, index] as const).reverse());
   return values.flatMap((value, index) => (firstAt.get(value) === index ? [] : [index]));

@@ -2,7 +2,7 @@ import { type StepDetails, withGrantMark } from "@arctic/agent/client/portable";
 import { accessStepText, isAccessStep } from "./access-plan.ts";
 import type { Plan, Step } from "./plan.ts";
 
-/** One line for a step. */
+/** Describes a step in one line. */
 export function stepText(step: Step): string {
   switch (step.type) {
     case "bootstrap":
@@ -34,7 +34,7 @@ const REASON_TO_DELETE = {
 
 const ALWAYS_GRANTING: readonly Step["type"][] = ["add", "create_service", "approve_service"];
 
-/** A step for JSON and YAML output. */
+/** Converts a step for JSON and YAML output. */
 export function stepValue(step: Step): StepDetails & Pick<Step, "type"> {
   return {
     type: step.type,
@@ -44,7 +44,10 @@ export function stepValue(step: Step): StepDetails & Pick<Step, "type"> {
   };
 }
 
-/** The text of a peer or a service lists its changed fields already. */
+/**
+ * Formats a step of the plan. Only access steps get their changed fields appended: peer and service steps already list
+ * them.
+ */
 function planLine(step: Step): string {
   const { text, changes, grants_access } = stepValue(step);
   const fields = isAccessStep(step) && changes.length > 0 ? ` (${changes.join(", ")})` : "";
@@ -79,12 +82,12 @@ function accessLines(verb: string, all: readonly string[]): string[] {
   return texts.map((text) => `     ${verb.padEnd(6)} ${text}`);
 }
 
-/** Whether the cluster has nothing more and nothing less than the file asks for. Services that are not in the file do not count. */
+/** Returns true if the cluster matches the file exactly. Services that are not in the file are ignored. */
 export function isEqual({ steps, access }: Plan): boolean {
   return steps.length === 0 && access.unlisted.length === 0 && access.skipped.length === 0;
 }
 
-/** The plan for JSON and YAML output. */
+/** Converts the plan for JSON and YAML output. */
 export function planValue(plan: Plan) {
   return {
     equal: isEqual(plan) && plan.unreachable.length === 0,

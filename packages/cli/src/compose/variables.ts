@@ -45,7 +45,7 @@ export function readEnvFile(path: string): Variables {
     lines.flatMap((line, index) => {
       if (/^\s*(#|$)/.test(line)) return [];
       const [, name, value = ""] = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=(.*)$/.exec(line) ?? [];
-      // The line may have a secret, so it is not in the message.
+      // The message omits the line, because it may contain a secret.
       if (name === undefined) throw usageFailure(`${path}:${index + 1}: is not NAME=value.`);
       return [[name, unquoted(value.trim())]];
     }),

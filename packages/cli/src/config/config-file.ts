@@ -12,7 +12,7 @@ export function configPathOf(flags: { readonly config?: string | undefined }): s
   return flags.config ?? environmentOf().configPath;
 }
 
-/** A command reads the file several times. */
+/** Caches the last parse, because a command reads the file several times. */
 let parsed: { readonly text: string; readonly config: Config } | undefined;
 
 /** Reads the configuration. An absent file is an empty configuration. Throws a Failure if other users can open the file. */
@@ -23,7 +23,7 @@ export function readConfig(path: string): Config {
   return parsed.config;
 }
 
-/** Replaces the whole file in one step, with mode 0600. A path that ends with `.json` gets JSON. */
+/** Replaces the file atomically, with mode 0600. Writes JSON if the path ends with `.json`. */
 export function writeConfig(path: string, config: Config): void {
   const text = path.endsWith(".json") ? `${JSON.stringify(config, null, 2)}\n` : stringify(config, { lineWidth: 0 });
   replacePrivate(path, text, "the configuration file");
@@ -37,7 +37,7 @@ export function requireWritable(path: string): void {
 export function parseConfig(text: string, path: string): Config {
   const { document, lines, value } = yamlIn(text, path);
   const checked = configSchema.safeParse(value, { error: predicateOf });
-  // Not the parsed data, which has the fields in another order.
+  // Return the original value, because the parsed data has its fields in a different order.
   if (checked.success)
     return {
       ...value,
@@ -56,7 +56,7 @@ function yamlIn(text: string, path: string) {
   } catch (error) {
     if (error instanceof ReferenceError) throw malformed(path, "an alias has no anchor, or repeats too much");
     if (!(error instanceof YamlError)) throw error;
-    // Not the parser's message, which quotes the file and its secrets.
+    // Avoid the parser's own message, which quotes the file and so can reveal secrets.
     throw malformed(`${path}:${error.position.line}:${error.position.col}`, error.message);
   }
 }

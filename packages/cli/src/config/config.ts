@@ -11,27 +11,27 @@ export interface KnownPeer {
   readonly public_key?: string;
 }
 
-/** The client of a cluster. Its key is derived from the secret. */
+/** A credential for a cluster. Its key is derived from the secret. */
 export interface KnownClient {
   readonly client_id: string;
   readonly client_secret: string;
 }
 
-/** A cluster in the configuration, with its client. */
+/** A cluster in the configuration, with its credential. */
 export interface KnownCluster extends KnownClient {
   readonly cluster_id: string;
   readonly customer_id: string;
   readonly name?: string;
-  /** The public key of the root that signs its licenses, if this command made it. */
+  /** The public key of the root that signs the cluster's licenses, if the CLI created that root. */
   readonly license_root?: string;
-  /** The peer whose endpoints are tried first: a peer_ id of `peers`. */
+  /** The id of the peer in `peers` whose endpoints are tried first. */
   readonly default_peer?: string;
   readonly peers: readonly KnownPeer[];
 }
 
 export interface Preferences {
   readonly output_format?: "table" | "json" | "yaml" | undefined;
-  /** Seconds for each request. */
+  /** The timeout for each request, in seconds. */
   readonly timeout?: number | undefined;
   /** Seconds until the names for completion are fetched again. */
   readonly cache_ttl?: number | undefined;
@@ -42,7 +42,7 @@ export interface Preferences {
 export interface Config {
   readonly current_cluster?: string;
   readonly clusters: Readonly<Record<string, KnownCluster>>;
-  /** An unused operator key. It becomes the client of a cluster when a license with it is installed. */
+  /** An unused operator key. It becomes a cluster's credential when a license that names it is installed. */
   readonly license_operator?: KnownClient;
   readonly preferences: Preferences;
 }
@@ -52,7 +52,7 @@ export const EMPTY_CONFIG: Config = { clusters: {}, preferences: {} };
 export const DEFAULT_TIMEOUT_SECONDS = 30;
 export const DEFAULT_CACHE_TTL_SECONDS = 3600;
 
-/** Adds the cluster, or replaces the one with its id. */
+/** Adds the cluster, or replaces the cluster with the same id. */
 export function withCluster(config: Config, cluster: KnownCluster, current: "make_current" | "leave_current"): Config {
   return {
     ...config,
@@ -75,7 +75,7 @@ export function withPeers(cluster: KnownCluster, peers: readonly KnownPeer[]): K
     ...cluster,
     peers: peers.map((peer) => {
       const old = known.get(peer.peer_id);
-      // An endpoint that worked before is tried before the announced ones.
+      // Try endpoints that worked before ahead of the announced endpoints.
       const endpoints = [...new Set([...(old?.endpoints ?? []), ...peer.endpoints])].slice(0, 16);
       return { ...old, ...peer, endpoints };
     }),
@@ -114,14 +114,14 @@ export function withoutPeer(cluster: KnownCluster, peerId: string): KnownCluster
   };
 }
 
-/** All endpoints of the cluster, those of the default peer first. */
+/** Returns all endpoints of the cluster, starting with the default peer's. */
 export function endpointsOf(cluster: KnownCluster): string[] {
   const first = cluster.peers.filter((peer) => peer.peer_id === cluster.default_peer);
   const rest = cluster.peers.filter((peer) => peer.peer_id !== cluster.default_peer);
   return [...new Set([...first, ...rest].flatMap((peer) => peer.endpoints))];
 }
 
-/** The cluster that has a peer with this endpoint. If there are several, the last one. */
+/** Returns the cluster that has a peer with this endpoint. If several clusters match, the last one wins. */
 export function clusterAt(config: Config, endpoint: string): { cluster: KnownCluster; peer: KnownPeer } | undefined {
   const wanted = hostPortOf(endpoint);
   return Object.values(config.clusters)
@@ -129,7 +129,7 @@ export function clusterAt(config: Config, endpoint: string): { cluster: KnownClu
     .findLast(({ peer }) => peer.endpoints.some((known) => hostPortOf(known) === wanted));
 }
 
-/** The endpoint without `https://` and final slash. */
+/** Returns the endpoint in lower case, without `https://` or a trailing slash. */
 function hostPortOf(endpoint: string): string {
   return endpoint
     .replace(/^https:\/\//, "")

@@ -2,8 +2,8 @@ import { type Config, type KnownCluster, type KnownPeer, withCluster, withMember
 import { readConfig, requireWritable, writeConfig } from "./config-file.ts";
 
 /**
- * Stores the clusters that `compose apply` creates, and finds those of earlier runs. All files have the format of the
- * configuration, so `--config FILE` accepts a file from `--credentials-file`.
+ * Stores the clusters that `compose apply` creates, and finds the clusters of earlier runs. All files use the
+ * configuration format, so `--config FILE` accepts a file from `--credentials-file`.
  */
 export class CredentialStore {
   /** False if there is no file to save a secret in. */
@@ -27,7 +27,7 @@ export class CredentialStore {
     return this.#readable.flatMap((path) => currentFirst(readConfig(path)));
   }
 
-  /** Returns when the cluster is on disk. */
+  /** Saves the cluster, and returns once it is on disk. */
   save(cluster: KnownCluster, current: "make_current" | "leave_current"): void {
     this.#update((config) => withCluster(config, cluster, current));
   }

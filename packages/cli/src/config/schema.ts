@@ -28,7 +28,10 @@ const cluster = client.extend({
   peers: z.array(peer),
 });
 
-/** Not the API's `readBy`: every command reads the configuration, and loading the client would slow down the others. */
+/**
+ * A schema for a preference. It avoids the API's `readBy`: every command reads the configuration, and loading the API
+ * client would slow down the commands that do not need it.
+ */
 const preference = <T>(reader: Reader<T>) =>
   z
     .unknown()

@@ -1,4 +1,7 @@
-/** Reads the YAML that people write: compose files and the configuration. Its limits keep every wrong file quick. */
+/**
+ * Reads hand-written YAML: compose files and the configuration. Limits on size and depth make malformed files fail
+ * quickly.
+ */
 
 import { withPlainSpaces } from "@arctic/core/readers";
 import { Composer, type CST, type Document, Lexer, LineCounter, Parser } from "yaml";
@@ -6,7 +9,7 @@ import type { Position } from "./yaml-issue.ts";
 
 export const YAML_LIMITS = { depth: 32, values: 200_000 } as const;
 
-/** A fault of the file. `quoting` is the parser's own message, which may quote the file. */
+/** An error in a YAML file. `quoting` is the parser's own message, which may quote the file. */
 export class YamlError extends Error {
   readonly position: Position;
   readonly quoting: string;
@@ -24,13 +27,15 @@ export interface YamlFile {
 }
 
 /**
- * Parses one document, with its comments. With the schema `failsafe` every scalar stays the text that was written.
+ * Parses one document, including its comments. With the `failsafe` schema, every scalar remains the string that was
+ * written.
  * @throws YamlError
  */
 export function parseYaml(given: string, schema: "core" | "failsafe"): YamlFile {
   const text = withPlainSpaces(given);
   const lines = new LineCounter();
-  // The library compares each key with every other one, which takes too long in a large mapping.
+  // The library's duplicate-key check is quadratic and too slow for large mappings, so enable it only for the `core`
+  // schema.
   const composer = new Composer({ schema, uniqueKeys: schema === "core" });
   const [document, ...more] = composer.compose(tokensOf(text, lines), true, text.length);
   if (document === undefined) throw new Error("the composer made no document");

@@ -12,7 +12,9 @@ export interface Issue {
   readonly message: string;
 }
 
-/** The issue of a zod schema as a sentence: `peers[0].address is missing`. Messages of our own start with a verb. */
+/**
+ * Formats a zod issue as a sentence, such as `peers[0].address is missing`. Arctic's own messages start with a verb.
+ */
 export function issueText({ path, message }: Issue): string {
   const field = path.reduce<string>(
     (text, step) => (typeof step === "number" ? `${text}[${step}]` : `${text}${text === "" ? "" : "."}${String(step)}`),
@@ -21,7 +23,7 @@ export function issueText({ path, message }: Issue): string {
   return `${field === "" ? "the file" : field} ${message.charAt(0).toLowerCase()}${message.slice(1)}`;
 }
 
-/** Words zod's own issues so that they can follow a field's name. Pass it to `safeParse` as `error`. */
+/** Rephrases zod's built-in issues so that they can follow a field name. Pass it to `safeParse` as `error`. */
 export function predicateOf(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code === "unrecognized_keys")
     return `has an unknown field: ${issue.keys.map((key) => `"${key}"`).join(", ")}`;
@@ -31,7 +33,10 @@ export function predicateOf(issue: z.core.$ZodRawIssue): string | undefined {
   return `must be of type ${expected}, not ${input === null ? "null" : Array.isArray(input) ? "array" : typeof input}`;
 }
 
-/** The line and column of a field, from 1. If the field is missing, those of the deepest parent that exists. */
+/**
+ * Returns the 1-based line and column of a field. For a missing field, returns the position of the deepest existing
+ * parent.
+ */
 export function positionOf(document: Document, lines: LineCounter, path: readonly PropertyKey[]): Position {
   const at = lines.linePos(offsetOf(document.contents, path));
   return { line: Math.max(1, at.line), col: Math.max(1, at.col) };
@@ -54,7 +59,7 @@ function offsetOf(start: Node | null, path: readonly PropertyKey[]): number {
       offset = offsetOfNode(node) ?? offset;
     } else return offset;
   }
-  // A list or a mapping is found by its key, a scalar by its value.
+  // Point to the key of a list or mapping, and to the value of a scalar.
   return isCollection(node) ? offset : (offsetOfNode(node) ?? offset);
 }
 

@@ -2,7 +2,10 @@
 import { type Client, differencesOf, type Failover } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 
-/** The file has no key: a new failover takes its first gateway's, and an existing one keeps its own. */
+/**
+ * A failover in a compose file. The file holds no key: a new failover uses its first gateway's key, and an existing
+ * failover keeps its key.
+ */
 export interface ComposeFailover {
   readonly name: string;
   readonly peers: readonly string[];
@@ -20,7 +23,10 @@ export type FailoverStep =
     }
   | { readonly type: "delete_failover"; readonly name: string; readonly etag: string };
 
-/** A file without the section leaves the failovers alone. `unlisted` names those that are not in the section and stay. */
+/**
+ * Plans the failovers. A file without the section leaves them unchanged. `unlisted` names the failovers that are kept
+ * although the section omits them.
+ */
 export function planFailovers(
   {
     failovers: wanted,
@@ -50,7 +56,7 @@ export function planFailovers(
   return { steps: [...deletions, ...puts], unlisted: [] };
 }
 
-/** @param writer has the step's condition */
+/** @param writer a client that already carries the step's precondition */
 export async function applyFailoverStep(
   writer: Client,
   step: FailoverStep,
@@ -67,7 +73,7 @@ export function failoverStepText(step: FailoverStep): string {
   return `${verb} failover ${step.name}: ${step.peers.join(",")} share the private key for devices`;
 }
 
-/** The section for an exported file, without the gateways that are not members. */
+/** Returns the `failovers` section of an exported file. Omits gateways that are not members. */
 export function exportedFailovers(
   failovers: readonly Failover[],
   nameById: ReadonlyMap<string, string>,

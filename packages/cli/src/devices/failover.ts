@@ -13,13 +13,16 @@ type NamedPeers = readonly Pick<Peer, "id" | "name">[];
 /** The key usually arrives within a second. */
 const KEY_WAIT = { limitMs: 10_000, pollMs: 200 } as const;
 
-/** The gateways in a list of names or ids with commas between them. A peer's name may contain a comma itself. */
+/** Resolves a comma-separated list of names or ids to gateways. A peer's name may itself contain a comma. */
 export function pickGateways(peers: readonly Peer[], text: string): PeerId[] {
   const parts = peers.some(({ name }) => name === text.trim()) ? [text] : text.split(",");
   return [...new Set(parts.map((part) => pickPeer(peers, part.trim()).id))];
 }
 
-/** Signs that these gateways share a key, unless they do already. They join the failover that lists one of them. */
+/**
+ * Signs a failover in which these gateways share a key, unless they already share one. If one of them is in a failover,
+ * the others join it.
+ */
 export async function shareKey(
   client: Client,
   peers: NamedPeers,
@@ -49,7 +52,7 @@ export async function shareKey(
   return failover;
 }
 
-/** For `--peer` of a device: naming several gateways is the decision that they share a key. */
+/** Handles a device's `--peer` flag: naming several gateways makes them share a key. */
 export async function shareKeyIfSeveral(
   client: Client,
   peers: readonly Peer[],
@@ -67,7 +70,7 @@ export async function removeGateway(client: Client, failover: Failover, gateway:
   else await writer.putFailover(failover.name, { peer_ids });
 }
 
-/** The warning for a gateway that leaves a failover, in whatever way. */
+/** Returns the warning for a gateway that leaves a failover for any reason. */
 export function keptKeyWarning(gateway: string): string {
   return `${gateway} may still know the private key for devices, and can pose as their gateway. If you do not trust it, change the key: see "Two gateways" in docs/devices.md.`;
 }
@@ -94,7 +97,7 @@ export function namesOf(ids: readonly PeerId[], peers: NamedPeers): string {
   return ids.map((id) => peers.find((peer) => peer.id === id)?.name || id).join(", ");
 }
 
-/** A new failover is named after its first gateway, if possible. */
+/** Returns an unused name for a new failover, based on its first gateway's name if possible. */
 function freeName(gateway: string, taken: readonly Failover[]): string {
   const stem = readName(gateway).ok && readName(`${gateway}-100`).ok ? gateway : "gateways";
   for (let count = 1; ; count += 1) {
@@ -103,7 +106,10 @@ function freeName(gateway: string, taken: readonly Failover[]): string {
   }
 }
 
-/** Waits for some seconds until this gateway has the key of its failover. Returns at once if it is in none. */
+/**
+ * Waits a few seconds at most for this gateway to receive its failover's key. Returns immediately if it is not in a
+ * failover.
+ */
 export async function awaitKeyAt(client: Client, gateway: PeerId): Promise<void> {
   const failover = failoverOf(await client.allFailovers(), gateway);
   if (failover !== undefined) await withKeyDelivered(client, failover);

@@ -7,7 +7,7 @@ import { networkFieldsFrom } from "../access/flags.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { pickGateways } from "./failover.ts";
 
-/** The settings of files, for the cluster's defaults and for one device. */
+/** Flags for the settings in a WireGuard file. They apply to the cluster's defaults and to single devices. */
 export const settingsFlags = {
   routes: Flags.string({
     helpValue: "CIDRS",
@@ -28,7 +28,7 @@ export const settingsFlags = {
   mtu: Flags.string({ helpValue: "BYTES", summary: "MTU of the tunnel, from 576 to 1420. Default: 1280." }),
 };
 
-/** `--peer` replaces the global flag. */
+/** Flags for a device. `--peer` overrides the global flag. */
 export const deviceFlags = (required: boolean) => ({
   peer: Flags.string({
     required,
@@ -58,7 +58,7 @@ type SettingsFlags = Partial<Record<keyof typeof settingsFlags, string | undefin
 type TextFlag = keyof SettingsFlags | "peer" | "network" | "expires" | "public-key" | "address";
 type DeviceFlags = Partial<Record<TextFlag, string | undefined>> & { readonly group?: string[] | undefined };
 
-/** The fields that the flags set. An empty text, or `never`, sets a field to `undefined`. */
+/** Returns the device fields that the flags set. An empty string or `never` sets a field to `undefined`. */
 export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Partial<DeviceInput> {
   return {
     ...networkFieldsFrom({ group: flags.group }, []),
@@ -71,11 +71,14 @@ export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Pa
   };
 }
 
-/** The settings of files that the flags set. As in WireGuard's line `DNS`, `--dns` may have search domains among its addresses. */
+/**
+ * Returns the file settings that the flags set. Like WireGuard's `DNS` line, `--dns` may mix search domains with
+ * addresses.
+ */
 export function settingsFrom(flags: SettingsFlags): DeviceSettings {
   const items = itemsOf(flags.dns ?? "");
   const resolvers = items.filter((item) => !readDomain(item).ok);
-  // Without an address, a name is more likely meant as a resolver, which the schema then refuses.
+  // If there is no address, a name was probably meant as a resolver. Treat it as one, so that the schema rejects it.
   const domains = resolvers.length === 0 ? [] : items.filter((item) => readDomain(item).ok);
   const both = [...domains, ...itemsOf(flags["search-domains"] ?? "")];
   const split = domains.length === 0 ? flags : { dns: resolvers.join(), "search-domains": both.join() };
@@ -100,7 +103,7 @@ function fieldFrom(
     text === "" || text.toLowerCase() === "never" ? undefined : read(text),
   );
   if (parsed.success) return { [field]: parsed.data };
-  // The text is not repeated, because it may be a private key.
+  // The message omits the value, because it may be a private key.
   throw usageFailure(`--${flag} ${parsed.error.issues[0]?.message}.`);
 }
 
@@ -108,12 +111,15 @@ function itemsOf(text: string): string[] {
   return text.split(/[,\s]+/).filter((item) => item !== "");
 }
 
-/** Reads a list, or the word that stands for an empty list. */
+/** Returns a parser for a list, where `word` stands for the empty list. */
 function listUnless(word: string): (text: string) => string[] {
   return (text) => (text.toLowerCase() === word ? [] : itemsOf(text));
 }
 
-/** A typed expiry in the past is a mistake. The agent accepts such an expiry, because a rollback or a compose file may restore it. */
+/**
+ * Parses an expiry, and rejects a time in the past as a typing mistake. The agent accepts a past expiry, because a
+ * rollback or a compose file may restore it.
+ */
 function futureTime(text: string): string {
   const time = valueFrom("--expires", text, localMomentReader("expiry"));
   if (Date.parse(time) > Date.now()) return time;

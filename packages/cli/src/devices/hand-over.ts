@@ -19,15 +19,18 @@ export interface Delivery {
   readonly privateKey: string | undefined;
   /** The file to create. Without it, the file goes to stdout. */
   readonly out: string | undefined;
-  /** Records the file. Absent if the command only shows the file, and the device keeps the one that it has. */
+  /**
+   * Records the file as handed over. Absent if the command only shows the file and the device keeps its existing file.
+   */
   readonly record: ((device: DeviceWithTunnel) => Promise<unknown>) | undefined;
   readonly showsQrCode: boolean;
   print(value: object, text: string): void;
 }
 
 /**
- * Sends the request, and delivers the file of the device that it returns. `out` gets the private key before the request is sent,
- * and is removed if the agent refuses. If the outcome is unknown, the Failure says where the key is.
+ * Sends the request, and delivers the file of the returned device. The private key is written to `out` before the
+ * request is sent, and `out` is removed if the agent refuses. If the outcome is unknown, the Failure says where the key
+ * is.
  */
 export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, request: () => Promise<T>): Promise<T> {
   const { name, privateKey, out } = delivery;
@@ -66,7 +69,7 @@ function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: D
   if (out === undefined && privateKey === undefined) printFile();
   else if (out === undefined) {
     printOrRescue(file, printFile);
-    // The code comes after the file, which would otherwise push it off the screen.
+    // Print the QR code after the file, which would otherwise push it off the screen.
     const { columns, rows, isTTY } = process.stderr;
     const hasColor = isTTY && environmentOf().isColorWanted;
     if (showsQrCode && device.tunnel !== undefined) say(qrCodeOf(file, { columns, rows, hasColor }));
@@ -77,7 +80,10 @@ function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: D
   if (out !== undefined) print(device, oneLine(`Wrote ${out}. On the device: wg-quick up ${pathOnDevice(name, out)}`));
 }
 
-/** The path to advise. If wg-quick would refuse the name of the file, this warns and proposes another name. */
+/**
+ * Returns the path to suggest for `wg-quick up`. If wg-quick would reject the file name, warns and suggests another
+ * name.
+ */
 function pathOnDevice(name: string, out: string): string {
   if (isUsableFileName(basename(out))) return out.includes("/") ? out : `./${out}`;
   const usable = deviceFileName(name);
@@ -87,7 +93,10 @@ function pathOnDevice(name: string, out: string): string {
   return `./${usable}`;
 }
 
-/** The file is out, so a failure to record it is only a warning. A 0.4 agent neither records nor checks files. */
+/**
+ * Prints the file's warnings and records the file. The file is already delivered, so a failure to record it is only a
+ * warning. A 0.4 agent neither records nor checks files.
+ */
 async function recordAndCheck({ name, record }: Delivery, device: DeviceWithTunnel): Promise<void> {
   if (record === undefined || device.tunnel?.mtu === undefined) return;
   warn(device.file_status?.warnings.map(({ message }) => message) ?? []);

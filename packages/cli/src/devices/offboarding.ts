@@ -1,4 +1,4 @@
-/** What the revocation of a client means for devices. */
+/** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/agent/client";
 import { wireguardKeyText } from "@arctic/agent/client/portable";
 import { unlessUnavailable } from "../history/configuration.ts";
@@ -17,7 +17,10 @@ export async function readDeviceState(client: Client): Promise<DeviceState | und
   return devices && { devices, revokedKeys: await client.allRevokedKeys() };
 }
 
-/** The devices that one of the clients added, or gave their present key. A 0.4 agent knows only who changed a device last. */
+/**
+ * Returns the devices that one of the credentials added or last re-keyed. A 0.4 agent knows only which credential last
+ * changed a device.
+ */
 export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
   return devices.filter(
     ({ changed_by, added_by = changed_by, key_set_by = changed_by }) =>
@@ -46,8 +49,8 @@ export async function deleteDevices(client: Client, devices: readonly Device[]):
 }
 
 /**
- * Undoing a client's decisions also undoes its deletions and key revocations. This deletes each device that came back with a revoked
- * key, and names everything else that is no longer locked out.
+ * Deletes each device that came back with a revoked key, and warns about every other device or key that is no longer
+ * locked out. This is needed because undoing a credential's decisions also undoes its deletions and key revocations.
  */
 export async function keepLockedOut(
   client: Client,
@@ -85,7 +88,7 @@ function keysOf(items: readonly { readonly public_key: string }[]): Set<string> 
   return new Set(items.map(({ public_key }) => public_key));
 }
 
-/** The command that adds the device again as it is. */
+/** Returns the command that adds the device again with the same settings. */
 function addCommand(device: Device): string {
   const values = {
     peer: device.peer_id,
@@ -100,7 +103,7 @@ function addCommand(device: Device): string {
     mtu: device.mtu?.toString(),
     expires: device.expires_at,
   };
-  // A thief may have signed these values, and the operator pastes the command into a shell.
+  // Omit values that are unsafe in a shell: an attacker may have signed them, and the operator will paste the command.
   const flags = Object.entries(values).filter(([, value = ""]) => /^[\w.,:/+=[\]-]+$/.test(value));
   return ["arctic devices add", device.name, ...flags.map(([flag, value]) => `--${flag} ${value}`)].join(" ");
 }

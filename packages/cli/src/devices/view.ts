@@ -5,7 +5,7 @@ import { agoText, bytesText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
 
-/** Asks each gateway for the handshakes and the traffic of its devices. Says on stderr which one did not answer. */
+/** Asks each gateway for its devices' handshakes and traffic. Lists the gateways that did not answer on stderr. */
 export async function withStatus(
   client: Client,
   devices: readonly Device[],

@@ -8,7 +8,10 @@ export function warn(lines: readonly string[]): void {
   for (const line of lines) say(oneLine(`Warning: ${line}`));
 }
 
-/** One sentence for each rule that refers to the device by a name or by an address. Rules for its groups are not about this device. */
+/**
+ * Returns a warning for each rule that refers to the device by name or address. Ignores rules that refer only to its
+ * groups.
+ */
 export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
   const names = networksOfDevice(device).map(({ name }) => name);
   return rules.flatMap((rule) => {
@@ -22,7 +25,10 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
   });
 }
 
-/** Names the gateways that may still accept the present keys of these devices after a revocation. A failed read does not throw. */
+/**
+ * Returns warnings about gateways that may still accept these devices' current keys after a revocation. A failed read
+ * does not throw.
+ */
 export async function gatewayWarnings(client: Client, devices: readonly Device[]): Promise<string[]> {
   if (devices.length === 0) return [];
   const [peers, access, failovers] = await Promise.all([
@@ -38,7 +44,10 @@ export async function gatewayWarnings(client: Client, devices: readonly Device[]
   );
 }
 
-/** The sentences of {@link gatewayWarnings}. If `access` lacks the list of old peers, the answering peer itself is old. */
+/**
+ * Builds the warnings for {@link gatewayWarnings}. If `access` lacks the list of outdated peers, the answering peer
+ * itself is outdated.
+ */
 export function enforcementWarnings(
   devices: readonly Pick<Device, "peer_id">[],
   peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_local">[],
@@ -49,7 +58,7 @@ export function enforcementWarnings(
     .map(({ name }) => `the gateway ${name} is down, and locks the key out only when it hears of this.`);
   if (access === undefined)
     return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
-  // An edit can also move the device to another gateway, so every old peer matters.
+  // An edit can also move the device to another gateway, so every outdated peer matters.
   const old = access.peers_without_revocations ?? [
     peers.find(({ is_local }) => is_local) ?? { name: "the answering peer" },
   ];
@@ -61,7 +70,7 @@ export function enforcementWarnings(
   ];
 }
 
-/** Says when a reinstated key had been revoked, and by whom. */
+/** Warns that a revoked key works again, and says when and by whom it was revoked. */
 export function warnIfReinstated(name: string, reinstated: RevokedKey | undefined): void {
   if (reinstated === undefined) return;
   const { device, revoked_at, revoked_by, revoked_by_name: author = revoked_by } = reinstated;

@@ -1,12 +1,15 @@
 import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/agent/client";
 import { isAgent } from "@arctic/agent/client/portable";
 
-/** A member's answer, or why there is none. `needsOperator`: it answers only requests that an operator's secret signs. */
+/**
+ * A member's answer, or the reason why there is none. `needsOperator` is true if the member answers only requests
+ * signed with an operator's secret.
+ */
 export type MemberReply<T> =
   | { readonly peer: Peer; readonly type: "answer"; readonly value: T }
   | { readonly peer: Peer; readonly type: "silent"; readonly reason: string; readonly needsOperator?: boolean };
 
-/** Each answer may take a while, and one peer relays all of them. */
+/** Limits concurrent requests, because each answer can be slow and a single peer relays them all. */
 const CONCURRENCY = 16;
 
 /** Asks every member the same question, through the called peer. Followers, and members that left or were revoked, are not asked. */
@@ -29,7 +32,7 @@ async function answerOf<T>(peer: Peer, ask: () => Promise<T>): Promise<MemberRep
     return { peer, type: "answer", value: await ask() };
   } catch (error) {
     if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
-    // Root can ask the agent of its own host without the operator's secret, and no other one.
+    // Without an operator's secret, root can query only the agent on its own host.
     const needsOperator = error instanceof ApiError && error.code === "SIGNATURE_NEEDED";
     return { peer, type: "silent", reason: error.message, needsOperator };
   }

@@ -1,4 +1,7 @@
-/** Reads the states that the agent computes. If the agent cannot deliver them, the agent's own functions compute them from its lists. */
+/**
+ * Reads the states that the agent computes. If the agent cannot deliver them, the CLI computes them from the agent's
+ * lists with the same functions.
+ */
 import { type AccessMatrix, ApiError, type Client, type Overview } from "@arctic/agent/client";
 import { accessMatrixOf, accessOf, overviewOf } from "@arctic/agent/client/portable";
 import { readCluster } from "../history/configuration.ts";
@@ -15,14 +18,17 @@ export function readAccessMatrix(client: Client, query: Parameters<typeof access
   return client.getAccessMatrix(query).catch(async (error: unknown) => {
     if (!needsLists(error)) throw error;
     const { networks, rules, devices, services, missing } = await readCluster(client);
-    // The agent's refusal names the missing scope.
+    // Repeat the request so that it throws the agent's error, which names the missing scope.
     if (missing.includes("networks")) await client.allNetworks();
     const access = accessOf(networks, rules, devices);
     return accessMatrixOf({ access, networks, services, check: client.checkAccess }, query);
   });
 }
 
-/** An agent before 0.5 lacks the route, and a relayed answer has a size limit. */
+/**
+ * Returns true if the CLI must compute the state itself: agents before 0.5 lack the API route, and relayed answers have
+ * a size limit.
+ */
 function needsLists(error: unknown): boolean {
   return error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "TOO_LARGE");
 }

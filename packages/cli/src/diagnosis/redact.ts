@@ -3,8 +3,8 @@ import { hideSecrets } from "@arctic/agent/client";
 const HIDDEN = "[hidden]";
 
 /**
- * Replaces what may be a secret in a text that people pass on: keys, tokens, tickets, passwords in addresses, and the values
- * of fields that are named like a secret. It hides too much rather than too little.
+ * Masks possible secrets in text that will be shared: keys, tokens, tickets, passwords in URLs, and the values of
+ * fields whose names suggest a secret. It errs on the side of hiding too much.
  */
 export function redact(text: string): string {
   return hideSecrets(text)

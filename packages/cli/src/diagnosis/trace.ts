@@ -4,18 +4,18 @@ import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readName, readPorts } fro
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { isEnded, withName } from "../session/pick.ts";
 
-/** The connection to trace, from the words of the command line. */
+/** The connection to trace, as given on the command line. */
 export interface Target {
   readonly source:
     | { readonly type: "any" }
     | { readonly type: "address"; readonly address: string }
     /** Any client of the peer with this name, or else the device with this name. */
     | { readonly type: "name"; readonly name: string };
-  /** Its destination is an address or the name of a device. */
+  /** The destination is an address or a device name. */
   readonly request: Pick<TraceRequest, "destination" | "port" | "protocol">;
 }
 
-/** Throws a usage failure if the destination is neither an address nor a name. */
+/** Parses the trace's arguments. Throws a usage failure if the destination is neither an address nor a name. */
 export function targetFrom(
   {
     address,
@@ -70,7 +70,7 @@ function partsOf(text: string): { readonly host: string; readonly port: number |
   throw notADestination(text);
 }
 
-/** Replaces the names of devices by their addresses. Throws a usage failure if the destination names no device. */
+/** Resolves device names to addresses. Throws a usage failure if the destination is an unknown name. */
 export function withAddresses(
   { source, request }: Target,
   devices: readonly Pick<Device, "name" | "address">[],

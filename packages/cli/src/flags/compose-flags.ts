@@ -26,7 +26,7 @@ export function composePath(...given: readonly { readonly file?: string | undefi
   return path;
 }
 
-/** Reads the compose file, and writes to stderr what its author should know. */
+/** Reads the compose file, and writes notes for its author to stderr. */
 export function composeAt(
   path: string,
   flags: { readonly "env-file"?: string | undefined; readonly prune?: boolean | undefined },

@@ -3,7 +3,7 @@ import * as Flags from "@oclif/core/flags";
 
 export const OLD_NAMES = { credentialsDelete: ["credentials:revoke"] };
 
-/** Both are fulfilled already: a peer admits no other peers and creates no clients. */
+/** Both flags have no effect, because a peer neither admits other peers nor creates credentials. */
 export const oldPeersDeleteFlags = { introduced: noLongerNeeded(), credentials: noLongerNeeded() };
 
 function noLongerNeeded() {

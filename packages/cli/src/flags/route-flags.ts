@@ -21,7 +21,7 @@ export const routeFlags = {
   "dest-cidr": Flags.string({ helpValue: "CIDR", summary: "Network that the traffic goes to." }),
 };
 
-/** Throws a usage failure if a network is wrong or both are missing. */
+/** Validates a route. Throws a usage failure if a network is invalid or both networks are missing. */
 export function routeFrom(given: RouteInput): RouteInput {
   const { source_cidr, dest_cidr } = given;
   if (source_cidr === undefined && dest_cidr === undefined) {

@@ -22,7 +22,7 @@ interface WatchFlags extends GlobalFlags {
   readonly interval?: number | undefined;
 }
 
-/** Shows once, or repeatedly with `--watch`. A table on a terminal replaces the one before. */
+/** Calls `showOnce` once, or repeatedly with `--watch`. On a terminal, each table replaces the previous table. */
 export async function watch(flags: WatchFlags, showOnce: () => Promise<void>): Promise<void> {
   const isScreen = process.stdout.isTTY && outputFormat(flags) === "table";
   while (true) {

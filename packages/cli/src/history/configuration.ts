@@ -1,4 +1,4 @@
-/** Reads the cluster's present configuration, and its history. */
+/** Reads the cluster's current configuration and its history. */
 
 import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/agent/client";
 import {
@@ -9,7 +9,10 @@ import {
 } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
 
-/** `missing` names the lists that the caller may not read. They are empty, like those that the agent is too old for. */
+/**
+ * Reads the cluster's lists. A list is empty if the agent is too old for it or the caller may not read it. `missing`
+ * names the lists that the caller may not read.
+ */
 export async function readCluster(client: Client): Promise<ClusterView & { readonly missing: readonly string[] }> {
   const missing: string[] = [];
   const list = <T>(what: string, reply: Promise<T[]>) =>
@@ -30,7 +33,10 @@ export async function readCluster(client: Client): Promise<ClusterView & { reado
   return { peers, services, networks, rules, devices, failovers, access, missing: missing.sort() };
 }
 
-/** As {@link readCluster}, for a command whose result would be wrong without some of it. */
+/**
+ * Like {@link readCluster}, but throws a Failure if the caller may not read a list. Use it if a partial view would give
+ * a wrong result.
+ */
 export async function readWholeCluster(client: Client): Promise<ClusterView> {
   const { missing, ...view } = await readCluster(client);
   if (missing.length === 0) return view;
@@ -52,7 +58,7 @@ export async function readConfiguration(client: Client): Promise<Configuration> 
   return configurationOf({ ...view, deviceDefaults });
 }
 
-/** `undefined` if the agent is too old for the request, or if the caller lacks its scope. */
+/** Returns the reply, or `undefined` if the agent is too old for the request or the caller lacks the required scope. */
 export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undefined> {
   try {
     return await reply;
@@ -62,7 +68,7 @@ export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undef
   }
 }
 
-/** Reads the history from its newest change, until `isEnough` says so or it ends. */
+/** Reads the history from the newest change backwards, until `isEnough` returns true or the history ends. */
 export async function readHistory(client: Client, isEnough: (changes: readonly Change[]) => boolean): Promise<History> {
   const changes: Change[] = [];
   for (let cursor: string | undefined; ; ) {
@@ -73,7 +79,7 @@ export async function readHistory(client: Client, isEnough: (changes: readonly C
   }
 }
 
-/** Asks other peers through the agent of this client. */
+/** Returns a reader that fetches other peers' histories through this client's agent. */
 export function historyReader(client: Client): HistoryReader {
   return ({ id }) =>
     client
@@ -85,7 +91,10 @@ export function historyReader(client: Client): HistoryReader {
       });
 }
 
-/** The record of a peer that left or was revoked is gone. The recent history may still have its name. */
+/**
+ * Fills in the names of peers that left or were revoked. Their records are gone, but the recent history may still have
+ * the names.
+ */
 export async function withFormerNames(client: Client, peers: readonly Peer[]): Promise<Peer[]> {
   const { changes = [] } = (await unlessUnavailable(client.getHistory({ limit: 1000 }))) ?? {};
   const nameOf = (id: string) => changes.find(({ subject_id }) => subject_id === id)?.before?.name;

@@ -12,7 +12,10 @@ import {
   withPeersMapped,
 } from "@arctic/agent/client/portable";
 
-/** What ends with a peer's revocation: its own settings, and the services that start there. */
+/**
+ * The configuration that is lost when a peer is revoked: its own settings, and the services that have it as their
+ * source.
+ */
 export interface Legacy {
   readonly id: string;
   readonly settings: Settings;
@@ -27,7 +30,7 @@ export function legacyOfMember(id: string, { subjects }: Configuration): Legacy 
   };
 }
 
-/** The legacy of each revoked peer that the history still knows, the latest first. */
+/** Returns the lost configuration of each revoked peer that is still in the history, newest first. */
 export function legaciesIn(changes: readonly Change[]): Legacy[] {
   return changes.flatMap(({ type, subject_id: id, revoked, before: settings }) => {
     if (type !== "peer" || revoked !== id || settings === undefined) return [];
@@ -40,7 +43,7 @@ export function legaciesIn(changes: readonly Change[]): Legacy[] {
   });
 }
 
-/** The steps that put a member in the place of a revoked peer. Those that were made before are left out. */
+/** Plans the steps that put a member in the place of a revoked peer. Omits steps that are already done. */
 export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers }: Configuration): Plan {
   const moved = (settings: Settings) =>
     withPeersMapped(settings, (id) => (id === legacy.id ? newId : successorOf(id, peers)));
@@ -49,7 +52,7 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
     subjects.filter(({ settings }) => settings.source_peer_id === newId).map(({ settings }) => settings.name),
   );
   const missing = legacy.services.filter(({ settings }) => !existing.has(settings.name));
-  // To create a service is to approve it, and the old host may have been stolen.
+  // Do not move unapproved services: creating a service approves it, and the old host may have been stolen.
   const blocked = missing.filter(({ isBlocked }) => isBlocked);
   const { addresses: _, ...inherited } = legacy.settings;
   const wantedSteps: Step[] = [

@@ -27,7 +27,8 @@ export interface Outcome {
 }
 
 /**
- * Carries out the steps. Each fails if its subject has changed since it was read. Throws a Failure that lists the steps made.
+ * Runs the steps. A step fails if its subject has changed since it was read. Throws a Failure that lists the completed
+ * steps.
  * @param again the command that continues after a failure
  */
 export async function carryOut(

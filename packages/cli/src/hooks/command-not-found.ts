@@ -1,7 +1,7 @@
 import type { Hook } from "@oclif/core/interfaces";
 import { usageFailure } from "../host/failure.ts";
 
-/** Refuses a line that names no command, and suggests the commands that it may mean. */
+/** Rejects a command line with an unknown command, and suggests similar commands. */
 const commandNotFound: Hook.CommandNotFound = async ({ id, config }) => {
   const words = id.replaceAll(":", " ");
   if (id.startsWith("-")) {
@@ -19,7 +19,9 @@ const commandNotFound: Hook.CommandNotFound = async ({ id, config }) => {
 
 export default commandNotFound;
 
-/** The closest commands, at most three letters away. If there are none, all commands of the topic. */
+/**
+ * Returns the closest commands within an edit distance of three. If there are none, returns all commands of the topic.
+ */
 function similarTo(id: string, known: readonly string[]): string[] {
   const near = known
     .map((other) => ({ other, distance: levenshtein(id, other) }))

@@ -1,19 +1,19 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 
-/** The environment variables that the command uses. */
+/** The environment variables that the CLI uses. */
 export interface Environment {
   readonly home: string;
   readonly configPath: string;
-  /** The folder for the names that completion offers. */
+  /** The directory that caches the names for shell completion. */
   readonly cacheDirectory: string;
   /** All variables, for `${NAME}` in compose files. */
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** Without the line end that files and secrets often have. */
+  /** The access token, without the trailing newline that files and secrets often have. */
   readonly token: string | undefined;
   readonly recoveryToken: string | undefined;
   readonly isColorWanted: boolean;
-  /** Internal errors show their stack trace. */
+  /** True if internal errors should show their stack trace. */
   readonly isDebugging: boolean;
 }
 
@@ -38,7 +38,10 @@ function nonEmpty(text: string | undefined): string | undefined {
   return text === undefined || text === "" ? undefined : text;
 }
 
-/** Without SHELL, oclif looks the user up, and throws if a container runs under an id that has no account. */
+/**
+ * Sets a default for SHELL. Without it, oclif looks up the user, and throws if a container runs under a UID that has no
+ * account.
+ */
 export function assumeShell(): void {
   process.env.SHELL ??= "/bin/sh";
 }

@@ -18,7 +18,7 @@ export class Failure extends Error {
   readonly exitCode: ExitCode;
   /** In upper snake case, like the codes of the API. */
   readonly code: string;
-  /** The message as it was given. oclif rewrites `message` if a flag's parser throws. */
+  /** The original message. oclif rewrites `message` if a flag's parser throws. */
   readonly text: string;
   readonly next: string | undefined;
   readonly details: unknown;

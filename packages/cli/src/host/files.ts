@@ -19,7 +19,7 @@ const TEXT_LIMIT_BYTES = 4 * 1024 * 1024;
 
 /**
  * Reads a text file, or stdin for `-`. Throws a Failure that names the file and the cause.
- * @param wrongFile makes the Failure for a file that is too large or no text
+ * @param wrongFile creates the Failure for a file that is too large or is not text
  */
 export function readText(path: string, what: string, wrongFile = usageFailure): string {
   let file: number | undefined;
@@ -72,7 +72,7 @@ export function writeNew(path: string, text: string, mode: number, what: string)
         "Choose another name, or move the file.",
       );
     }
-    // A partial file would make the next attempt fail.
+    // Remove the partial file, which would make the next attempt fail.
     if (codeOf(error) === "ENOSPC" || codeOf(error) === "EDQUOT") rmSync(path, { force: true });
     throw new Failure(EXIT.general, "IO", `cannot write ${what} ${path}: ${reasonOf(error)}.`);
   }
@@ -103,7 +103,10 @@ export function replacePrivate(path: string, text: string, what: string): void {
   }
 }
 
-/** Stops at the limit, because a pipe or a device has no size to check first. */
+/**
+ * Reads an open file as text. Enforces the size limit while reading, because a pipe or a device has no size to check
+ * first.
+ */
 function textOf(file: number, name: string, wrongFile: typeof usageFailure): string {
   const bytes = Buffer.allocUnsafe(TEXT_LIMIT_BYTES + 1);
   let length = 0;

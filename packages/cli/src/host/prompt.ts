@@ -2,8 +2,9 @@ import { createInterface } from "node:readline/promises";
 import { EXIT, Failure, usageFailure } from "./failure.ts";
 
 /**
- * Asks on the terminal, unless `--yes` was given. Throws a Failure if the answer is not yes, or if there is no terminal.
- * @param next what to do without a terminal
+ * Asks for confirmation on the terminal, unless `--yes` was given. Throws a Failure if the answer is not yes, or if
+ * there is no terminal.
+ * @param next the advice to show if there is no terminal
  */
 export async function confirm(
   question: string,

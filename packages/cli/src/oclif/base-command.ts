@@ -9,7 +9,7 @@ import { integerFlag, withPlainChoices } from "./read-flags.ts";
 
 const helpGroup = "GLOBAL";
 
-/** The base of every command: the flags that all have, and the output that they choose. */
+/** The base class of every command. It defines the global flags, and prints in the output format that they select. */
 export abstract class BaseCommand extends Command {
   static override baseFlags = {
     json: Flags.boolean({
@@ -80,7 +80,7 @@ export abstract class BaseCommand extends Command {
     this.argv = withPlainChoices(this.argv, { ...BaseCommand.baseFlags, ...this.ctor.flags });
   }
 
-  /** Writes the result to stdout in the chosen format. `asText` writes it for a person. */
+  /** Writes the result to stdout in the selected format. `asText` produces the human-readable form. */
   protected print(flags: GlobalFlags, value: unknown, asText: (paint: Paint) => string): void {
     const format = outputFormat(flags);
     if (format === "json") this.log(JSON.stringify(value, null, 2));
@@ -95,7 +95,9 @@ export function outputFormat(flags: GlobalFlags): "table" | "json" | "yaml" {
   return flags.json ? "json" : (flags.output ?? preferencesOf(flags).output_format ?? "table");
 }
 
-/** None if the file cannot be read. Commands that need the configuration report why. */
+/**
+ * Returns the preferences, or none if the file cannot be read. Commands that need the configuration report the error.
+ */
 function preferencesOf(flags: GlobalFlags): Preferences {
   try {
     return readConfig(configPathOf(flags)).preferences;

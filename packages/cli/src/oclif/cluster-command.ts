@@ -19,7 +19,7 @@ export abstract class ClusterCommand extends BaseCommand {
     return openSession(flags, kind);
   }
 
-  /** Call this before a change. When the command ends, it names the files of devices that have become outdated. */
+  /** Call this before a change. When the command ends, it warns about the device files that have become outdated. */
   protected async watchDeviceFiles(client: Client, devices?: readonly Device[]): Promise<void> {
     this.#reportFiles = await watchFiles(client, devices);
   }
@@ -29,7 +29,8 @@ export abstract class ClusterCommand extends BaseCommand {
   }
 
   protected override async finally(error: Error | undefined): Promise<void> {
-    // A plan that fails halfway has changed something, but a single request that fails has not, or the agent is gone.
+    // Skip the report if a single request failed: either nothing changed or the agent is gone. A plan that fails
+    // halfway has made changes, so it is reported.
     if (!(error instanceof ApiError || error instanceof ConnectionError)) await this.#reportFiles?.();
     closeClients();
   }

@@ -1,6 +1,6 @@
 import { Help } from "@oclif/core/help";
 
-/** In the order in which an operator first needs them. */
+/** The everyday commands, in the order in which an operator first needs them. */
 const DAILY = [
   "init",
   "peers:invite",
@@ -16,7 +16,7 @@ const DAILY = [
   "dashboard",
 ];
 
-/** Begins the first screen with the daily commands. */
+/** Lists the everyday commands first in the top-level help. */
 export default class ArcticHelp extends Help {
   protected override async showRootHelp(): Promise<void> {
     const daily = DAILY.flatMap((id) => this.config.findCommand(id) ?? []);

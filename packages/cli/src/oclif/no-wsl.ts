@@ -1,2 +1,5 @@
-/** Replaces the library with which oclif looks for Windows. Loading it would take a quarter of a command's time. */
+/**
+ * A stub for the library that oclif uses to detect WSL. Loading that library would take a quarter of a command's run
+ * time.
+ */
 export const isWsl = false;

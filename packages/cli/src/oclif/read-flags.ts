@@ -1,20 +1,20 @@
-/** Flags and arguments whose values go through the readers that files and the API use, too. */
+/** Flags and arguments that are parsed by the same readers as files and API requests. */
 
 import { choiceReader, integerReader, type Reader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { valueFrom } from "../host/failure.ts";
 
-/** A kind of flag, like `Flags.string`. */
+/** Defines a flag type, like `Flags.string`, that is parsed by `reader`. */
 export function flagReadBy<T extends string | number>(reader: Reader<T>) {
   return Flags.custom<T>({
-    // oclif's types cannot tell that T is no list.
+    // The cast is needed because oclif's types cannot tell that T is not an array.
     parse: async (text: string, _context: unknown, { name }: { name: string }) =>
       valueFrom(`--${name}`, text, reader) as never,
   });
 }
 
-/** A kind of argument, like `Args.string`. An error begins with `name`, such as "the network". */
+/** Defines an argument type, like `Args.string`. Error messages begin with `name`, such as "the network". */
 export function argReadBy(name: string, reader: Reader<string>) {
   return Args.custom<string>({ parse: async (text) => valueFrom(name, text, reader) });
 }
@@ -23,7 +23,10 @@ export const integerFlag = Flags.custom<number, { min: number; max?: number }>({
   parse: async (text, _context, { name, min, max }) => valueFrom(`--${name}`, text, integerReader(min, max)),
 });
 
-/** Respells the values of flags with `options`, such as `-o JSON`. oclif compares them before it calls a flag's parser. */
+/**
+ * Normalizes the values of flags that have `options`, such as `-o JSON`. oclif validates these values before it calls a
+ * flag's parser.
+ */
 export function withPlainChoices(argv: readonly string[], flags: Readonly<Record<string, ChoiceFlag>>): string[] {
   return argv.map((word, at) => {
     const [, flag = argv[at - 1], value = word] = /^(--[\w-]+)=(.*)$/.exec(word) ?? [];

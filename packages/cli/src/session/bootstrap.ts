@@ -26,7 +26,7 @@ export interface BootstrapResult {
   readonly cluster: KnownCluster;
 }
 
-/** Bootstraps a host. The reply has the only copy of the client's secret, so save it first. */
+/** Bootstraps a host. The reply holds the only copy of the credential's secret, so the caller must save it first. */
 export async function bootstrapHost(request: BootstrapRequest): Promise<BootstrapResult> {
   const endpoint = checkedEndpoint(request.url);
   const shown = endpoint.isTls ? await fetchTlsFingerprint(endpoint.text, request.timeoutMs) : undefined;
@@ -66,7 +66,10 @@ export function clusterFrom(reply: Bootstrapped, name: string | undefined, endpo
   };
 }
 
-/** A new host knows no root for the license that `arctic init` has signed, and only its own root user can give it one. */
+/**
+ * Adds advice to a `LICENSE_INVALID` error. A new host does not know the root of a license that `arctic init` signed,
+ * and only the host's own root user can install that root.
+ */
 export function explainOwnLicense(error: unknown): never {
   if (!(error instanceof ApiError && error.code === "LICENSE_INVALID")) throw error;
   throw new Failure(EXIT.general, error.code, `${error.endpoint} does not accept the license: ${error.message}.`, {

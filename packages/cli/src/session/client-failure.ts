@@ -27,7 +27,7 @@ export function failureFromClient(error: unknown, isFirstStep = true): unknown {
   return error;
 }
 
-/** True for the error of a removal that has taken effect, although the agent's disk could not store it. */
+/** Returns true if the error reports a removal that took effect, although the agent could not write it to disk. */
 export function isInEffect(error: unknown): boolean {
   return error instanceof ApiError && hasDetail(error, "is_in_effect");
 }

@@ -16,7 +16,7 @@ import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 const clients: Client[] = [];
 let batch: string | undefined;
 
-/** Makes all changes of the running command one entry of the history. */
+/** Groups all changes of the running command into one history entry. */
 export function beginBatch(command: string): void {
   batch = createBatch(command);
 }
@@ -35,7 +35,10 @@ export function closeClients(): void {
   for (const client of clients.splice(0)) client.close();
 }
 
-/** Throws ConnectionError unless the agent answers in time. A dead host, or one behind NAT, never does. See `firstListening`. */
+/**
+ * Throws ConnectionError unless the agent answers in time. A dead host or a host behind NAT never answers. See
+ * `firstListening`.
+ */
 export async function requireListening(endpoint: string, timeoutMs: number, acceptTimeoutMs?: number): Promise<void> {
   const outcome = await firstListening([parseEndpoint(endpoint)], timeoutMs, acceptTimeoutMs);
   if (Array.isArray(outcome)) throw outcome[0];
@@ -55,7 +58,7 @@ export function credentialsOf(cluster: KnownCluster): ClientAuth {
   return { type: "credentials", clientId: cluster.client_id, clientSecret: cluster.client_secret };
 }
 
-/** `undefined` if the host is not bootstrapped. */
+/** Returns the agent's identity, or `undefined` if the host is not bootstrapped. */
 export async function identityOf(client: Client): Promise<ClusterIdentity | undefined> {
   try {
     return await client.getIdentity();

@@ -1,4 +1,7 @@
-/** Tells the operator what a command has done to the files of devices. The agent judges the files; this compares its verdicts. */
+/**
+ * Tells the operator how a command has affected device files. The agent checks the files, and this module compares its
+ * results before and after.
+ */
 import type { Client, Device } from "@arctic/agent/client";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
@@ -9,8 +12,8 @@ export const NEW_FILE_ADVICE =
 const MAX_NAMES = 10;
 
 /**
- * Returns a function that warns of the files that have got worse since this call. A failed read never fails the command.
- * @param before the devices to watch, if the command has read them already
+ * Returns a function that warns about files with new problems since this call. A failed read never fails the command.
+ * @param before the devices to watch, if the command has already read them
  */
 export async function watchFiles(client: Client, before?: readonly Device[]): Promise<() => Promise<void>> {
   const watched = before ?? (await client.allDevices().catch(() => []));
@@ -24,7 +27,7 @@ export async function watchFiles(client: Client, before?: readonly Device[]): Pr
   };
 }
 
-/** One line for each new finding, with the devices that it concerns. */
+/** Returns one line for each new finding, with the affected devices. */
 export function fileChanges(before: readonly Device[], after: readonly Device[]): string[] {
   const earlierByName = new Map(before.map((device) => [device.name, device.file_status]));
   const watched = after.filter(({ name }) => earlierByName.has(name));

@@ -34,7 +34,10 @@ interface LocalAccess {
   readonly tlsFingerprint: string;
 }
 
-/** How root reaches this host's agent. Undefined for other users, and if no agent ever ran here. */
+/**
+ * Returns the address and secrets with which root calls this host's agent. Returns `undefined` for other users, or if
+ * no agent has ever run here.
+ */
 export function localAccess(flags: LocalFlags): LocalAccess | undefined {
   try {
     return readAccess(flags);
@@ -52,7 +55,7 @@ function readAccess(flags: LocalFlags): LocalAccess {
   return { url: flags.url ?? DEFAULT_URL, token, tls, tlsFingerprint };
 }
 
-/** Throws a Failure that says how to get the agent to answer. */
+/** Connects to this host's agent. If the agent does not answer, throws a Failure that says how to fix that. */
 export async function openLocalAgent(flags: LocalFlags): Promise<LocalAgent> {
   const { url, token, tls, tlsFingerprint } = readAccess(flags);
   const client = openClient({

@@ -92,6 +92,6 @@ export function cacheNames(session: Session, seen: Seen): void {
     const refreshed_at = new Date(now).toISOString();
     writeNames(cacheDirectory, { cluster_id: cluster.cluster_id, refreshed_at, peers, services });
   } catch {
-    // The old names stay.
+    // Keep the old names.
   }
 }

@@ -5,7 +5,10 @@ import { say } from "../view/output.ts";
 
 export { isEnded };
 
-/** The peer with that id or name. A name belongs to live peers only; an id may belong to an ended peer. */
+/**
+ * Returns the peer with this id or name. Names match only current members. Ids also match peers that left or were
+ * revoked.
+ */
 export function pickPeer(peers: readonly Peer[], text: string): Peer {
   const live = peers.filter((peer) => !isEnded(peer));
   const named = withName(live, text);
@@ -20,14 +23,14 @@ export function pickService(services: readonly Service[], text: string): Service
   return onlyOne("service", text, found, services);
 }
 
-/** The items with exactly that name. If there are none, those whose name differs in letter case or spaces only. */
+/** Returns the items with exactly this name. If there are none, ignores differences in letter case and whitespace. */
 export function withName<T extends { readonly name: string }>(items: readonly T[], name: string): T[] {
   const folded = (text: string) => text.normalize("NFC").replace(/\s+/g, " ").trim().toLowerCase();
   const exact = items.filter((item) => item.name === name);
   return exact.length > 0 ? exact : items.filter((item) => folded(item.name) === folded(name));
 }
 
-/** Warns if another one of `all` has the item's name. */
+/** Warns if another item in `all` has the same name. */
 export function warnOfNamesakes(what: "peer" | "service", item: Named, all: readonly Named[]): void {
   const others = all.filter(({ id, name }) => name === item.name && id !== item.id).map(({ id }) => id);
   if (others.length === 0) return;
@@ -42,7 +45,7 @@ interface Named {
   readonly name: string;
 }
 
-/** Warns if a client has this name already. A caller that may not list clients gets no warning. */
+/** Warns if a credential already has this name. A caller that may not list credentials gets no warning. */
 export async function warnOfClientNamed(client: Client, name: string): Promise<void> {
   const all = await client.allCredentials().catch((error: unknown) => {
     if (error instanceof ApiError) return [];
@@ -52,7 +55,7 @@ export async function warnOfClientNamed(client: Client, name: string): Promise<v
   if (others.length > 0) say(`Warning: ${others.join(", ")} is also named "${name}", so commands need the id.`);
 }
 
-/** The client with that id or name. */
+/** The credential with that id or name. */
 export function pickCredential(credentials: readonly Credential[], text: string): Credential {
   const found = credentials.find((credential) => credential.client_id === text);
   if (found !== undefined) return found;
@@ -99,7 +102,7 @@ function onlyOne<T extends { readonly id: string; readonly name: string }>(
   });
 }
 
-/** At most five, those with the longest common prefix first. */
+/** Returns up to five items, ordered by the length of their common prefix with `text`, longest first. */
 function closest<T extends { readonly id: string; readonly name: string }>(text: string, all: readonly T[]): T[] {
   const shared = (item: T) => Math.max(sharedPrefix(text, item.name), sharedPrefix(text, item.id));
   return [...all].sort((a, b) => shared(b) - shared(a) || (a.name < b.name ? -1 : 1)).slice(0, 5);

@@ -36,13 +36,13 @@ export interface Session {
   readonly auth: ClientAuth;
   readonly config: Config;
   readonly configPath: string;
-  /** The configured cluster. Absent with `--url`, because that agent may belong to another one. */
+  /** The configured cluster. Absent with `--url`, because that agent may belong to a different cluster. */
   readonly cluster: KnownCluster | undefined;
 }
 
 /**
- * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` one removes the answering peer
- * itself, so no other peer may answer in its place.
+ * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` session is for removing the
+ * answering peer itself, so no other peer may answer in its place.
  */
 export type SessionKind = "authenticated" | "public" | "no_failover";
 
@@ -55,7 +55,7 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   const config = readConfig(configPath);
   const current = currentCluster(config);
   const flags = current === undefined ? withLocalAccess(given) : given;
-  // If the configuration has this endpoint, use its client and certificate.
+  // If the configuration has this endpoint, use that cluster's credential and certificate.
   const cluster = (flags.url === undefined ? undefined : clusterAt(config, flags.url)?.cluster) ?? current;
   const known = flags.url === undefined ? endpointsOfCluster(cluster, configPath) : [flags.url];
   const isPinned = kind === "no_failover" && flags.peer === undefined && flags.url === undefined;
@@ -75,7 +75,10 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   };
 }
 
-/** Adds the flags for this host's agent if the given ones name no agent and no secret. */
+/**
+ * Adds the address, certificate and token of this host's agent, unless the flags name another agent. A given token is
+ * kept.
+ */
 function withLocalAccess(flags: SessionFlags): SessionFlags {
   const isElsewhere = flags.url !== undefined && flags["recovery-token-file"] === undefined;
   if (isElsewhere || givenTrust(flags) !== undefined) return flags;
@@ -90,7 +93,7 @@ export function timeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? DEFAULT_TIMEOUT_SECONDS) * 1000;
 }
 
-/** How long a command waits for a host to accept its connection. The default allows for one lost SYN. */
+/** Returns how long to wait for a host to accept a connection. The default allows for one lost SYN. */
 export function acceptTimeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? 1.4) * 1000;
 }
@@ -105,7 +108,7 @@ export function givenAuth(flags: SessionFlags): ClientAuth | undefined {
   return token === undefined ? undefined : { type: "token", token };
 }
 
-/** How the flags say to verify the server. */
+/** Returns the method of verifying the server that the flags select, if any. */
 export function givenTrust(flags: SessionFlags): Trust | undefined {
   if (flags["ca-file"] !== undefined) return { type: "ca_file", path: flags["ca-file"] };
   const text = flags["tls-fingerprint"];
@@ -128,7 +131,7 @@ function authOf(flags: SessionFlags, cluster: KnownCluster | undefined): ClientA
   return credentialsOf(cluster);
 }
 
-/** Secrets are sent only to a verified server, or over plain HTTP on loopback. */
+/** Chooses how to verify the server. Secrets are sent only to a verified server, or over plain HTTP on loopback. */
 async function trustOf(
   flags: SessionFlags,
   cluster: KnownCluster | undefined,

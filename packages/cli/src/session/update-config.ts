@@ -16,15 +16,15 @@ import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import type { Session } from "./session.ts";
 
 /**
- * Saves the endpoints and certificates of all peers in the configuration, so that any of them can be called when the
- * usual one is down. If the file cannot be written, it prints a warning.
+ * Saves the endpoints and certificates of all peers in the configuration, so that any peer can be called if the default
+ * peer is down. Prints a warning if the file cannot be written.
  */
 export function savePeers(session: Session, peers: readonly Peer[]): void {
   if (session.cluster === undefined) return;
   const members = peers.flatMap(knownPeerFrom);
   if (isSame(withMembers(session.config, session.cluster, members), session.config)) return;
   try {
-    // Another command may have changed the file meanwhile.
+    // Read the file again, because another command may have changed it.
     const config = readConfig(session.configPath);
     const cluster = config.clusters[session.cluster.cluster_id];
     if (cluster === undefined) return;
@@ -65,12 +65,12 @@ export function knownPeerFrom(peer: Peer): KnownPeer[] {
   ];
 }
 
-/** A configured cluster without its client. */
+/** A configured cluster without its credential. */
 export type ClusterEntry = Omit<KnownCluster, keyof KnownClient>;
 
 /**
- * The configuration entry of the cluster. If it is not configured, it is made from the cluster's records. Call this
- * before the client changes, because the old one may lose access.
+ * Returns the cluster's configuration entry. If the cluster is not configured, builds the entry from its records. Call
+ * this before the credential changes, because the old credential may lose access.
  */
 export async function configEntryOf(session: Session): Promise<ClusterEntry> {
   if (session.cluster !== undefined) return session.cluster;
@@ -81,7 +81,7 @@ export async function configEntryOf(session: Session): Promise<ClusterEntry> {
   return { cluster_id, customer_id, default_peer: peer_id, peers: peers.flatMap(knownPeerFrom) };
 }
 
-/** Saves a cluster's new client and makes the cluster the current one. */
+/** Saves a cluster's new credential and makes the cluster current. */
 export function saveClient(
   { configPath }: Pick<Session, "configPath">,
   entry: ClusterEntry,
@@ -89,7 +89,7 @@ export function saveClient(
 ): void {
   const { client_id, client_secret } = client;
   saveSecret(client, () => {
-    // Another command may have changed the file meanwhile.
+    // Read the file again, because another command may have changed it.
     const { license_operator: prepared, ...config } = readConfig(configPath);
     const cluster = { ...(config.clusters[entry.cluster_id] ?? entry), client_id, client_secret };
     const rest = prepared === undefined || prepared.client_id === client_id ? {} : { license_operator: prepared };
@@ -102,7 +102,7 @@ export function replaceCluster(session: Session, change: (cluster: KnownCluster)
   const { cluster, configPath } = session;
   if (cluster === undefined) throw new Error("a session without a cluster has nothing to save");
   saveSecret(change(cluster), () => {
-    // Another command may have changed the file meanwhile.
+    // Read the file again, because another command may have changed it.
     const config = readConfig(configPath);
     const next = change(config.clusters[cluster.cluster_id] ?? cluster);
     const isCurrent = config.current_cluster === cluster.cluster_id;

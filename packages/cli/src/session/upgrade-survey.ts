@@ -1,11 +1,11 @@
-/** Finds the members of a cluster from version 0.1. A configuration may be stale, and so may each peer. */
+/** Finds the members of a 0.1 cluster. The configuration and each peer's view may be out of date. */
 import type { OldPeer } from "@arctic/agent/client";
 import type { ClusterId } from "@arctic/core";
 import type { KnownPeer } from "../config/config.ts";
 import { configFailure } from "../host/failure.ts";
 
 export interface Survey {
-  /** The peers that no member knows to have ended. */
+  /** The peers that no member reports as revoked or departed. */
   readonly members: readonly KnownPeer[];
   readonly ended: readonly OldPeer[];
   /** The clusters of the members that are upgraded already. */
@@ -18,8 +18,9 @@ interface Report {
 }
 
 /**
- * Asks the configured peers, and then the members that they name. A revoked peer may be in a thief's hands, so a peer's
- * report counts only if no other peer says that it has ended. Throws Failure if that leaves no report.
+ * Queries the configured peers, and then the members that they name. An attacker may control a revoked peer, so a
+ * peer's report counts only if no other peer reports it as revoked or departed. Throws a Failure if that leaves no
+ * report.
  */
 export async function surveyCluster(
   configured: readonly KnownPeer[],
@@ -30,7 +31,7 @@ export async function surveyCluster(
     const survey = surveyFrom(configured, reportByPeer);
     const unasked = survey.members.filter(({ peer_id }) => !reportByPeer.has(peer_id));
     if (unasked.length === 0) return survey;
-    // The upgrade of a peer that gives no report says why.
+    // Ignore errors here. The later attempt to upgrade the peer reports the cause.
     const reports = await Promise.all(unasked.map((peer) => ask(peer).catch(() => undefined)));
     for (const [at, { peer_id }] of unasked.entries()) reportByPeer.set(peer_id, reports[at]);
   }

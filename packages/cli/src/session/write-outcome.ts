@@ -13,14 +13,16 @@ export function mayHaveSucceeded(error: unknown): boolean {
   return isInEffect(error) || error.status === 500 || ["OUTCOME_UNKNOWN", "REPLY_MALFORMED"].includes(error.code);
 }
 
-/** The Failure for an error of the API client, with another next step. */
+/** Converts an API client error to a Failure with the given next step. */
 export function withNextStep(error: unknown, next: string): Failure {
   const failure = failureFromClient(error);
   if (!(failure instanceof Failure)) return new Failure(EXIT.general, "INTERNAL", messageOf(error), { next });
   return new Failure(failure.exitCode, failure.code, failure.text, { next, details: failure.details });
 }
 
-/** Sends a request that creates a client's secret. If the reply is lost, the Failure says where the secret is saved. */
+/**
+ * Sends a request that creates a credential's secret. If the reply is lost, the Failure says where the secret is saved.
+ */
 export async function keepingSecret<T>(request: (onSecret: OnSecret) => Promise<T>): Promise<T> {
   let secret: string | undefined;
   try {
@@ -33,7 +35,10 @@ export async function keepingSecret<T>(request: (onSecret: OnSecret) => Promise<
   }
 }
 
-/** Waits for a deletion or revocation. If it is in effect but a full disk could not store it, this warns and does not throw. */
+/**
+ * Waits for a deletion or revocation. If it took effect but could not be stored because the disk is full, warns instead
+ * of throwing.
+ */
 export async function awaitRemoval(removal: Promise<unknown>): Promise<void> {
   try {
     await removal;

@@ -3,7 +3,10 @@ import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable"
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 
-/** Lets one new host join the cluster. `known`: the cluster as the configuration has it, which the agent must agree with. */
+/**
+ * Creates a ticket that lets one new host join. `known` is the cluster in the configuration, which the agent's reply
+ * must match.
+ */
 export async function invite(client: Client, known: KnownCluster | undefined): Promise<IssuedTicket> {
   const prepared = prepareTicket(Date.now());
   const terms = await client.createTicket(prepared.body);

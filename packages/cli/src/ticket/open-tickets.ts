@@ -8,11 +8,11 @@ import { say } from "../view/output.ts";
 import { table } from "../view/table.ts";
 
 export interface OpenTicket extends ListedTicket {
-  /** The networks that wait for its host. */
+  /** The networks whose only gateway is the invited host. */
   readonly networks: readonly string[];
 }
 
-/** The newest first. Says on stderr if the list is not complete. */
+/** Returns the open tickets, newest first. Warns on stderr if the list is incomplete. */
 export async function openTickets(client: Client, type: ListedTicket["type"]): Promise<OpenTicket[]> {
   const listed = await unlessUnavailable(client.listTickets());
   if (listed === undefined) say("Open tickets are missing: the answering peer is older than 0.4.");
@@ -26,7 +26,7 @@ export async function openTickets(client: Client, type: ListedTicket["type"]): P
   }));
 }
 
-/** The table that follows a list. Empty without tickets. */
+/** Returns the table of tickets to append to a list, or an empty string if there are no tickets. */
 export function ticketsTable(tickets: readonly OpenTicket[]): string {
   if (tickets.length === 0) return "";
   const text = table<OpenTicket>(
@@ -43,7 +43,9 @@ export function ticketsTable(tickets: readonly OpenTicket[]): string {
   return `\n\n${text}`;
 }
 
-/** The one ticket with this id or name, or for the network of this name. */
+/**
+ * Returns the ticket with this id, name or network name. Returns `undefined` if there is none or the name is ambiguous.
+ */
 export function findTicket(tickets: readonly OpenTicket[], text: string): OpenTicket | undefined {
   const names = tickets.flatMap((ticket) =>
     [ticket.name ?? [], ticket.networks].flat().map((name) => ({ name, ticket })),
@@ -52,7 +54,7 @@ export function findTicket(tickets: readonly OpenTicket[], text: string): OpenTi
   return tickets.find(({ id }) => id === text) ?? (another === undefined ? named?.ticket : undefined);
 }
 
-/** Asks, withdraws the ticket, and returns what to print. */
+/** Asks for confirmation, withdraws the ticket, and returns the result to print. */
 export async function withdraw(client: Client, { id, name, networks }: OpenTicket, flags: { readonly yes: boolean }) {
   const what = `the ticket for ${name === undefined ? id : `${name} (${id})`}`;
   await confirm(

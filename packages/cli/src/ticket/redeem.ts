@@ -5,8 +5,8 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";
 
 /**
- * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply.
- * `timeoutMs` is for each address. Returns the answer and the address that worked. Throws a Failure or an ApiError.
+ * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply. `timeoutMs`
+ * applies to each address. Returns the reply and the address that worked. Throws a Failure or an ApiError.
  */
 export async function redeem(
   ticket: Ticket,

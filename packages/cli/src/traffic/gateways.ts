@@ -2,7 +2,7 @@ import type { Client, Peer } from "@arctic/agent/client";
 import { createGatewayPoll, type GatewayPoll, isAgent } from "@arctic/agent/client/portable";
 import { pickPeer } from "../session/pick.ts";
 
-/** One agent relays all requests, and keeps 200 connections of callers open. */
+/** Limits concurrent requests, because a single agent relays them all and keeps 200 client connections open. */
 const CONCURRENCY = 64;
 
 /** Returns the peer with this name or id, or else every member that runs an agent. */
@@ -12,7 +12,7 @@ export async function gatewaysToAsk(client: Client, only: string | undefined): P
   return peers.filter(isAgent).sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** A poll whose requests the called agent relays. */
+/** Creates a poll whose requests are relayed by the called agent. */
 export function pollThrough<T>(
   client: Client,
   patienceMs: number,

@@ -24,7 +24,7 @@ const RATES: readonly Column<TrafficRate>[] = [
   { head: "flows", cell: ({ flows }) => String(flows), align: "right" },
 ];
 
-/** Shortens the three lists so that the text takes at most `height` lines, if one row of each fits. */
+/** Formats the three lists, and shortens them to fit in `height` lines. Each list keeps at least one row. */
 export function topText(view: TopView, paint: Paint, height: number = Infinity): string {
   const head = [oneLine(topHeadline(view)), ...noteLines(topNotes(view), paint)];
   const rows = Math.max(1, Math.floor((height - head.length) / 3) - 2);

@@ -1,7 +1,7 @@
 import { environmentOf } from "../host/environment.ts";
 
 export type Color = "green" | "yellow" | "red";
-/** Adds the codes of a color to the text. */
+/** Wraps the text in the escape codes for a color. */
 export type Paint = (color: Color | undefined, text: string) => string;
 
 const CODES: Readonly<Record<Color, number>> = { green: 32, yellow: 33, red: 31 };

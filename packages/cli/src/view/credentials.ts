@@ -23,7 +23,7 @@ export function scopesText(scopes: readonly string[]): string {
   return shortNames(scopes).join(",");
 }
 
-/** Empty if no role has exactly these scopes. */
+/** Returns the role that has exactly these scopes, or an empty string if there is none. */
 export function roleOf(scopes: readonly string[]): string {
   const held = shortNames(scopes).sort().join();
   return Object.entries(ROLES).find(([, own]) => own.toSorted().join() === held)?.[0] ?? "";

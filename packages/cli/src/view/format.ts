@@ -3,7 +3,7 @@ const MINUTE_MS = 60 * SECOND_MS;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** `12s ago`, or `-` without a time. */
+/** Formats a past time, such as `12s ago`. Returns `-` if there is no time. */
 export function agoText(at: string | null | undefined, now: number): string {
   const atMs = at === null || at === undefined ? Number.NaN : Date.parse(at);
   if (Number.isNaN(atMs)) return "-";
@@ -12,7 +12,7 @@ export function agoText(at: string | null | undefined, now: number): string {
   return `${durationText(sinceMs)} ago`;
 }
 
-/** The largest whole unit: `12s`, `5m`, `3h`, `2d`. */
+/** Formats a duration in its largest whole unit: `12s`, `5m`, `3h` or `2d`. */
 function durationText(ms: number): string {
   if (ms < MINUTE_MS) return `${Math.floor(ms / SECOND_MS)}s`;
   if (ms < HOUR_MS) return `${Math.floor(ms / MINUTE_MS)}m`;
@@ -20,7 +20,7 @@ function durationText(ms: number): string {
   return `${Math.floor(ms / DAY_MS)}d`;
 }
 
-/** Three digits with a binary unit: `1.50 MiB`. */
+/** Formats a size with three digits and a binary unit, such as `1.50 MiB`. */
 export function bytesText(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let value = bytes;
@@ -32,7 +32,7 @@ export function bytesText(bytes: number): string {
   return unit === 0 ? `${bytes} B` : `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ${units[unit]}`;
 }
 
-/** `1 step`, `2 steps`. */
+/** Formats a count with its noun, such as `1 step` or `2 steps`. */
 export function countText(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
@@ -46,7 +46,7 @@ export const NEVER_EXPIRES = "9999-12-31T23:59:59.999Z";
 /** The `max_nodes` and `max_services` of a license without limits. */
 export const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
-/** When a license expires: `2027-01-01T10:00:00.000Z (in 364 days)`. */
+/** Formats a license's expiry, such as `2027-01-01T10:00:00.000Z (in 364 days)`. */
 export function expiryText(expiresAt: string, now: number): string {
   if (expiresAt === NEVER_EXPIRES) return "never";
   const days = Math.floor((Date.parse(expiresAt) - now) / DAY_MS);

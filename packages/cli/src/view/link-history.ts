@@ -10,10 +10,10 @@ import { countText } from "./format.ts";
 import { millisText } from "./status.ts";
 import { oneLine, table } from "./table.ts";
 
-/** The number of outages, and of gaps, that are shown without `--all`. */
+/** The number of outages, and the number of gaps, shown without `--all`. */
 const MAX_EVENTS = 10;
 
-/** A row for each link, then the outages and gaps, and then what is missing. Times are local. */
+/** Formats a row for each link, then the outages and gaps, and then notes about missing data. Times are local. */
 export function linkHistoryText({ links, warnings, not_asked }: LinkSurvey, showsAll: boolean, paint: Paint): string {
   const notes = warnings.map(({ text }) => paint("yellow", oneLine(text)));
   if (not_asked > 0) notes.push(`Not asked: ${countText(not_asked, "other gateway")} (--all).`);
@@ -78,7 +78,7 @@ function ratesText(sentBps: number | undefined, receivedBps: number | undefined)
   return sentBps === undefined || receivedBps === undefined ? "-" : `${mbps(sentBps)} / ${mbps(receivedBps)}`;
 }
 
-/** `2027-03-01 14:05:09`, in the local time zone. */
+/** Formats a time in the local time zone, such as `2027-03-01 14:05:09`. */
 function timeText(at: string): string {
   const date = new Date(at);
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace("T", " ");

@@ -1,9 +1,9 @@
-/** Writes progress, plans, warnings and errors: everything that is not the requested data. */
+/** Writes a line to stderr. Use it for everything but the requested data: progress, plans, warnings and errors. */
 export function say(text: string): void {
   process.stderr.write(process.stderr.isTTY ? `${CLEAR_LINE}${text}\n` : `${text}\n`);
 }
 
-/** Shows on a terminal what is in progress. The next output replaces it. */
+/** Shows the current activity on a terminal. The next output replaces it. */
 export function showProgress(text: string): void {
   if (process.stderr.isTTY) process.stderr.write(`${CLEAR_LINE}  …  ${text}`);
 }

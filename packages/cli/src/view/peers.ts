@@ -23,7 +23,10 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
   );
 }
 
-/** The path between the answering peer and this one, as `arctic status` shows it, or else whether the peer can carry traffic. */
+/**
+ * Describes the path from the answering peer to this peer, as `arctic status` does. Without a path, says whether the
+ * peer can carry traffic.
+ */
 function trafficText(peer: Peer, peers: readonly Peer[]): string {
   const { state, is_down, is_follower, has_dataplane, udp_over_tcp } = peer;
   if (state === "left" || state === "revoked") return "no";
@@ -34,7 +37,7 @@ function trafficText(peer: Peer, peers: readonly Peer[]): string {
   return pathText(peer, peers) ?? (state === "unreachable" ? "unknown" : unlinked);
 }
 
-/** The client that revoked the peer, and the reason. */
+/** Names the credential or license that revoked the peer, and the reason. */
 export function revocationText({ revoked_by, reason }: Pick<Peer, "revoked_by" | "reason">): string | undefined {
   if (revoked_by === undefined) return undefined;
   const by = revoked_by === "license" ? "the license" : revoked_by;

@@ -1,4 +1,4 @@
-/** Keeps a new secret that the cluster may already rely on, if a command cannot deliver the secret in the usual way. */
+/** Saves a new secret that a command cannot deliver in the usual way, because the cluster may already rely on it. */
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,8 +7,8 @@ import { writeNew } from "../host/files.ts";
 import { say } from "./output.ts";
 
 /**
- * Writes the text to a new private file, and returns a sentence that names the file. If no folder accepts a file, it prints the
- * text on stdout.
+ * Writes the text to a new private file, and returns a sentence that names the file. If no directory is writable,
+ * prints the text to stdout.
  */
 export function rescueSecret(text: string): string {
   for (const folder of [environmentOf().home, tmpdir()]) {
@@ -17,14 +17,14 @@ export function rescueSecret(text: string): string {
       writeNew(path, text, 0o600, "the secret");
       return `The new secret is saved in ${path}.`;
     } catch {
-      // The next folder may be on another disk.
+      // Try the next directory, which may be on another disk.
     }
   }
   process.stdout.write(text);
   return "No file could be written, so the new secret was sent to stdout.";
 }
 
-/** Calls `print`, and rescues the secret if stdout fails, as a closed pipe or a full disk does. */
+/** Calls `print`, and saves the secret to a file if stdout fails, for example on a closed pipe or a full disk. */
 export function printOrRescue(secret: string, print: () => void): void {
   const rescue = () => say(`Cannot write to stdout. ${rescueSecret(secret)}`);
   process.stdout.prependOnceListener("error", rescue);
@@ -34,7 +34,7 @@ export function printOrRescue(secret: string, print: () => void): void {
   });
 }
 
-/** A client's id and secret, in the form that the configuration uses. */
+/** Formats a credential's id and secret as they appear in the configuration. */
 export function clientSecretText(client: { readonly client_id: string; readonly client_secret: string }): string {
   return `client_id: ${client.client_id}\nclient_secret: ${client.client_secret}\n`;
 }

@@ -46,7 +46,10 @@ function pad(text: string, width: number, align: "left" | "right"): string {
   return align === "left" ? text + space : space + text;
 }
 
-/** Names and reasons come from other hosts, so line breaks become spaces and other control characters are replaced. */
+/**
+ * Makes text safe to print on one line: line breaks become spaces, and other control characters are replaced. Names and
+ * reasons come from other hosts.
+ */
 export function oneLine(text: string): string {
   if (/^[ -~]*$/.test(text)) return text;
   return text.replace(/[\t\n\r\u2028\u2029]\s*/g, " ").replace(/[\p{Cc}\p{Cf}]/gu, "\u{fffd}");

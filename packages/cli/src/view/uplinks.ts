@@ -2,7 +2,7 @@ import type { Report } from "@arctic/agent/client";
 import { bytesText } from "./format.ts";
 import { fields, table } from "./table.ts";
 
-/** A row for each uplink of a host, and below them what is wrong. */
+/** Formats a row for each uplink of a host, followed by the uplinks' problems. */
 export function uplinksText(uplinks: NonNullable<Report["uplinks"]>): string {
   const mbps = (bps: number): string => (bps / 1e6).toFixed(1);
   const rows = table(

@@ -34,7 +34,7 @@ export default class AccessCheck extends ClusterCommand {
       throw usageFailure(`${port} is more than one port.`, "Name one, such as tcp/443.");
     const { client } = await this.connect(flags);
     const verdict = await client.checkAccess({ source, destination, port }).catch((error: unknown) => {
-      // Exit code 1 would mean "not allowed".
+      // Report a usage error, because exit code 1 would mean "not allowed".
       throw error instanceof ApiError && error.code === "INVALID_REQUEST" ? usageFailure(`${error.message}.`) : error;
     });
     this.print(flags, verdict, (paint) => paint(verdict.is_allowed ? "green" : "red", verdict.reason));

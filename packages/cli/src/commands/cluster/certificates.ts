@@ -32,7 +32,10 @@ export default class ClusterCertificates extends ClusterCommand {
   }
 }
 
-/** The certificate that the peer's record names, as PEM. Undefined if no address of the peer shows it. */
+/**
+ * Fetches the certificate that the peer's record names, as PEM. Returns `undefined` if none of the peer's addresses
+ * presents it.
+ */
 async function certificateOf(peer: Omit<Peer, "name">, timeoutMs: number): Promise<string | undefined> {
   for (const address of new Set([peer.address, ...peer.addresses])) {
     if (address === undefined) continue;

@@ -70,7 +70,7 @@ export default class ClusterUpgrade extends ClusterCommand {
 interface Upgrade {
   readonly cluster: KnownCluster;
   readonly survey: Survey;
-  /** The cluster into which another client has upgraded peers. */
+  /** The cluster into which a different credential has already upgraded peers. */
   readonly foreign: ClusterId | undefined;
 }
 

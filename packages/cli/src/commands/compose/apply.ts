@@ -101,13 +101,13 @@ export default class ComposeApply extends ClusterCommand {
   }
 }
 
-/** Checks the file against the license of the existing cluster, or of the one to create. */
+/** Checks the file against the license of the existing cluster, or against the given license if the cluster is new. */
 async function checkLicense({ compose, observed, hub }: Prepared, given: License | undefined): Promise<void> {
   const license = hub === undefined ? given : (await hub.client.getStatus()).license;
   if (license !== undefined) checkLimits(compose, observed, license);
 }
 
-/** A relative path in the compose file starts at the file's folder. */
+/** Returns the path of the license. A relative path in the compose file is resolved against that file's directory. */
 function licensePath(compose: Compose, file: string, given: string | undefined): string {
   if (given !== undefined) return given;
   if (compose.license === undefined) {

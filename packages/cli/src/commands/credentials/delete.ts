@@ -66,7 +66,7 @@ export default class CredentialsDelete extends ClusterCommand {
     if (created.length > 0) say(oneLine(`${args.client} has created these clients: ${namesOf(created)}`));
     const caller = live.find(({ is_current }) => is_current);
     const mayDeleteDevices = includesScope(parseScopes(caller?.scopes ?? []), "access.write");
-    // An unreadable list of devices must not prevent the revocation.
+    // A failure to list the devices must not prevent the revocation.
     const before = await readDeviceState(client).catch(() => undefined);
     if (flags["with-devices"] && (before === undefined || !mayDeleteDevices))
       throw new Failure(
@@ -81,11 +81,12 @@ export default class CredentialsDelete extends ClusterCommand {
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
     if (until !== undefined) await this.watchDeviceFiles(client, before?.devices ?? []);
-    // If the agent is going to refuse the named client, none of the others may be revoked before that.
+    // If the agent will refuse to revoke the named credential, the credentials that it created must not be revoked
+    // first.
     const isAbove = createdBy(caller?.client_id ?? "", all).some((one) => one.client_id === client_id);
     const offer = async (question: string) => isAbove && !flags.yes && (await ask(question));
     const withCreated = flags["with-created"] || (created.length > 0 && (await offer("Revoke those clients too?")));
-    // The lowest go first, so that a run which is interrupted can be repeated.
+    // Revoke descendants before their creators, so that an interrupted run can be repeated.
     const also = isAbove && withCreated ? created.map((one) => one.client_id).reverse() : [];
     const revoked = [...also, client_id];
     const added = devicesOf(revoked, before?.devices ?? []).map(({ name }) => name);
@@ -125,13 +126,16 @@ interface Revocation {
   readonly isBackdated: boolean;
 }
 
-/** Deletes devices after a revocation, and returns the names of the deleted and the kept ones. `undefined` if it cannot read them. */
+/**
+ * Deletes devices after a revocation. Returns the names of the deleted and the kept devices, or `undefined` if the
+ * devices cannot be read.
+ */
 async function settleDevices(
   client: Client,
   before: DeviceState | undefined,
   { revoked, withDevices, isBackdated }: Revocation,
 ): Promise<{ deleted: string[]; kept: string[]; hasFailed: boolean } | undefined> {
-  // The client could add devices until it was revoked, so the list is read again.
+  // Read the list again, because the credential could add devices until it was revoked.
   const after = await readDeviceState(client).catch(() => undefined);
   if (before === undefined || after === undefined) {
     const undone = isBackdated ? ", and those that it locked out after that time work again" : "";
@@ -149,7 +153,10 @@ async function settleDevices(
   };
 }
 
-/** The clients below one, each before those that it created. */
+/**
+ * Returns the credentials that `id` created, directly or indirectly. Each creator precedes the credentials that it
+ * created.
+ */
 function createdBy(id: string, all: readonly Credential[]): Credential[] {
   return all.filter(({ created_by }) => created_by === id).flatMap((one) => [one, ...createdBy(one.client_id, all)]);
 }

@@ -53,7 +53,10 @@ export default class CredentialsRotate extends ClusterCommand {
   }
 }
 
-/** Throws a Failure if the configured client is not the shared client: its secret would not match afterwards. */
+/**
+ * Throws a Failure if the configured credential is not the shared credential, because the rotated secret would not
+ * match it.
+ */
 async function requireSharedClient(session: Session): Promise<void> {
   const { cluster } = session;
   if (cluster === undefined) return;

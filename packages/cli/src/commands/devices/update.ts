@@ -63,7 +63,7 @@ export default class DevicesUpdate extends ClusterCommand {
     );
     warnIfReinstated(name, device.reinstated);
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
-    // A 0.4 agent does not judge files.
+    // A 0.4 agent does not check whether a device's file is outdated.
     const isUnjudged = device.tunnel?.mtu === undefined;
     if (isUnjudged && keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
       say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");

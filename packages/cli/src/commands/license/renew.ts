@@ -88,7 +88,10 @@ export default class LicenseRenew extends BaseCommand {
   }
 }
 
-/** The operator of the new license. Replacing an existing operator would undo all its decisions, so that is refused. */
+/**
+ * Returns the operator for the new license. Refuses to replace an existing operator, because that would undo all its
+ * decisions.
+ */
 function operatorOf({ operator: current }: License, text: string | undefined): Pick<License, "operator"> {
   if (text === undefined) return {};
   const operator = operatorFrom(text);
@@ -101,7 +104,9 @@ function operatorOf({ operator: current }: License, text: string | undefined): P
 
 type Ends = NonNullable<License["ends"]>;
 
-/** The revocations of a renewed license: those of the old license, and the new ones, which replace entries with the same id. */
+/**
+ * Merges the old license's revocations with the new revocations. A new entry replaces an old entry with the same id.
+ */
 function withRevocations(current: Ends | undefined, ids: readonly string[], decisionsUntil: string): Ends {
   const named = ids.map((id): Ends[number] => {
     if (isId("peer", id)) return { id };

@@ -28,7 +28,7 @@ export default class LicenseUpdate extends ClusterCommand {
     const session = await this.connect(flags);
     const { license: present } = await session.client.getLicense();
     requireAllRevocations(present, document);
-    // A license that revokes a client can undo that client's deletions of devices.
+    // A license that revokes a credential can undo the device deletions that the credential made.
     const revokesClients = clientEndsOf(document).some((end) => !clientEndsOf(present).includes(end));
     const readDevices = () => readDeviceState(session.client).catch(() => undefined);
     const before = revokesClients ? await readDevices() : undefined;
@@ -51,7 +51,10 @@ function clientEndsOf({ ends = [] }: License): string[] {
   return ends.filter(({ id }) => isId("cli", id)).map(({ id, decisions_until }) => `${id} ${decisions_until}`);
 }
 
-/** Refuses a license that lacks a revocation or the operator of the present one: it was renewed from an older license. */
+/**
+ * Throws a usage failure if the new license lacks a revocation or the operator of the current license. Such a license
+ * was renewed from an older one.
+ */
 function requireAllRevocations(license: License, next: License): void {
   const lost = lostRevocations(license, next);
   if (lost.length === 0) return;
@@ -61,7 +64,7 @@ function requireAllRevocations(license: License, next: License): void {
   );
 }
 
-/** The ids that the present license revokes or names as operator, and the next one does not. */
+/** Returns the ids that the current license revokes or names as operator, but the next license omits. */
 function lostRevocations(current: License, next: License): string[] {
   const named = new Set([...(next.ends ?? []).map(({ id }) => id), next.operator?.client_id]);
   const required = [

@@ -51,7 +51,7 @@ export default class NetworksAdd extends ClusterCommand {
   }
 }
 
-/** The existing network with more gateways. Throws a failure if the input differs from it in anything else. */
+/** Adds the input's gateways to the existing network. Throws a Failure if the input differs in any other field. */
 function withGateways(before: Network, { peer_ids, ...others }: NetworkInput): NetworkInput {
   const kept = inputOf(before);
   if (isDeepStrictEqual(kept, { ...kept, ...others })) return { ...kept, peer_ids: [...kept.peer_ids, ...peer_ids] };

@@ -20,7 +20,7 @@ export default class PeersInvite extends ClusterCommand {
     if (flags.network !== undefined) await this.watchDeviceFiles(session.client);
     const invited = await invite(session.client, session.cluster);
     const network = await addSite(session.client, flags, invited.peer_id as PeerId).catch(async (error: unknown) => {
-      // If this fails too, the ticket expires unused, because its secret was not shown.
+      // Withdraw the ticket. If that fails too, the ticket expires unused, because its secret was never shown.
       await session.client.deleteTicket(invited.peer_id).catch(() => undefined);
       throw error;
     });

@@ -58,14 +58,14 @@ export default class PeersReplace extends ClusterCommand {
     for (const note of notes) say(oneLine(`  !  ${note}`));
     savePeers(session, present.peers);
     const outcome = await carryOut(client, steps, present.peers, `arctic peers replace ${legacy.id} --with ${newId}`);
-    // Until then, the files of its devices would count as outdated.
+    // Wait for the failover key. Until the new host has it, the files of its devices would be reported as outdated.
     await awaitKeyAt(client, newId);
     const value = { replaced: legacy.id, peer_id: newId, name, ...outcome, notes };
     this.print(flags, value, () => oneLine(`${name} is now ${newId}.`));
   }
 }
 
-/** The peer to replace: a member that is down, or else the latest revoked peer of that name. */
+/** Finds the peer to replace: a member that is down, or else the most recently revoked peer with that name. */
 async function findOld(
   client: Client,
   configuration: Configuration,
@@ -91,7 +91,7 @@ async function findOld(
   });
 }
 
-/** Prints a ticket, and returns the id of the host that has joined with it. */
+/** Prints a ticket, waits until a host has joined with it, and returns that host's id. */
 async function newHost({ client, cluster }: Session, oldId: string): Promise<Peer["id"]> {
   const invited = await invite(client, cluster);
   const { peer_id, expires_at } = invited;

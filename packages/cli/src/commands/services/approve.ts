@@ -49,7 +49,7 @@ export default class ServicesApprove extends ClusterCommand {
   }
 }
 
-/** All that an approval covers. */
+/** Returns a table of all the settings that an approval covers. */
 function termsTable(services: readonly Service[], names: NameById): string {
   const addressOf = ({ requires_interface, desired_ipv4_cidr = "DHCP", desired_ipv6_cidr = "" }: Service) =>
     requires_interface ? `${desired_ipv4_cidr} ${desired_ipv6_cidr}`.trim().concat(" → any") : "";

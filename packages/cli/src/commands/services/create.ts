@@ -52,7 +52,7 @@ export default class ServicesCreate extends ClusterCommand {
     const session = await this.connect(flags);
     const peers = await session.client.allPeers();
     if (flags["source-peer"] === undefined && flags.peer === undefined) requireUsualPeer(session, peers);
-    // If two commands choose the same free name at once, one fails.
+    // If two commands choose the same free name concurrently, `ifNew` makes one of them fail.
     const client = fields.name === undefined ? session.client.ifNew() : session.client;
     const target = pickPeer(peers, flags["target-peer"]);
     const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
@@ -73,14 +73,17 @@ export default class ServicesCreate extends ClusterCommand {
   }
 }
 
-/** If the configuration's first peer is down, another one answers. The operator did not mean that one as the source. */
+/**
+ * Throws a usage failure if another peer answered because the configuration's default peer is down. The operator did
+ * not intend that other peer as the source.
+ */
 function requireUsualPeer({ cluster }: Session, peers: readonly Peer[]): void {
   const usual = peers.find(({ id }) => id === (cluster?.default_peer ?? cluster?.peers[0]?.peer_id));
   if (usual === undefined || usual.is_local || isEnded(usual) || usual.api_access === "internal") return;
   throw usageFailure(`${usual.name} does not answer, so the source peer is not clear.`, "Name it with --source-peer.");
 }
 
-/** The name, with a number if another service has it. */
+/** Returns the name, with a numeric suffix if another service already has it. */
 function freeName(name: string, services: readonly Service[]): string {
   const taken = new Set(services.map((service) => service.name));
   let free = name;
