@@ -3,7 +3,7 @@ export class RequestError extends Error {
   override readonly name = "RequestError";
   readonly status: number;
   readonly code: string;
-  /** The errors by field of the body. A path looks like `body.routes.0.dest_cidr`. */
+  /** Validation errors for the fields of the body. A path looks like `body.routes.0.dest_cidr`. */
   readonly issues: readonly { readonly path: string; readonly message: string }[];
 
   constructor(status: number, code: string, message: string, issues: RequestError["issues"] = []) {
@@ -13,7 +13,9 @@ export class RequestError extends Error {
     this.issues = issues;
   }
 
-  /** What is wrong with a field of the body, such as `routes.0.dest_cidr`, or with an item of that list. */
+  /**
+   * Returns the error for a body field, such as `routes.0.dest_cidr`, or for one of its items if the field is a list.
+   */
   problemOf(field: string): string | undefined {
     return this.issues.find(({ path }) => path === `body.${field}` || path.replace(/\.\d+$/, "") === `body.${field}`)
       ?.message;
@@ -24,16 +26,21 @@ interface Options {
   readonly body?: object;
   /** The peer that should answer. The agent relays the request to it. */
   readonly peer?: string | undefined;
-  /** Such as `if-match`. */
+  /** Additional headers, such as `if-match`. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** The condition of a write: the item is still as it was read, or there is none of that name. */
+/**
+ * Returns the precondition header for a write: the item must still have this ETag or, without an ETag, must not exist.
+ */
 export function unchangedSince(etag: string | undefined): Record<string, string> {
   return etag === undefined ? { "if-none-match": "*" } : { "if-match": etag };
 }
 
-/** Pages of other sites cannot send this header, so the agent accepts the session's cookie only with it. */
+/**
+ * CSRF protection: pages from other sites cannot send this header, and the agent accepts the session cookie only with
+ * it.
+ */
 const MARKER = { "x-arctic-dashboard": "1" };
 
 /** Calls the agent's API as the operator who is signed in. Throws RequestError. */
@@ -51,7 +58,7 @@ export async function request<T>(method: string, path: string, { body, peer, hea
   return response.status === 204 ? (undefined as T) : ((await response.json()) as T);
 }
 
-/** The items in this field of all pages of a list. Throws RequestError. */
+/** Reads all pages of a list, and returns the items in `field`. Throws RequestError. */
 export async function readPages<T>(path: string, field: string): Promise<T[]> {
   const items: T[] = [];
   let cursor: string | undefined;
@@ -64,7 +71,7 @@ export async function readPages<T>(path: string, field: string): Promise<T[]> {
   return items;
 }
 
-/** The events of the agent as they arrive, until the stream ends. Throws RequestError. */
+/** Yields the agent's events as they arrive, until the stream ends. Throws RequestError. */
 export async function* events<T>(signal: AbortSignal): AsyncGenerator<T, void, undefined> {
   const response = await send("/v1/events", { headers: MARKER, signal });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();

@@ -1,8 +1,9 @@
 /**
- * Shares one stream of the agent's events among the tabs of a browser, which opens at most six HTTP/1.1 connections to a host.
+ * Shares one event stream among a browser's tabs, because a browser opens at most six HTTP/1.1 connections to a host.
  *
- * The tab that was shown last holds the stream, and broadcasts the events and a heartbeat. It lets go when it is hidden. If the
- * heartbeat stops for any reason, another visible tab takes over. A Web Lock would not do that for a tab that hangs.
+ * The most recently shown tab holds the stream, and broadcasts the events and a heartbeat. It releases the stream when
+ * it is hidden. If the heartbeat stops for any reason, another visible tab takes over. A Web Lock would not recover
+ * from a hung tab.
  */
 import type { ClusterEvent } from "@arctic/agent/client";
 import { events } from "./request.ts";
@@ -10,11 +11,11 @@ import { events } from "./request.ts";
 export interface EventHandlers {
   /** Each new stream begins with `opened`. Events before it may have been missed. */
   onEvent(event: ClusterEvent): void;
-  /** This tab could not open or read the stream. It tries again. */
+  /** Called if this tab could not open or read the stream. The tab retries. */
   onError(error: unknown): void;
 }
 
-/** A message without an event is a heartbeat. Of two tabs that hold a stream, the tab with the higher claim keeps it. */
+/** A message without an event is a heartbeat. If two tabs hold a stream, the tab with the higher claim keeps it. */
 interface Broadcast {
   readonly claim: number;
   readonly event?: ClusterEvent;
@@ -38,7 +39,7 @@ export function followEvents({ onEvent, onError }: EventHandlers, signal: AbortS
   };
   const hold = async (): Promise<void> => {
     release();
-    // The fraction tells apart tabs that claim the stream in the same millisecond.
+    // The random fraction breaks ties between tabs that claim the stream in the same millisecond.
     const claim = Math.max(Date.now(), highestClaim + 1) + Math.random();
     const controller = new AbortController();
     held = { claim, controller };

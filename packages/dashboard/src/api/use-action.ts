@@ -3,13 +3,13 @@ import { RequestError } from "./request.ts";
 
 interface Action<T> {
   readonly isRunning: boolean;
-  /** Of the latest run, once it has ended. */
+  /** The result of the latest run, once it has finished. */
   readonly result: T | undefined;
   readonly refusal: RequestError | undefined;
   run(act: () => Promise<T>): void;
 }
 
-/** The progress of a request that a person starts. */
+/** Tracks the progress of a request that the user starts. */
 export function useAction<T>(): Action<T> {
   const [{ isRunning, result, refusal }, set] = useState<Partial<Omit<Action<T>, "run">>>({});
   const run = (act: () => Promise<T>): void => {

@@ -1,4 +1,4 @@
-/** The page of one device: its state, its file, and the changes that a help desk makes. */
+/** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device, DeviceWithTunnel } from "@arctic/agent/client";
 import { settingsOf } from "@arctic/agent/client/portable";
 import { useState } from "preact/hooks";
@@ -13,7 +13,7 @@ import type { State } from "../state/store.ts";
 import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { Connection, FileBadge, useDeviceStates } from "./states.tsx";
 
-/** The body of a request that leaves the device as it is. */
+/** Returns the request body that leaves the device unchanged. */
 export function inputOf(device: Device): object {
   const { name: _, ...input } = settingsOf("device", device);
   return input;
@@ -36,7 +36,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
     ],
     act: async () => setIssued(await putWithNewKey(name, inputOf(device), etag)),
   });
-  // The card of a file shows the warnings itself.
+  // Omit the warnings while the file's card is open, because that card shows them.
   const findings = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];
   return (
     <>

@@ -1,4 +1,6 @@
-/** The forms for one device and for the cluster's defaults. The agent checks the values, so most are sent as they were typed. */
+/**
+ * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
+ */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
 import { localMomentReader } from "@arctic/agent/client/portable";
 import type { ComponentChildren } from "preact";
@@ -13,7 +15,9 @@ import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { inputOf } from "./device.tsx";
 
-/** `empty` is the word for an empty list, by which a device overrides a default. */
+/**
+ * The settings of a WireGuard file. `empty` is the keyword for an empty list, which lets a device override a default.
+ */
 const SETTINGS = [
   { field: "routes", label: "Routes", empty: "auto", fallback: "auto", hint: "0.0.0.0/0 is a full tunnel" },
   { field: "dns", label: "DNS servers", empty: "none", fallback: "none" },
@@ -33,7 +37,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
     peer_id: form.text("Gateway"),
     groups: wordsIn(form.text("groups")),
     network: form.text("network") || undefined,
-    // The field has no seconds, so an untouched one would move the time.
+    // Keep the old value if the field is untouched. The field omits seconds, so parsing it would shift the time.
     expires_at: form.text("Expires") === oldExpiry ? old.expires_at : expiryIn(form),
   });
   const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
@@ -85,7 +89,7 @@ export function DefaultsForm({ state, defaults }: { readonly state: State; reado
 interface FormProps {
   readonly title: string;
   readonly state: State;
-  /** `etag` is that of the item when the form was opened. `back` is the page to return to. */
+  /** `etag` is the item's ETag when the form was opened. `back` is the page to return to. */
   readonly target: Readonly<Record<"path" | "etag" | "back", string>>;
   read(form: TypedForm): object;
   children(refusal: RequestError | undefined): ComponentChildren;
@@ -159,7 +163,7 @@ function textOf(setting: Setting, settings: DeviceSettings): string {
   return value.length === 0 && "empty" in setting ? setting.empty : value.join(", ");
 }
 
-/** An empty field becomes `undefined`. */
+/** Reads the file settings from the form. An empty field becomes `undefined`. */
 function settingsIn(form: TypedForm): object {
   const entries = SETTINGS.map((setting) => {
     const text = form.text(setting.field);
@@ -177,7 +181,10 @@ function localTime(instant: string): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16).replace("T", " ");
 }
 
-/** The agent accepts a past expiry, because a rollback may restore one. A typed one is a mistake. */
+/**
+ * Reads the expiry, and rejects a time in the past as a typing mistake. The agent accepts a past expiry, because a
+ * rollback may restore it.
+ */
 function expiryIn(form: TypedForm): string | undefined {
   if (/^(never)?$/i.test(form.text("Expires"))) return undefined;
   const time = form.one("Expires", localMomentReader("expiry"));

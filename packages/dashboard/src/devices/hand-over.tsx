@@ -1,4 +1,4 @@
-/** Makes a device's file in the browser, and shows it with its warnings, as a QR code and for download. */
+/** Builds a device's file in the browser. Shows it with its warnings and a QR code, and offers it for download. */
 import type { DeviceWithTunnel } from "@arctic/agent/client";
 import { createDeviceKeys, deviceFile, deviceFileName, issuedFileOf, reachText } from "@arctic/agent/client/portable";
 import { encode } from "uqr";
@@ -6,18 +6,18 @@ import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { Card, Refusal } from "../parts/parts.tsx";
 
-/** A camera does not read a larger code from a screen. */
+/** A camera cannot read a larger QR code from a screen. */
 const MAX_QR_BYTES = 2_000;
 
 export interface IssuedFile {
   readonly device: DeviceWithTunnel;
-  /** Undefined if the device keeps the key that it has. */
+  /** Undefined if the device keeps its existing key. */
   readonly privateKey?: string | undefined;
   /** Why the agent has not recorded the file. */
   readonly recordRefusal?: RequestError | undefined;
 }
 
-/** Adds or re-keys a device. The private key is drawn in the browser, so the agent never sees it. */
+/** Adds or re-keys a device. The private key is generated in the browser, so the agent never sees it. */
 export async function putWithNewKey(name: string, settings: object, etag: string | undefined): Promise<IssuedFile> {
   const { privateKey, public_key } = createDeviceKeys();
   const device = await request<DeviceWithTunnel>("PUT", `/v1/devices/${name}`, {
@@ -93,12 +93,12 @@ export function Findings({ lines }: { readonly lines: readonly string[] }) {
   );
 }
 
-/** Some browsers read the object only after the click has returned. */
+/** How long the object URL stays valid. Some browsers read it only after the click has returned. */
 const DOWNLOAD_MS = 60_000;
 
 function download(fileName: string, text: string): void {
   const link = document.createElement("a");
-  // Browsers add .txt to the name of a file of the type text/plain.
+  // Avoid the type text/plain, for which browsers append .txt to the file name.
   link.href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
   link.download = fileName;
   link.click();

@@ -1,4 +1,4 @@
-/** The page with all devices: which ones are connected, and which need a new file. */
+/** The page that lists all devices, and shows which are connected and which need a new file. */
 import type { Device, DeviceState } from "@arctic/agent/client";
 import { readName } from "@arctic/core/access";
 import { useState } from "preact/hooks";
@@ -15,9 +15,9 @@ import { deletion } from "./device.tsx";
 import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { Connection, connectionWord, FileBadge, fileWord, useDeviceStates } from "./states.tsx";
 
-/** A shorter list needs no search. */
+/** The search field appears only for lists longer than this. */
 const SEARCH_ABOVE = 8;
-/** More rows would only slow the page down. The search finds the others. */
+/** The maximum number of rows, to keep the page fast. The search finds the remaining devices. */
 const SHOWN = 200;
 
 export function DevicesPage({ state }: { readonly state: State }) {
@@ -86,7 +86,10 @@ function Name({ device: { name, problem } }: { readonly device: Device }) {
   );
 }
 
-/** One line for each gateway that cannot be asked, for the outdated files, and for each distinct warning. */
+/**
+ * Returns one line for each gateway that cannot be queried, one for the outdated files, and one for each distinct
+ * warning.
+ */
 function summaryOf(devices: readonly Device[], states: readonly DeviceState[]): string[] {
   const unknown = states.flatMap((state) => (state.code === "unknown" ? state : []));
   const byGateway = Map.groupBy(unknown, ({ facts }) => facts.gateway);

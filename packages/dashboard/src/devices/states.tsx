@@ -5,7 +5,7 @@ import { type RequestError, readPages } from "../api/request.ts";
 import { agoText } from "../parts/format.ts";
 import { StateBadge } from "../parts/parts.tsx";
 
-/** No event tells of a handshake. */
+/** The states are polled, because no event reports a handshake. */
 const ASK_EVERY_MS = 5_000;
 
 interface DeviceStates {
@@ -13,7 +13,7 @@ interface DeviceStates {
   readonly refusal?: RequestError;
 }
 
-/** Asks the agent while the page is visible, and at once after a device has changed. */
+/** Polls the device states while the page is visible, and immediately after a device changes. */
 export function useDeviceStates(devices: readonly Device[]): DeviceStates {
   const [states, setStates] = useState<DeviceStates>({ stateByName: new Map() });
   useEffect(() => {

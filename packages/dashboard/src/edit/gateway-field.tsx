@@ -4,7 +4,7 @@ import { nameOf } from "../state/names.ts";
 
 interface GatewayFieldProps {
   readonly peers: readonly Peer[];
-  /** The present gateway. It comes first, even if it is no longer a member. */
+  /** The current gateway. It is listed first, even if it is no longer a member. */
   readonly current?: string | undefined;
 }
 

@@ -55,7 +55,7 @@ interface Draft {
 interface FormProps {
   readonly state: State;
   readonly title: string;
-  /** Of the item when the form was opened. Absent for a new one. */
+  /** The item's ETag when the form was opened. Absent for a new item. */
   readonly etag: string | undefined;
   read(form: TypedForm): Draft;
   readonly children: ComponentChildren;

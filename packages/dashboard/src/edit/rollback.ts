@@ -26,7 +26,7 @@ const PATHS: Readonly<Record<Step["type"], string>> = {
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
 export async function rollbackTo(entry: HistoryEntry, history: History, state: State): Promise<Question> {
-  // The page's own list lacks the revoked peers, whose services must stay ended.
+  // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
   const [{ peers }, access, revokedKeys, { failovers }] = await Promise.all([
     request<{ peers: Peer[] }>("GET", "/v1/peers"),
     request<AccessStatus>("GET", "/v1/access"),
@@ -65,7 +65,7 @@ function send(step: Step, batch: string): Promise<unknown> {
   const { id, body } = requestOf(step);
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };
-  // The defaults always exist, so the agent takes no condition that they do not.
+  // The defaults always exist, so the agent does not accept `if-none-match` for them.
   if (step.type === "defaults") {
     const headers = { ...unchangedSince(step.present?.etag ?? "*"), "x-arctic-batch": batch };
     return request("PUT", "/v1/access/device-defaults", { headers, body: body ?? {} });

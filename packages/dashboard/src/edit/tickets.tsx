@@ -6,11 +6,11 @@ import { Card, Table } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 
-/** The tickets that nobody has used yet. Nothing if there are none. */
+/** Lists the tickets that have not been used yet. Renders nothing if there are none. */
 export function OpenTickets({ state }: { readonly state: State }) {
   const [tickets, setTickets] = useState<readonly ListedTicket[]>([]);
   const read = async () => setTickets((await request<{ tickets: ListedTicket[] }>("GET", "/v1/tickets")).tickets);
-  // The page says elsewhere if the agent does not answer.
+  // Ignore errors. Another part of the page reports it if the agent does not answer.
   useEffect(() => void read().catch(() => undefined), [state.revision]);
   const waiting = (id: string) =>
     state.networks.flatMap(({ name, peer_ids }) => (peer_ids.every((one) => one === id) ? name : []));

@@ -1,7 +1,10 @@
 import type { Reader } from "@arctic/core/readers";
 import { RequestError } from "../api/request.ts";
 
-/** A form's fields by their names, which are also their labels. `one` and `list` throw RequestError for a wrong value. */
+/**
+ * Reads a form's fields by name. The names are also the labels. `one` and `list` throw RequestError for an invalid
+ * value.
+ */
 export interface TypedForm {
   text(name: string): string;
   one<T>(name: string, reader: Reader<T>): T;

@@ -31,7 +31,10 @@ const ask: AskLinkHistory = (gateway, query) => {
   return request<LinkHistory>("GET", `/v1/link-history?${new URLSearchParams(given)}`, { peer: gateway });
 };
 
-/** It asks the gateways when it opens and when the user changes the period. It does not poll, because links may be metered. */
+/**
+ * Queries the gateways when the card opens and when the user changes the period. It does not poll, because links may be
+ * metered.
+ */
 export function LinkHistoryCard({ peer, peers }: { readonly peer: Peer; readonly peers: readonly Peer[] }) {
   const [wanted, setWanted] = useState({ hours: 24, asksAll: false });
   const [selectedKey, setSelectedKey] = useState<string>();
@@ -148,7 +151,7 @@ function keyOf({ gateway, peer_id, uplink }: SurveyedLink): string {
   return `${gateway.id} ${peer_id ?? uplink}`;
 }
 
-/** Calls `load` whenever `question` changes. Returns `undefined` until the answer to the present question has arrived. */
+/** Calls `load` whenever `question` changes. Returns `undefined` until the answer to the current question arrives. */
 function useAnswer<T>(question: object, load: () => Promise<T>): T | undefined {
   const [loaded, setLoaded] = useState<{ readonly question: object; readonly answer: T }>();
   useEffect(() => {

@@ -148,7 +148,7 @@ function tickText(seconds: number, stepSeconds: number): string {
   return date.toLocaleString(undefined, isDay ? { month: "short", day: "numeric" } : { timeStyle: "short" });
 }
 
-/** A value without a neighbour has no line, so it is drawn as a dot. */
+/** Returns the indexes of values without a neighbour. No line passes through them, so they are drawn as dots. */
 function isolatedIndexes(points: readonly LinkPoint[], field: keyof LinkPoint): number[] {
   const has = (index: number): boolean => points[index]?.[field] !== undefined;
   return [...points.keys()].filter((index) => has(index) && !has(index - 1) && !has(index + 1));

@@ -2,10 +2,10 @@ import { useRef, useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
 import { Refusal } from "./parts.tsx";
 
-/** A change, as it stood when the operator was asked. */
+/** A proposed change, as it was when the confirmation dialog opened. */
 export interface Question {
   readonly title: string;
-  /** Its effects, one in each line. */
+  /** The effects of the change, one per line. */
   readonly lines: readonly string[];
   /** True if the dialog must show all lines, however many there are. */
   readonly isShownInFull?: boolean;
@@ -15,7 +15,7 @@ export interface Question {
 
 const SHOWN_LINES = 20;
 
-/** A button that shows the effects of a change, and asks before it makes it. */
+/** A button that shows the effects of a change, and asks for confirmation before applying it. */
 export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question | Promise<Question> }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [question, setQuestion] = useState<Question>();

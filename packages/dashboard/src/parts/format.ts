@@ -1,4 +1,4 @@
-/** `1.2 Mbit/s`. */
+/** Formats a rate, such as `1.2 Mbit/s`. */
 export function rateText(bitsPerSecond: number | undefined): string {
   if (bitsPerSecond === undefined) return "–";
   const units = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];
@@ -11,7 +11,7 @@ export function rateText(bitsPerSecond: number | undefined): string {
   return `${unit === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** `1.50 MiB`. */
+/** Formats a size, such as `1.50 MiB`. */
 export function bytesText(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let value = bytes;
@@ -35,7 +35,7 @@ export function countText(count: number, noun: string): string {
   return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** `5 min ago`, in the largest whole unit. */
+/** Formats a past time in its largest whole unit, such as `5 min ago`. */
 export function agoText(at: string): string {
   const seconds = Math.max(0, Math.floor((Date.now() - Date.parse(at)) / 1000));
   if (seconds < 60) return `${seconds} s ago`;

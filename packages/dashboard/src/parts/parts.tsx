@@ -28,7 +28,7 @@ const TONES: Readonly<Record<string, string>> = {
   grace: "warn",
 };
 
-/** A state as a word with a colored mark, so that nobody depends on the color. */
+/** Shows a state as a word with a colored mark, so that color is not the only cue. */
 export function StateBadge({ state }: { readonly state: string }) {
   return <span class={`state ${TONES[state] ?? "bad"}`}>{state.replace("_", " ")}</span>;
 }
@@ -79,7 +79,7 @@ export interface Column<Row> {
   readonly cell: (row: Row) => ComponentChildren;
   /** Aligns the column to the right. */
   readonly isNumber?: boolean;
-  /** Left out on a phone. */
+  /** Hides the column on a phone. */
   readonly isExtra?: boolean;
 }
 

@@ -17,26 +17,26 @@ import { hasScope } from "./rights.ts";
 import { currentState, type Session, type State, update } from "./store.ts";
 
 /**
- * Keeps the state up to date: reads everything once, then follows the agent's events, and asks the peers for reports. A hidden tab
- * asks nothing, and catches up when it is shown.
+ * Keeps the state up to date: reads everything once, then follows the agent's events and polls the peers for reports. A
+ * hidden tab sends no requests, and catches up when it becomes visible.
  */
 
 const OWN_REPORT_EVERY_MS = 2_000;
-/** No event tells when a problem begins or ends. */
+/** The overview is polled, because no event reports the start or end of a problem. */
 const OVERVIEW_EVERY_MS = 4_000;
-/** The other peers are asked one after the other, each about this often. */
+/** The other peers are polled in turn, each at about this interval. */
 const OTHER_REPORTS_EVERY_MS = 10_000;
 
 /** Aborts when the session has ended. */
 const following = new AbortController();
-/** Why the link did not sign in. It does not matter if this browser is signed in already. */
+/** The reason why the sign-in link failed. It is ignored if this browser is already signed in. */
 let signInRefusal: unknown;
 
-/** Signs in if the address has a link's code, then follows the cluster as long as the page is open. */
+/** Signs in if the URL contains a sign-in code, then follows the cluster for as long as the page is open. */
 export async function followCluster(): Promise<void> {
   const code = /^#sign-in=(.+)$/.exec(location.hash)?.[1];
   if (code !== undefined) {
-    // The code is used up. It should not stay in the browser's history.
+    // Remove the single-use code from the browser's history.
     history.replaceState(null, "", "#/");
     await request("POST", "/v1/dashboard/session", { body: { code } }).catch((error) => {
       signInRefusal = error;
@@ -69,7 +69,7 @@ let stale = { ...NOTHING_STALE, all: true };
 const staleServices = new Set<string>();
 let isRefreshing = false;
 const REFRESH_AFTER_MS = 200;
-/** Beyond this many changed services, the whole list is read. */
+/** If more services than this have changed, the whole list is reloaded. */
 const FULL_RELOAD_ABOVE = 10;
 
 function applyEvent(event: ClusterEvent): void {
@@ -123,7 +123,7 @@ function markStale(more: Partial<typeof stale>): void {
   if (!document.hidden) void refresh();
 }
 
-/** Reads what is stale. Refreshes never overlap, so an older answer cannot replace a newer one. */
+/** Reloads the stale data. Refreshes never overlap, so an older response cannot replace a newer response. */
 async function refresh(): Promise<void> {
   if (isRefreshing || following.signal.aborted) return;
   isRefreshing = true;
@@ -173,7 +173,10 @@ async function readPeers(): Promise<void> {
   setPeers(peers);
 }
 
-/** Forgets the last report of a peer that is down or gone, which would still show its links and traffic. */
+/**
+ * Stores the peers. Drops the last report of a peer that is down or gone, because it would still show links and
+ * traffic.
+ */
 function setPeers(all: readonly Peer[]): void {
   const peers = all.filter(({ state }) => state !== "left" && state !== "revoked").sort(byName);
   const up = new Set<string>(peers.flatMap(({ id, is_down }) => (is_down === true ? [] : [id])));
@@ -201,7 +204,7 @@ async function readList<T extends { readonly name: string }>(path: string, field
   return (await readPages<T>(path, field)).sort(byName);
 }
 
-/** Reads one service again, with its latest traffic. Forgets it if it was deleted. */
+/** Reloads one service with its latest traffic. Removes it from the state if it was deleted. */
 async function readService(id: string): Promise<void> {
   const service = await request<Service>("GET", `/v1/services/${id}`).catch((error) => {
     if (error instanceof RequestError && error.status === 404) return undefined;
@@ -210,7 +213,7 @@ async function readService(id: string): Promise<void> {
   setService(id, service);
 }
 
-/** Shows a service at once, such as one that was just saved. */
+/** Updates or removes a service in the state immediately, for example after it was saved. */
 export function setService(id: string, service: Service | undefined): void {
   const others = currentState().services.filter((other) => other.id !== id);
   update({ services: service === undefined ? others : [...others, service].sort(byName) });
@@ -227,10 +230,10 @@ async function readReport(peer: string): Promise<void> {
   update({ reportByPeer: new Map(reportByPeer).set(peer, report) });
 }
 
-/** Asks this agent often, and all others in turn. */
+/** Polls this agent's report frequently, and the other peers' reports in turn. */
 function pollReports(own: string): void {
   void repeat(OWN_REPORT_EVERY_MS, () => readReport(own));
-  // No event tells when the faults of a network or a rule change.
+  // Poll the networks and rules too, because no event reports a change in their faults.
   void repeat(OTHER_REPORTS_EVERY_MS, () => readAccess(currentState().session));
   const readOthers = async (roundMs: number) => {
     const others = currentState().peers.filter((peer) => peer.id !== own && !peer.is_down && !peer.is_follower);
@@ -243,7 +246,10 @@ function pollReports(own: string): void {
   void readOthers(0).then(() => repeat(OWN_REPORT_EVERY_MS, () => readOthers(OTHER_REPORTS_EVERY_MS)));
 }
 
-/** Acts after each pause while the tab is visible, until the session ends. The overview's poll reports failures. */
+/**
+ * Calls `act` after each pause while the tab is visible, until the session ends. Ignores failures, which the overview's
+ * poll reports.
+ */
 async function repeat(pauseMs: number, act: () => Promise<void>): Promise<void> {
   while (true) {
     await sleep(pauseMs);

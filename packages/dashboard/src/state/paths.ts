@@ -7,7 +7,10 @@ type Link = Report["links"][number];
 /** A link in the report of the peer `reporter_id`. */
 export type Path = Link & { readonly reporter_id: string };
 
-/** Only one end may measure the loss, and an agent before 0.5 reports no condition. */
+/**
+ * The conditions in order of preference. Loss may be measured at only one end, and agents before 0.5 report no
+ * condition.
+ */
 const PREFERRED: readonly Link["condition"][] = ["lossy", "busy", "idle", "broken", undefined];
 
 /** One path for each pair of sites. */
@@ -24,7 +27,7 @@ export function pathsIn({ reportByPeer }: Pick<State, "reportByPeer">): Path[] {
   return [...pathByEnds.values()];
 }
 
-/** The bits per second in both directions together. */
+/** Returns the combined rate of both directions, in bits per second. */
 export function totalRateOf({ rate_sent_bps = 0, rate_received_bps = 0 }: Link): number {
   return rate_sent_bps + rate_received_bps;
 }

@@ -36,9 +36,9 @@ export interface State {
   readonly deviceDefaults: DeviceDefaults | undefined;
   readonly access: AccessStatus | undefined;
   readonly license: LicenseReply | undefined;
-  /** Only of members that are not down. */
+  /** The latest report of each member that is not down. */
   readonly reportByPeer: ReadonlyMap<string, Report>;
-  /** Grows after records have changed. */
+  /** A counter that increases whenever records change. */
   readonly revision: number;
 }
 
@@ -64,19 +64,19 @@ export function currentState(): State {
   return state;
 }
 
-/** Changes the state. The pages are drawn again once for all changes of a frame. */
+/** Changes the state. All changes within a frame cause a single render. */
 export function update(change: Partial<State>): void {
   state = { ...state, ...change };
   if (isRenderScheduled) return;
   isRenderScheduled = true;
-  // requestAnimationFrame does not fire in a background tab.
+  // Use a timer, because requestAnimationFrame does not fire in a background tab.
   setTimeout(() => {
     isRenderScheduled = false;
     for (const listener of listeners) listener();
   }, 16);
 }
 
-/** The current state. The component is drawn again when it changes. */
+/** Returns the current state, and re-renders the component when the state changes. */
 export function useCluster(): State {
   const [seen, setSeen] = useState(state);
   useEffect(() => {

@@ -100,7 +100,10 @@ function Found({ view, isRunning }: { readonly view: FlowsView; readonly isRunni
   );
 }
 
-/** The agent checks addresses and ports. Times are read here, in the browser's time zone. Throws RequestError. */
+/**
+ * Builds the query. The agent validates addresses and ports, but times are parsed here, in the browser's time zone.
+ * Throws RequestError.
+ */
 function queryOf(form: FormData): URLSearchParams {
   const query = new URLSearchParams({ limit: String(ROWS) });
   for (const [name, value] of form) {

@@ -1,4 +1,4 @@
-/** The parts that the pages for traffic and for flows share. */
+/** Components that the traffic page and the flows page share. */
 import type { Machine, Peer } from "@arctic/agent/client";
 import {
   createGatewayPoll,
@@ -10,7 +10,7 @@ import {
 } from "@arctic/agent/client/portable";
 import { request } from "../api/request.ts";
 
-/** A browser opens six connections to a host, and the other requests need some of them. */
+/** A browser opens at most six connections to a host, so leave some for other requests. */
 const CONCURRENCY = 4;
 
 export function pollOf<T>(path: string, patienceMs: number): GatewayPoll<T> {
@@ -18,7 +18,7 @@ export function pollOf<T>(path: string, patienceMs: number): GatewayPoll<T> {
   return createGatewayPoll({ ask, concurrency: CONCURRENCY, patienceMs });
 }
 
-/** Returns the members that run an agent, by name. */
+/** Returns the members that run an agent, sorted by name. */
 export function gatewaysAmong(peers: readonly Peer[]): Peer[] {
   return peers.filter(isAgent).sort((a, b) => a.name.localeCompare(b.name));
 }

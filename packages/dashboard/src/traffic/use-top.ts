@@ -6,7 +6,7 @@ import { gatewaysAmong, pollOf } from "./parts.tsx";
 
 const ROWS = 10;
 const PATIENCE_MS = 5_000;
-/** With the second that a measurement takes, the page changes every two seconds. */
+/** A measurement takes one second, so with this pause the page updates every two seconds. */
 const PAUSE_MS = 1_000;
 
 interface LiveTop {
@@ -24,7 +24,7 @@ export function useTop(peerId: string): LiveTop {
     const poll = pollOf<Top>(`/v1/traffic/top?limit=${topRowsToAsk(ROWS)}`, PATIENCE_MS);
     let isCurrent = true;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    // Each answer replaces that gateway's previous one at once, so a slow gateway delays only its own rows.
+    // Each reply immediately replaces that gateway's previous reply, so a slow gateway delays only its own rows.
     let shown: readonly GatewayReply<Top>[] = [];
     const measure = async (): Promise<void> => {
       const gateways = gatewaysAmong(currentState().peers).filter(({ id }) => peerId === "" || id === peerId);

@@ -8,7 +8,7 @@ import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { WhoReachesWhom } from "./matrix.tsx";
 
-/** Who reaches whom, and the networks and rules from which that follows. */
+/** Shows the access matrix, and the networks and rules that produce it. */
 export function AccessPage({ state }: { readonly state: State }) {
   const { networks, rules, peers } = state;
   const stateByNetwork = new Map(state.overview.networks.map((network) => [network.name, network.state]));
@@ -65,7 +65,7 @@ export function AccessPage({ state }: { readonly state: State }) {
   );
 }
 
-/** As `arctic access check`. The agent checks the values, so they are sent as they were typed. */
+/** Checks a connection, as `arctic access check` does. The agent validates the values, so they are sent as typed. */
 function Check() {
   const { isRunning, result, refusal, run } = useAction<AccessVerdict>();
   const start = (event: Event): void => {

@@ -41,7 +41,7 @@ export function App() {
   const isFirst = useRef(true);
   useEffect(() => {
     document.title = `${page.title} · Arctic`;
-    // After a click on a link, the keyboard and the screen reader go on at the new page.
+    // After navigation, move the focus to the new page for keyboard and screen reader users.
     if (!isFirst.current) main.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
     isFirst.current = false;

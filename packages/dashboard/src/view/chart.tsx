@@ -55,12 +55,12 @@ function dataOf(samples: readonly Sample[]): uPlot.AlignedData {
   ];
 }
 
-/** Without samples, the chart ends now. */
+/** Returns the time at which the chart ends: the last sample, or now if there are no samples. */
 function endAt(last: number | null): number {
   return last ?? Date.now() / 1000;
 }
 
-/** The colors are those of the page, so they fit dark and light. */
+/** Returns the chart's options. The colors come from the page, so they suit both dark and light mode. */
 function optionsFor(element: HTMLElement, names: readonly [string, string]): uPlot.Options {
   const style = getComputedStyle(element);
   const colorOf = (name: string) => () => style.getPropertyValue(name);

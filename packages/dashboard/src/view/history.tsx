@@ -9,10 +9,10 @@ import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 
 const PAGE = 100;
-/** The most that one request returns. */
+/** The maximum number of changes that one request returns. */
 const MAX_SHOWN = 1000;
 
-/** Who changed what and when, newest first. */
+/** Lists the changes with their authors and times, newest first. */
 export function HistoryPage({ state }: { readonly state: State }) {
   const [limit, setLimit] = useState(PAGE);
   const [{ history, refusal }, setReply] = useState<{ history?: History; refusal?: RequestError }>({});
@@ -83,7 +83,7 @@ export function HistoryPage({ state }: { readonly state: State }) {
   );
 }
 
-/** The steps of the oldest entry may go on in the next page. */
+/** Returns the complete entries. If there is another page, drops the oldest entry, whose steps may continue there. */
 function wholeEntriesOf({ changes, next_cursor }: History): HistoryEntry[] {
   return entriesOf(changes).slice(0, next_cursor === undefined ? undefined : -1);
 }

@@ -6,7 +6,7 @@ import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 
-/** Creates a ticket. Its secret is drawn in the browser, so the agent never sees it. */
+/** Creates a ticket. Its secret is generated in the browser, so the agent never sees it. */
 export function Invite({ state }: { readonly state: State }) {
   const { isRunning, result, refusal, run } = useAction<IssuedTicket>();
   const [hasLan, setHasLan] = useState(false);
@@ -60,7 +60,10 @@ export function Invite({ state }: { readonly state: State }) {
   );
 }
 
-/** If the network is refused, the ticket is never shown. An unused ticket adds nothing to the cluster. */
+/**
+ * Creates the ticket and its network. If the network is refused, the ticket is never shown. An unused ticket adds
+ * nothing to the cluster.
+ */
 async function invited(typed: (field: string) => string): Promise<IssuedTicket> {
   const { body, issue } = prepareTicket(Date.now());
   const issued = issue(await request("POST", "/v1/tickets", { body }));

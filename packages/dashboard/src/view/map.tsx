@@ -5,7 +5,7 @@ import { type Path, totalRateOf } from "../state/paths.ts";
 
 type Site = Overview["sites"][number];
 
-/** With more sites, only paths that services use are drawn, and names turn with the circle. */
+/** With more sites than this, only paths in use are drawn, and the names are rotated around the circle. */
 const DENSE_ABOVE = 12;
 const TONES = { idle: "calm", busy: "busy", lossy: "warn", broken: "bad" } as const;
 const LABEL_MARGIN = 120;
@@ -18,12 +18,15 @@ interface Position {
   readonly angle: number;
 }
 
-/** The sites on a circle, and the paths between them: thicker with more traffic, colored if something is wrong. */
+/**
+ * Draws the sites on a circle, and the paths between them. A path is thicker with more traffic, and colored if it has a
+ * problem.
+ */
 export function ClusterMap({ sites, paths }: { readonly sites: readonly Site[]; readonly paths: readonly Path[] }) {
   const [frame, width] = useWidth();
   const isDense = sites.length > DENSE_ABOVE;
   const height = Math.min(isDense ? 640 : 420, Math.max(280, width * (isDense ? 0.9 : 0.55)));
-  // A site keeps its place when its state changes.
+  // Sort by name, so that a site keeps its position when its state changes.
   const sorted = sites.toSorted((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
   const positions = layOut(sorted, width, height, isDense);
   const positionById = new Map<string, Position>(positions.map((position) => [position.site.id, position]));
@@ -57,7 +60,7 @@ export function ClusterMap({ sites, paths }: { readonly sites: readonly Site[]; 
 function Line({ from, to, path, hasText }: { from: Position; to: Position; path: Path; hasText: boolean }) {
   const rate = totalRateOf(path);
   const thickness = Math.min(7, 1.5 + Math.log10(1 + rate / 10_000));
-  // Away from the middle, where all lines cross.
+  // Place the label off-center, because the lines cross in the middle.
   const x = from.x * 0.6 + to.x * 0.4;
   const y = from.y * 0.6 + to.y * 0.4;
   return (
@@ -96,7 +99,7 @@ function layOut(sites: readonly Site[], width: number, height: number, isDense: 
   const radiusY = Math.max(60, height / 2 - (isDense ? margin : 45));
   const round = Math.min(radiusX, radiusY);
   const positions = sites.map((site, index) => {
-    // Two sites are beside each other, and not above.
+    // Place two sites side by side instead of one above the other.
     const angle = ((index / sites.length) * 360 + (sites.length === 2 ? 270 : 0)) % 360;
     const radians = ((angle - 90) / 180) * Math.PI;
     return {
@@ -106,7 +109,7 @@ function layOut(sites: readonly Site[], width: number, height: number, isDense: 
       y: Math.sin(radians) * (isDense ? round : radiusY),
     };
   });
-  // Three sites reach further up than down.
+  // Center the sites vertically. Three sites, for example, extend further up than down.
   const heights = positions.map(({ y }) => y);
   const middle = (Math.min(...heights) + Math.max(...heights)) / 2;
   return positions.map((position) => ({ ...position, y: position.y - middle + height / 2 }));

@@ -1,4 +1,4 @@
-/** Displays the agent's matrix of who reaches whom. */
+/** Displays the access matrix that the agent computes. */
 import type { AccessMatrix } from "@arctic/agent/client";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type RequestError, request } from "../api/request.ts";
@@ -9,9 +9,9 @@ import type { State } from "../state/store.ts";
 type Party = AccessMatrix["rows"][number];
 type Filter = Readonly<Record<"from" | "to", string>>;
 
-/** With more columns, a cell is only a mark. */
+/** With more columns than this, each cell shows only a mark. */
 const DENSE_ABOVE = 8;
-/** No event tells when a gateway's report changes, or when a device expires. */
+/** The matrix is polled, because no event reports a change in a gateway's report or the expiry of a device. */
 const ASK_EVERY_MS = 15_000;
 const TYPING_PAUSE_MS = 200;
 
@@ -20,7 +20,7 @@ export function WhoReachesWhom({ state }: { readonly state: State }) {
   const { matrix, refusal } = useMatrix(filter, state);
   const table = useMemo(() => matrix && <Matrix matrix={matrix} />, [matrix]);
   const isLarge = matrix !== undefined && Math.max(matrix.rows.length, matrix.columns.length) > DENSE_ABOVE;
-  // The fields stay once they are used, even if the filtered matrix is small.
+  // Keep the filter fields once they have been used, even if the filtered matrix is small.
   const [wasFiltered, setFiltered] = useState(false);
   return (
     <Card title="Who reaches whom">
@@ -52,7 +52,7 @@ interface Answer {
   readonly refusal?: RequestError;
 }
 
-/** Asks the agent while the page is visible, and at once after the records or the problems have changed. */
+/** Polls the matrix while the page is visible, and immediately after the records or the problems change. */
 function useMatrix(filter: Filter, { revision, overview }: State): Answer {
   const [answer, setAnswer] = useState<Answer>({});
   const query = new URLSearchParams(filter).toString();
@@ -152,7 +152,7 @@ function Matrix({ matrix }: { readonly matrix: AccessMatrix }) {
   );
 }
 
-/** Tells a group and a device from a network. */
+/** Labels a group or a device, to distinguish it from a network. */
 function Kind({ party }: { readonly party: Party }) {
   if (party.kind === "network") return null;
   return <small> {party.kind === "group" ? countText(party.device_count, "device") : "device"}</small>;

@@ -6,7 +6,7 @@ import { Card, Field } from "../parts/parts.tsx";
 import { setService } from "../state/live.ts";
 import type { State } from "../state/store.ts";
 
-/** The values of the fields. Empty texts stand for absent values. */
+/** The values of the form's fields. An empty string stands for an absent value. */
 interface Draft {
   readonly name: string;
   readonly source: string;
@@ -27,10 +27,10 @@ interface Draft {
   readonly limit: string;
 }
 
-/** Creates or changes a service. The agent reads the values as they were typed, and its answer appears beside the field that is wrong. */
+/** Creates or changes a service. The agent validates the values as typed, and each error appears next to its field. */
 export function ServiceForm({ state, service }: { readonly state: State; readonly service?: Service }) {
   const [draft, setDraft] = useState(() => draftFrom(service, state.peers));
-  // Of the service that the draft was made from. Events replace `service` when a colleague changes it.
+  // Keep the ETag that the draft is based on. Events replace `service` when another operator changes it.
   const [etag = "*"] = useState(service?.etag);
   const [refusal, setRefusal] = useState<RequestError>();
   const [isSaving, setSaving] = useState(false);
@@ -199,7 +199,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
   );
 }
 
-/** Paths of the body that have a field of their own. */
+/** Matches the body paths that have their own form field. */
 const FIELDS =
   /^body\.(name|source_peer_id|target_peer_id|desired_ipv[46]_cidr|interface_parent|bandwidth_limit_mbps|routes\.\d+\.\w+)$/;
 

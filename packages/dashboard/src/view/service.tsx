@@ -119,7 +119,7 @@ function useTraffic({ id, source_peer_id }: Service) {
 function DeleteButton({ service }: { readonly service: Service }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const { refusal, run } = useAction<void>();
-  // Of the service as it was when the dialog opened. Events replace `service` when a colleague changes it.
+  // Keep the ETag from when the dialog opened. Events replace `service` when another operator changes it.
   const etag = useRef("*");
   const ask = (): void => {
     etag.current = service.etag ?? "*";

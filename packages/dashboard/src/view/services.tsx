@@ -6,7 +6,7 @@ import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 
-/** More rows would only slow the page down. The search finds the others. */
+/** The maximum number of rows, to keep the page fast. The search finds the remaining services. */
 const SHOWN = 200;
 
 export function Services({ state }: { readonly state: State }) {

@@ -94,12 +94,13 @@ function Hops({ traced: { entry, asked, source, hops } }: { readonly traced: Tra
   );
 }
 
-/** The agent checks the values, so they are sent as they were typed. */
+/** Runs the trace. The agent validates the values, so they are sent as typed. */
 async function traced(
   { peers, networks: named, devices, reportByPeer }: State,
   typed: (field: string) => string | undefined,
 ): Promise<Traced> {
-  // The client's address decides at which gateway the trace starts, and a gateway of 0.4 knows no names.
+  // Resolve device names here: the client's address determines the entry gateway, and a 0.4 gateway does not accept
+  // names.
   const addressIn = (field: string) =>
     devices.find(({ name }) => name === typed(field)?.toLowerCase())?.address ?? typed(field);
   const source = addressIn("source");
