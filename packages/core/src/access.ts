@@ -1,10 +1,10 @@
 /**
- * Networks, rules and approvals: what operators sign, and what it means.
+ * Networks, rules and approvals: the records that operators sign, and the access that follows from them.
  *
  * ```ts
  * const access = new Access(networks, rules);
  * access.check({ source, destination, protocol: PROTOCOLS.tcp, port: 443 }).rules; // the rules that allow it
- * access.connections(); // who reaches whom
+ * access.connections(); // the pairs of networks that rules connect
  * ```
  */
 

@@ -1,4 +1,6 @@
-/** What networks and rules mean together: who reaches whom. Rules only allow, so their order does not matter. */
+/**
+ * Resolves networks and rules into the connections that they allow. Rules only allow, so their order does not matter.
+ */
 import { type Cidr, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
 import {
   contains,
@@ -16,16 +18,16 @@ import { ALL, type Network, type Rule } from "./values.ts";
 
 /** A network in force. */
 export interface Site extends Network {
-  /** Its addresses as other sites and rules use them. */
+  /** The network's addresses as other sites and rules see them. */
   readonly addresses: Cidr;
   readonly isInternet: boolean;
 }
 
-/** What one item of a rule's side stands for. */
+/** The networks and addresses that one selector of a rule stands for. */
 export interface Selection {
   readonly selector: string;
   readonly networks: readonly Site[];
-  /** They do not overlap. */
+  /** These CIDRs do not overlap. */
   readonly addresses: readonly Cidr[];
 }
 
@@ -35,7 +37,7 @@ export interface ResolvedRule {
   readonly from: readonly Selection[];
   readonly to: readonly Selection[];
   readonly ports: Match["ports"];
-  /** False if its TCP takes the tunnel unchanged. */
+  /** False if the rule's TCP bypasses the proxy and travels through the tunnel. */
   readonly proxy?: false;
 }
 
@@ -43,17 +45,17 @@ export interface ResolvedRule {
 export interface AllowedConnection {
   readonly from: string;
   readonly to: string;
-  /** Absent: every protocol. */
+  /** If absent, every protocol is allowed. */
   readonly ports?: readonly string[] | undefined;
   readonly rules: readonly string[];
 }
 
 /** Whether rules allow a connection. */
 export interface Verdict {
-  /** The networks of its two ends. Absent if an address is in none. */
+  /** The networks of the client and the server. Undefined if the address is in no network. */
   readonly from: Site | undefined;
   readonly to: Site | undefined;
-  /** The rules that allow it. */
+  /** The names of the rules that allow the connection. */
   readonly rules: readonly string[];
 }
 
@@ -82,7 +84,7 @@ export class Access {
   readonly #selections = new Map<string, Selection>();
   readonly rules: readonly ResolvedRule[];
 
-  /** @param networks the oldest first: of two that overlap, the later one is not in force. */
+  /** @param networks oldest first. If two networks overlap, the later network is not in force. */
   constructor(networks: readonly Network[], rules: readonly Rule[]) {
     const sites: Site[] = [];
     for (const site of networks.flatMap((network) => siteOf(network) ?? [])) {
@@ -94,7 +96,7 @@ export class Access {
     this.rules = rules.map((rule) => this.resolve(rule));
   }
 
-  /** The rule with its names resolved. Clients on the internet never connect. */
+  /** Resolves the rule's names. Drops sources on the internet, because Arctic carries no connections from there. */
   resolve({ name, from, to, ports, proxy }: Rule): ResolvedRule {
     return {
       name,
@@ -105,14 +107,14 @@ export class Access {
     };
   }
 
-  /** What an item of a rule's side stands for. Nothing, if it is unknown. */
+  /** Resolves one selector of a rule. The selection is empty if the selector is unknown. */
   select(selector: string): Selection {
     const selection = this.#selections.get(selector) ?? this.#select(selector);
     this.#selections.set(selector, selection);
     return selection;
   }
 
-  /** Decides a connection between two sites. */
+  /** Finds the rules that allow a connection between two sites. */
   check(traffic: Traffic): Verdict {
     const isAllowing = ({ from, to, ports }: ResolvedRule) =>
       from.some((source) =>
@@ -122,7 +124,7 @@ export class Access {
     return { from, to, rules: this.rules.filter(isAllowing).map(({ name }) => name) };
   }
 
-  /** Each pair of networks that some rule connects, or those whose clients' network passes the test. */
+  /** Returns each pair of networks that some rule connects. `isWanted` filters the pairs by the clients' network. */
   connections(isWanted: (from: Site) => boolean = () => true): AllowedConnection[] {
     const byPair = new Map<string, { from: string; to: string; rules: Set<ResolvedRule> }>();
     for (const rule of this.rules)
@@ -142,24 +144,27 @@ export class Access {
     }));
   }
 
-  /** Why a network is not in force, or would not be in place of `replaced`. It completes "the network NAME …". */
+  /**
+   * Returns why a network is not in force, or would not be if it replaced `replaced`. The text completes "the network
+   * NAME …".
+   */
   problemOfNetwork(network: Network, replaced: string = network.name): string | undefined {
     const site = siteOf(network);
     const others = this.networks.filter(({ name }) => name !== replaced);
     return site === undefined ? "has no valid CIDR" : conflictOf(site, others);
   }
 
-  /** Why a network of the constructor's list is not in force. */
+  /** Returns why a network that was passed to the constructor is not in force. */
   conflictOf(name: string): string | undefined {
     return this.#problemByNetwork.get(name);
   }
 
-  /** Why a part of a rule has no effect. It completes "the rule NAME …". */
+  /** Returns why a part of a rule has no effect. The text completes "the rule NAME …". */
   problemOfRule(rule: Rule): string | undefined {
     return this.flawOfRule(rule)?.join(": ");
   }
 
-  /** The two halves of {@link problemOfRule}. */
+  /** Like {@link problemOfRule}, but returns the problem and its remedy separately. */
   flawOfRule({ from, to }: Rule): readonly [what: string, remedy: string] | undefined {
     const unknown = [...from, ...to].find((selector) => this.select(selector).addresses.length === 0);
     if (unknown === ALL) return ["names all, but there is no network yet", "add one with arctic networks add"];
@@ -192,7 +197,7 @@ export class Access {
     return this.networks.filter(({ isInternet, device }) => !isInternet && device === undefined);
   }
 
-  /** The network that contains these addresses, if there is one. */
+  /** Returns the most specific network that contains these addresses, or an empty list. */
   #around(part: Cidr): Site[] {
     const around = this.networks.filter(({ addresses }) => contains(addresses, part));
     return around.sort((a, b) => b.addresses.prefix - a.addresses.prefix).slice(0, 1);
@@ -211,7 +216,10 @@ export class Access {
   }
 }
 
-/** True if rules apply between two networks. A gateway of both routes their traffic by itself, unless one is a device. */
+/**
+ * True if rules apply between two networks. A gateway that serves both networks routes their traffic itself, unless one
+ * of them is a device.
+ */
 export function isCarried(from: Site, to: Site): boolean {
   const isApart = from.device !== to.device || from.peer_ids.some((peer) => !to.peer_ids.includes(peer));
   return from.addresses.family === to.addresses.family && isApart;

@@ -1,4 +1,4 @@
-/** How much of a service an operator's approval covers. */
+/** Computes which parts of a service an operator's approval covers. */
 import { parseCidr } from "../encoding/cidr.ts";
 import type { ServiceBody } from "../kinds/service.ts";
 import { contains } from "./match.ts";

@@ -1,4 +1,7 @@
-/** A device joins a gateway with stock WireGuard. For rules it is a network of one address, and perhaps a LAN behind it. */
+/**
+ * Devices, which join a gateway with stock WireGuard. Rules treat a device as a network of one address, plus an
+ * optional LAN behind it.
+ */
 import { msFromRfc3339 } from "../base/time.ts";
 import { x25519PublicKey } from "../crypto/x25519.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
@@ -11,13 +14,13 @@ import type { LiveRecord } from "../registry/record.ts";
 import { contains, overlaps } from "./match.ts";
 import { exactly, groupsShape, MOST, type Network, type Rule } from "./values.ts";
 
-/** The settings of WireGuard files: the cluster's defaults, or those by which a device overrides them. */
+/** The settings of WireGuard files: either the cluster's defaults, or one device's overrides. */
 export interface DeviceSettings {
-  /** Empty: the routes follow from the networks and rules. */
+  /** If the list is empty, the routes are derived from the networks and rules. */
   readonly routes?: readonly string[] | undefined;
   readonly dns?: readonly string[] | undefined;
   readonly search_domains?: readonly string[] | undefined;
-  /** The gateway's `host:port`, if that is not the announced one. */
+  /** The gateway's `host:port`, if it differs from the address that the gateway announces. */
   readonly endpoint?: string | undefined;
   readonly mtu?: number | undefined;
 }
@@ -25,22 +28,24 @@ export interface DeviceSettings {
 /** A laptop, a phone or a router that an operator has signed. */
 export interface Device extends DeviceSettings {
   readonly name: string;
-  /** Its gateway. */
+  /** The device's gateway. */
   readonly peer_id: PeerId;
   /** X25519, base64url. */
   readonly public_key: string;
   /** IPv4. */
   readonly address: string;
-  /** The IPv4 LAN behind it. */
+  /** The IPv4 LAN behind the device. */
   readonly network?: string | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
 }
 
-/** The smallest MTU of IPv6. With WireGuard's headers it also fits through mobile networks that drop fragments. */
+/**
+ * The minimum MTU of IPv6. Even with WireGuard's headers, such packets fit through mobile networks that drop fragments.
+ */
 export const DEFAULT_DEVICE_MTU = 1280;
 
-/** The MTUs that a file may set: from the least that IPv4 hosts must accept, to that of the gateway's interface. */
+/** The MTUs that a file may set: from the size that IPv4 hosts must accept, to the MTU of the gateway's interface. */
 export const MTU_RANGE = { least: 576, most: 1420 } as const;
 
 const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsWith("/0"), "not an IPv4 network");
@@ -72,15 +77,19 @@ const SETTINGS = {
 };
 const settingsShape = object(SETTINGS);
 
-/** Reads signed settings, and returns none if they are malformed. Settings grant no access, so unknown fields are left out. */
+/**
+ * Reads signed settings. Malformed settings count as empty. Unknown fields are dropped, which is safe because settings
+ * grant no access.
+ */
 export function deviceSettingsFrom(signed: unknown): DeviceSettings {
   if (!hasShape(settingsShape, signed)) return {};
   return Object.fromEntries(Object.entries(signed).filter(([field]) => Object.hasOwn(SETTINGS, field)));
 }
 
 /**
- * Splits a device into the value of its record, and the further fields of that record's body. A 0.4 peer discards a value with an
- * unknown field or an empty `dns`, but it ignores the note `file`. One record keeps an edit atomic.
+ * Splits a device into its record's value and the notes (the other fields of the record's body). A 0.4 peer discards a
+ * value with an unknown field or an empty `dns`, but it ignores the note `file`. Keeping both in one record makes an
+ * edit atomic.
  */
 export function signedPartsOfDevice(device: Omit<Device, "name">): { value: object; notes: object | undefined } {
   const { routes, dns, search_domains, mtu, ...rest } = device;
@@ -109,7 +118,7 @@ export type IssuedFile = Shaped<typeof issuedFileShape>;
 /** The name of the network for the LAN behind a device. */
 export const lanNameOf = (device: string): string => `${device.slice(0, 59)}.lan`;
 
-/** The networks that a device stands for. */
+/** Returns the networks that represent a device: its address, and the LAN behind it if it has one. */
 export function networksOfDevice({
   name: device,
   peer_id,
@@ -131,7 +140,7 @@ export function deviceVersionsIn(records: readonly LiveRecord[]): Device[] {
   });
 }
 
-/** The CIDRs of a rule that stand for the device's address, or for a part of the LAN behind it. */
+/** Returns the rule's CIDR selectors that name the device's address or a part of the LAN behind the device. */
 export function selectorsInside(device: Omit<Device, "public_key">, { from, to }: Rule): string[] {
   const own = networksOfDevice(device).flatMap(({ cidr }) => parseCidr(cidr) ?? []);
   return [...from, ...to].filter((selector) => {
@@ -140,17 +149,20 @@ export function selectorsInside(device: Omit<Device, "public_key">, { from, to }
   });
 }
 
-/** The instant from which a device carries nothing. `Infinity` if there is none. */
+/** Returns the instant at which the device expires, or `Infinity` if it does not. */
 export const endOfDevice = ({ expires_at = "" }: Pick<Device, "expires_at">): number =>
   msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
 
-/** The WireGuard public key of 32 secret bytes, base64url. */
+/** Derives the WireGuard public key, in base64url, from a 32-byte secret. */
 export const wireguardPublicKey = (secret: Uint8Array): string => base64urlFromBytes(x25519PublicKey(secret));
 
-/** Few sites use these. Tailscale claims all of 100.64.0.0/10 on its hosts. */
+/** Ranges that few sites use. 100.64.0.0/10 is not listed, because Tailscale claims all of it on its hosts. */
 const USUAL_RANGES = ["10.213.0.0/16", "10.187.0.0/16", "172.29.0.0/16", "198.18.0.0/16"];
 
-/** The range of a cluster that has set none: the one that its devices are in, or else the first that no LAN overlaps. */
+/**
+ * Returns the default address range for devices: the usual range that already contains a device, or else the first that
+ * overlaps no LAN.
+ */
 export function usualRange(devices: readonly Pick<Device, "address">[], lans: readonly Cidr[]): string | undefined {
   const hasDevice = (range: Cidr) =>
     devices.flatMap(({ address }) => parseAddress(address) ?? []).some((one) => isInCidr(range, one));
@@ -160,8 +172,9 @@ export function usualRange(devices: readonly Pick<Device, "address">[], lans: re
 }
 
 /**
- * An unused address of the range. Each member draws from its own share first, so two peers that have not heard of each other's
- * devices choose different addresses. `seed` spreads the choice, so that a deleted device's address is seldom used again.
+ * Returns an unused address of the range. Each member allocates from its own share first, so two peers that have not
+ * seen each other's devices choose different addresses. `seed` spreads the choice, so that a deleted device's address
+ * is seldom reused.
  */
 export function freeAddress(
   range: Cidr,

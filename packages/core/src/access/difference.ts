@@ -1,4 +1,4 @@
-/** Which access a change of networks and rules opens and closes. */
+/** Computes which access a change to networks and rules opens and closes. */
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, formatCidr } from "../encoding/cidr.ts";
 import { type Access, isCarried, type Selection, type Site } from "./access.ts";
@@ -18,10 +18,10 @@ export function accessDifference(before: Access, after: Access): AccessDifferenc
   return { opens: beyond(is, was), closes: beyond(was, is) };
 }
 
-/** What one rule allows between two networks, or parts of them. */
+/** The traffic that one rule allows between two networks, or parts of them. */
 interface Grant {
   readonly pair: string;
-  /** The two ends in words. */
+  /** The source and destination, formatted for display. */
   readonly ends: string;
   readonly source: Cidr;
   readonly destination: Cidr;
@@ -55,7 +55,7 @@ function grantsOf({ rules }: Access): Grant[] {
 const endText = ({ name, device }: Site, cidr: Cidr): string =>
   name === device ? name : `${name} (${formatCidr(cidr)})`;
 
-/** The lines for what `grants` allow and `others` do not. */
+/** Returns display lines for the traffic that `grants` allow and `others` do not. */
 function beyond(grants: readonly Grant[], others: readonly Grant[]): string[] {
   const othersByPair = groupBy(others, ({ pair }) => pair);
   const byEnds = groupBy(grants, ({ ends }) => ends);

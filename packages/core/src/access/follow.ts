@@ -1,27 +1,30 @@
-/** Follows a connection from gateway to gateway, and puts the result into words. Each verdict on the way is the data plane's. */
+/**
+ * Follows a connection from gateway to gateway, and describes the result. The verdict at each hop comes from the data
+ * plane's logic.
+ */
 import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
 import { type Access, isCarried, type Site } from "./access.ts";
 import { faultsOf, type Gateways } from "./gateways.ts";
 import type { Traffic } from "./match.ts";
 
-/** A way from one host to another, for a service or into a network. */
+/** A path from one host to another, for a service or into a network. */
 export interface HopLeg {
   readonly serviceId: string;
   readonly name?: string;
   readonly peerId: string;
-  /** True if it carries what rules allow, and false for a service. */
+  /** True if the leg carries traffic that rules allow, and false if it belongs to a service. */
   readonly byRules?: boolean | undefined;
   readonly refuse?: string;
 }
 
-/** What one host does with a connection. `ignored`: the host's own routes take it. */
+/** One host's verdict on a connection. `ignored` means that the host's own routes handle the connection. */
 export type HopVerdict =
   | {
       readonly type: "refused" | "ignored";
       readonly reason: string;
       readonly leg?: HopLeg | undefined;
-      /** True if a rule allows it between a device and that device's own site. */
+      /** True if a rule allows the connection between a device and that device's own site. */
       readonly isAllowed?: true;
     }
   | {
@@ -32,14 +35,14 @@ export type HopVerdict =
       readonly destination: IpAddress;
     };
 
-/** A host on a connection's way. */
+/** A host on a connection's path. */
 export interface Hop {
-  /** Decides a connection from its own site, or one that arrives by the leg with this id. */
+  /** Decides a connection that starts at this host's site or, given `serviceId`, arrives over the leg with that id. */
   decide(traffic: Traffic, serviceId?: string): HopVerdict;
-  /** The address that a machine has at this host's site. */
+  /** Translates an address to the address that the machine has at this host's site. */
   atItsSite(address: IpAddress): IpAddress;
   isHostAddress(address: IpAddress): boolean;
-  /** False if its verdicts lack some of its addresses or settings. */
+  /** False if some of the host's addresses or settings are unknown, so that its real verdicts may differ. */
   readonly isFullyKnown: boolean;
 }
 
@@ -56,23 +59,24 @@ export interface Topology {
 /** Whether a connection passes. */
 export interface Followed {
   readonly is_allowed: boolean;
-  /** The networks of its two ends. */
+  /** The networks of the client and the server. */
   readonly from: string | undefined;
   readonly to: string | undefined;
   readonly rules: string[];
   readonly services: string[];
-  /** The verdict for a person, with what to do. */
+  /** The verdict in words, with advice on what to do. */
   readonly reason: string;
 }
 
-/** Follows a connection whose addresses are those that other sites use. Pure. */
+/** Follows a connection through the cluster. `traffic` has the addresses as other sites see them. Pure. */
 export function followConnection(traffic: Traffic, topology: Topology): Followed {
   const { from, to, rules: allowing } = topology.access.check(traffic);
   const lan = from?.isInternet ? undefined : from;
   const outcomes = entriesFor(traffic, lan, topology).map((entry) =>
     outcomeFrom(entry, { traffic, lan, to }, topology),
   );
-  // The clients of a network use its first gateway that works. Any other client may be behind the source of any service.
+  // Clients in a network use the network's first working gateway. Any other client may be behind the source of any
+  // service.
   const first = lan
     ? outcomes[0]
     : (outcomes.find(({ type }) => type === "carried") ?? outcomes.find(({ type }) => type === "refused"));
@@ -97,7 +101,7 @@ export function followConnection(traffic: Traffic, topology: Topology): Followed
   return { is_allowed: true, ...ends, rules, services: first.services, reason };
 }
 
-/** The hosts that may get the client's packets. A gateway's own programs use only that gateway. */
+/** Returns the hosts that may receive the client's packets. Programs that run on a gateway use only that gateway. */
 function entriesFor({ source }: Traffic, lan: Site | undefined, topology: Topology): PeerId[] {
   const entries = inOrderOfUse([...new Set(lan?.peer_ids ?? topology.serviceSources)], lan, topology);
   const own = entries.find((peer) => {
@@ -107,7 +111,7 @@ function entriesFor({ source }: Traffic, lan: Site | undefined, topology: Topolo
   return own === undefined ? entries : [own];
 }
 
-/** Hosts that are down, or that refuse the network, give way to the others. */
+/** Sorts hosts by preference. Hosts that are down, or that refuse the network, come last. */
 function inOrderOfUse(peers: readonly PeerId[], network: Site | undefined, { gateways, isDown }: Topology): PeerId[] {
   const isFaulty = (peer: PeerId) => network && (gateways(peer).problem ?? faultsOf(network, gateways(peer))[0]);
   const rank = (peer: PeerId) => (isFaulty(peer) ? 2 : Number(isDown(peer)));
@@ -126,11 +130,11 @@ interface Outcome {
   readonly reason: string;
   readonly entry: PeerId;
   readonly services: string[];
-  /** What makes the verdict less than certain. */
+  /** Caveats that make the verdict uncertain. */
   readonly notes: readonly string[];
 }
 
-/** A service's exit may pass a connection on to another site's network. */
+/** A path can have several hops, because a service's exit may pass a connection on to another site's network. */
 const MAX_HOPS = 8;
 
 function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topology): Outcome {
@@ -180,7 +184,7 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
 
 const ADD_NETWORK = "name its LAN with arctic networks add CIDR --peer PEER";
 
-/** Why no gateway takes a connection, in the terms of networks. `said` is the entry's own reason. */
+/** Explains, in terms of networks, why no gateway takes a connection. `said` is the reason that the entry gave. */
 function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
   const [source, destination] = [traffic.source, traffic.destination].map(formatAddress);
   if (from === undefined)

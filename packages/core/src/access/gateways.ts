@@ -1,4 +1,4 @@
-/** What networks and rules mean on the gateways that a cluster really has: their versions, addresses and faults. */
+/** Applies networks and rules to a cluster's actual gateways, with their versions, addresses and faults. */
 import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
@@ -6,32 +6,35 @@ import type { Access, ResolvedRule, Selection, Site } from "./access.ts";
 import { overlaps } from "./match.ts";
 import type { Network } from "./values.ts";
 
-/** What every peer knows about a gateway. */
+/** The facts about a gateway that every peer knows. */
 export interface Gateway {
   readonly name: string;
-  /** Why it carries no network at all, for a person. */
+  /** A message that says why the gateway cannot carry any network. */
   readonly problem?: string | undefined;
-  /** True if it was invited and has not joined yet. */
+  /** True if the gateway was invited and has not joined yet. */
   readonly isAwaited?: boolean;
-  /** True if it drops TCP that comes through the tunnel, as 0.3 does. */
+  /** True if the gateway drops TCP that arrives through the tunnel, as 0.3 does. */
   readonly needsProxy: boolean;
-  /** True if all devices of a gateway share one service from it or to it. Peers of 0.3 derive one for each device. */
+  /**
+   * True if all devices of a gateway share one service from or to this peer. A 0.3 peer derives one service for each
+   * device.
+   */
   readonly knowsDevices?: boolean;
-  /** The addresses of each of its links, with their prefix length. */
+  /** The addresses of each of the gateway's interfaces, with their prefix lengths. */
   readonly links: readonly { readonly addresses: readonly string[] }[];
-  /** The networks that it refuses, by their addresses at their own site. */
+  /** The networks that the gateway refuses, identified by their CIDR at their own site. */
   readonly faults: readonly { readonly cidr: string; readonly reason: string }[];
 }
 
 export type Gateways = (peer: PeerId) => Gateway;
 
-/** What a peer's records say. */
+/** The contents of a peer's records that describe it as a gateway. */
 export interface GatewayRecords {
-  /** Absent if its record has not arrived. */
+  /** Undefined if the peer's record has not arrived. */
   readonly body: PeerBody | undefined;
-  /** True if it has left or was revoked. */
+  /** True if the peer has left or was revoked. */
   readonly hasEnded: boolean;
-  /** Absent if it does not report on its site. The addresses that it announces then stand for its links. */
+  /** Undefined if the peer does not report on its site. Its announced addresses then stand in for its interfaces. */
   readonly report: Pick<Gateway, "links" | "faults"> | undefined;
 }
 
@@ -46,8 +49,13 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
 }
 
 /**
- * Whether a peer's record lists a feature. `access`: it knows networks, rules and approvals. `gateway`: it reports on its site, and
- * takes TCP from the tunnel. `names`: it knows renamed networks. `devices`: it knows devices. `revocations`: it enforces removals.
+ * True if a peer's record lists the feature.
+ *
+ * - `access`: the peer supports networks, rules and approvals.
+ * - `gateway`: it reports on its site, and accepts TCP from the tunnel.
+ * - `names`: it supports renamed networks.
+ * - `devices`: it supports devices.
+ * - `revocations`: it enforces removals.
  */
 export function hasFeature(
   body: PeerBody | undefined,
@@ -97,14 +105,14 @@ function announcedBy({ addresses }: PeerBody): string[] {
   });
 }
 
-/** Why a gateway refuses one of its networks, for a person. */
+/** Returns messages that say why a gateway refuses one of its networks. */
 export function faultsOf({ cidr }: Network, { name, faults }: Gateway): string[] {
   return faults
     .filter((fault) => fault.cidr === cidr)
     .map(({ reason }) => `the gateway ${name} refuses ${cidr}: ${reason}`);
 }
 
-/** A gateway's own addresses in a network, as its own site uses them. Sorted. */
+/** Returns a gateway's own addresses in a network, sorted and without the network's mapping. */
 export function ownAddressesIn({ cidr }: Network, { links }: Gateway): IpAddress[] {
   const real = parseCidr(cidr);
   const texts = new Set(links.flatMap(({ addresses }) => addresses.map((text) => text.replace(/\/.*/, ""))));
@@ -114,14 +122,20 @@ export function ownAddressesIn({ cidr }: Network, { links }: Gateway): IpAddress
     .sort((a, b) => (a.value < b.value ? -1 : 1));
 }
 
-/** A gateway's own addresses in a LAN that has several gateways, as host routes in the addresses that other sites use. */
+/**
+ * Returns a gateway's own addresses in a LAN with several gateways, as host routes. The addresses are mapped as other
+ * sites see them.
+ */
 export function hostRoutesInto(lan: Site, peer: PeerId, gateways: Gateways): string[] {
   if (lan.peer_ids.length < 2 || lan.isInternet) return [];
   const offset = lan.addresses.network - (parseCidr(lan.cidr) ?? lan.addresses).network;
   return ownAddressesIn(lan, gateways(peer)).map(({ family, value }) => hostCidr({ family, value: value + offset }));
 }
 
-/** The real addresses of a LAN's other gateways. A shared address that has moved to `self` may still be in a twin's last report. */
+/**
+ * Returns the unmapped addresses of a LAN's other gateways. Excludes the addresses of `self`, because a shared address
+ * that has moved to `self` may still be in a twin's last report.
+ */
 export function twinAddresses(lan: Site, self: PeerId, gateways: Gateways): string[] {
   const textsOf = (peer: PeerId) => ownAddressesIn(lan, gateways(peer)).map(formatAddress);
   const own = textsOf(self);
@@ -133,8 +147,8 @@ function hostCidr(address: IpAddress): string {
 }
 
 /**
- * The rules, with `proxy: false` only between networks whose gateways all can do without the proxy. A rule that also names other
- * networks appears twice: whole with the proxy, and then narrowed without it.
+ * Returns the rules, with `proxy: false` kept only between networks whose gateways all work without the proxy. A rule
+ * that also names other networks appears twice: in full with the proxy, and then narrowed without the proxy.
  */
 export function rulesAsCarried({ rules }: Access, gateways: Gateways): ResolvedRule[] {
   const narrowedBySelection = new Map<Selection, Selection>();

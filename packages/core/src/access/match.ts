@@ -1,6 +1,6 @@
 /**
- * Which traffic is meant: addresses, protocol and ports. The command, the agent, Pegasus and the kernel's rules all use these
- * types, and {@link isMatch} is their one decision. The data plane imports this file as `@arctic/core/match`.
+ * Matches traffic by address, protocol and port. The CLI, the agent, Pegasus and the kernel's rules all use these
+ * types, and {@link isMatch} defines what matches. The data plane imports this file as `@arctic/core/match`.
  */
 import { type Cidr, type IpAddress, isInCidr } from "../encoding/cidr.ts";
 
@@ -27,14 +27,14 @@ export interface PortRange {
 export interface Match {
   readonly sources: readonly Cidr[];
   readonly destinations: readonly Cidr[];
-  /** Absent: every protocol. */
+  /** If absent, every protocol matches. */
   readonly ports?: readonly PortRange[] | undefined;
 }
 
 /** The protocols that have a name. Others are written as `proto/NUMBER`. */
 export const PROTOCOLS = { icmp: 1, ipip: 4, tcp: 6, udp: 17, gre: 47, esp: 50, ah: 51, sctp: 132 } as const;
 
-/** The number that ICMP has in IPv6. */
+/** The IP protocol number of ICMPv6. */
 export const ICMPV6 = 58;
 
 const LAST_PORT = 65_535;
@@ -82,7 +82,7 @@ export function formatPorts(range: PortRange): string {
   return first === last ? `${name}/${first}` : `${name}/${first}-${last}`;
 }
 
-/** The ports of all lists, sorted, as ranges that neither overlap nor touch. `undefined` stands for every protocol. */
+/** Merges the lists into sorted ranges that neither overlap nor touch. `undefined` stands for every protocol. */
 export function joinPorts(lists: readonly Match["ports"][]): Match["ports"] {
   if (lists.includes(undefined)) return undefined;
   const joined: PortRange[] = [];

@@ -1,10 +1,10 @@
-/** The parts of the rules that concern one gateway. */
+/** Selects the parts of the rules that concern one gateway. */
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, parseCidr } from "../encoding/cidr.ts";
 import type { ResolvedRule, Selection, Site } from "./access.ts";
 import { joinPorts, type Match } from "./match.ts";
 
-/** The part of some rules that leads from one item of a side to another. */
+/** The traffic that rules allow from one selector to another. */
 export interface SelectedMatch {
   readonly from: Selection;
   readonly to: Selection;
@@ -12,7 +12,10 @@ export interface SelectedMatch {
   readonly proxy: false | undefined;
 }
 
-/** The parts of the rules that have a side at this host. Parts with the same two sides and the same way for TCP are joined. */
+/**
+ * Returns the parts of the rules that have a side at this host. Merges parts that have the same two sides and the same
+ * `proxy` setting.
+ */
 export function matchesAt(rules: readonly ResolvedRule[], own: ReadonlySet<Site>): SelectedMatch[] {
   const selections = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
   const here = new Set([...selections].filter(({ networks }) => networks.some((network) => own.has(network))));
@@ -29,10 +32,10 @@ export function matchesAt(rules: readonly ResolvedRule[], own: ReadonlySet<Site>
   );
 }
 
-/** The network of some clients, and that of their servers. */
+/** The clients' network and the servers' network. */
 export type Pair = readonly [from: Site, to: Site];
 
-/** The pairs of networks that a match connects, of which exactly one is this host's. */
+/** Returns the pairs of networks that the matches connect. Exactly one network of each pair belongs to this host. */
 export function pairsOf(matches: readonly SelectedMatch[], own: readonly Site[]): Pair[] {
   return own.flatMap((network) => {
     const facing = (near: "from" | "to", far: "from" | "to"): Site[] => {
@@ -47,7 +50,7 @@ export function pairsOf(matches: readonly SelectedMatch[], own: readonly Site[])
   });
 }
 
-/** A part of a network, in the addresses that its own site uses. */
+/** Translates a part of a network from its mapped addresses to the addresses at its own site. */
 export function atItsSite(part: Cidr, { cidr, addresses }: Site): Cidr {
   return { ...part, network: part.network - addresses.network + (parseCidr(cidr) ?? addresses).network };
 }

@@ -1,14 +1,17 @@
 /**
- * Renames networks. Records and derived ids keep a network's first name, and one more record says what it is called now. So a
- * rename changes no traffic, in whatever order the records arrive.
+ * Renames networks. Records and derived ids keep a network's first name, and a separate record holds its current name.
+ * A rename therefore changes no traffic, in whatever order the records arrive.
  */
 import { listOf, matching, object } from "../encoding/shape.ts";
 import { isName, MOST, type Network, type Rule } from "./values.ts";
 
-/** The value of the subject `name:FIRST-NAME`: every name that the network was given, the present one last. */
+/** The value of the subject `name:FIRST-NAME`: all names that the network was given, with the current name last. */
 export const namesShape = object({ names: listOf(matching(isName, "not a name"), MOST.names, 1) });
 
-/** The present name of each renamed network, by its first name. A name that another network or a group has does not count. */
+/**
+ * Maps the first name of each renamed network to its current name. Ignores a new name that another network or a group
+ * has.
+ */
 export function presentNames(
   networks: readonly Network[],
   namesOf: (firstName: string) => readonly string[],
@@ -19,7 +22,8 @@ export function presentNames(
     const name = namesOf(first).at(-1) ?? first;
     if (name !== first && !groups.has(name)) present.set(first, name);
   }
-  // A network that falls back to its first name may collide with the next one.
+  // Repeat until nothing changes: a network that falls back to its first name may collide with another network's new
+  // name.
   for (let size = -1; size !== present.size; ) {
     size = present.size;
     const names = networks.map(({ name }) => present.get(name) ?? name);
@@ -28,18 +32,21 @@ export function presentNames(
   return present;
 }
 
-/** The rule with other names in the place of those that the map has. */
+/** Returns the rule with its selectors renamed according to `names`. */
 export function withNames<T extends Pick<Rule, "from" | "to">>(rule: T, names: ReadonlyMap<string, string>): T {
   const side = (selectors: readonly string[]) => selectors.map((one) => names.get(one) ?? one);
   return names.size === 0 ? rule : { ...rule, from: side(rule.from), to: side(rule.to) };
 }
 
-/** The first name of each renamed network, by its present name. */
+/** Maps the current name of each renamed network to its first name. */
 export function firstNames(networks: readonly Network[]): Map<string, string> {
   return new Map(networks.flatMap(({ name, first_name }) => (first_name === undefined ? [] : [[name, first_name]])));
 }
 
-/** The first names that a new network may get, in the order to try: its own name, unless a renamed network has kept that. */
+/**
+ * Returns the candidates for a new network's first name, in order. The name itself comes first; the numbered variants
+ * serve if a renamed network has kept that name.
+ */
 export function firstNamesFor(name: string): string[] {
   return [name, ...Array.from({ length: 98 }, (_, at) => `${name.slice(0, 60)}.${at + 2}`)];
 }

@@ -1,4 +1,4 @@
-/** Finds what keeps a valid rule from taking effect, and says what to do about it. */
+/** Finds the obstacles that keep a valid rule from taking effect, and suggests remedies. */
 import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
 import { type Access, isCarried, type ResolvedRule, type Selection, type Site } from "./access.ts";
 import { faultsOf, type Gateway, type Gateways, ownAddressesIn } from "./gateways.ts";
@@ -19,7 +19,7 @@ export interface Obstacle {
   readonly network?: string;
 }
 
-/** All that keeps a rule from taking effect. Pure. */
+/** Returns all obstacles that keep a rule from taking effect. Pure. */
 export function findObstacles(given: Rule, access: Access, gateways: Gateways): Obstacle[] {
   const coded = (code: Obstacle["code"], ...texts: string[]) => texts.map((text) => ({ code, text }));
   const invalid = access.problemOfRule(given);
@@ -46,7 +46,7 @@ const TWO_FAMILIES =
 const ONE_GATEWAY =
   "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site";
 
-/** The first few of {@link findObstacles} as sentences. */
+/** Returns the first few results of {@link findObstacles} as sentences. */
 export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
   const texts = findObstacles(given, access, gateways).map(({ text }) => text);
   return texts.length > MAX_LISTED ? [...texts.slice(0, MAX_LISTED), `and ${texts.length - MAX_LISTED} more`] : texts;
@@ -56,7 +56,10 @@ function networksOf(side: readonly Selection[]): Site[] {
   return [...new Set(side.flatMap(({ networks }) => networks))];
 }
 
-/** The networks that no gateway carries. An invited site is no obstacle while the side has other networks. */
+/**
+ * Reports the networks that no gateway carries. Ignores a site that is invited and has not joined, if the side has
+ * other networks.
+ */
 function unusable(side: readonly Site[], gateways: Gateways): Obstacle[] {
   const joined = side.filter(({ peer_ids }) => !peer_ids.every((peer) => gateways(peer).isAwaited));
   return (joined.length > 0 ? joined : side).flatMap((network) => {
@@ -66,7 +69,7 @@ function unusable(side: readonly Site[], gateways: Gateways): Obstacle[] {
   });
 }
 
-/** A site's own addresses stay at that site, so its clients cannot reach another network that has them. */
+/** Reports targets whose addresses also exist at the clients' site. Traffic to those addresses stays at that site. */
 function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Access): string[] {
   return namesakesIn(access).flatMap(({ lan, real, target }) => {
     const client = clients.find(
@@ -80,14 +83,14 @@ function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Acc
   });
 }
 
-/** A mapped network, and a network that other sites know by the real addresses of the first. */
+/** A mapped network (`lan`), and a network (`target`) whose addresses overlap the unmapped addresses of `lan`. */
 interface Namesakes {
   readonly lan: Site;
   readonly real: Cidr;
   readonly target: Site;
 }
 
-/** The search compares all pairs of networks, and every rule needs its result. */
+/** Caches the search, which compares all pairs of networks and is needed for every rule. */
 const namesakesByAccess = new WeakMap<Access, Namesakes[]>();
 
 function namesakesIn(access: Access): Namesakes[] {
@@ -112,7 +115,10 @@ function keptProxy(networks: readonly Site[], gateways: Gateways): string[] {
     : [`its TCP still takes the proxy to and from ${names}: upgrade Arctic there, both agent and data plane`];
 }
 
-/** Clients prefer IPv6. If their link has a global prefix that no rule sends to `::/0`, they keep their site's own way out. */
+/**
+ * Reports LANs whose IPv6 traffic bypasses a rule to the internet. Clients prefer IPv6, so they keep using their site's
+ * uplink if their LAN has a global prefix that no rule sends to `::/0`.
+ */
 function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Access, gateways: Gateways): string[] {
   const internets = rule.to.filter(isWholeInternet).flatMap(({ networks }) => networks);
   return clients.flatMap((lan) => {
@@ -132,7 +138,7 @@ function isWholeInternet({ selector, networks }: Selection): boolean {
   return networks[0]?.isInternet === true && (parseCidr(selector)?.prefix ?? 0) === 0;
 }
 
-/** The global IPv6 prefixes of the gateway's links into a network. */
+/** Returns the global IPv6 prefixes on the gateway's interfaces in a network. */
 function globalPrefixesBeside(lan: Site, gateway: Gateway): Cidr[] {
   return gateway.links
     .filter((link) => ownAddressesIn(lan, { ...gateway, links: [link] }).length > 0)

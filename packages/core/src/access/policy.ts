@@ -1,4 +1,4 @@
-/** From operators' policy records to what is in force: the networks, devices, rules and approvals. */
+/** Computes the networks, devices, rules and approvals in force from operators' policy records. */
 
 import type { Millis } from "../base/time.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
@@ -40,7 +40,7 @@ import { type Basis, basisOf, type Edit, isDeletion } from "./versions/basis.ts"
 import type { RemovalSubject } from "./versions/removals.ts";
 import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions } from "./versions/versions.ts";
 
-/** What a policy record is about. An approval is named by its service's id. */
+/** The subject of a policy record. An approval is named by its service's id. */
 export type Subject =
   | `${"network" | "name" | "device" | "issued" | "failover" | "rule" | "proxy" | "approval"}:${string}`
   | RemovalSubject
@@ -54,16 +54,16 @@ export const APPROVALS_REQUIRED = "setting:approvals";
 /** The range that new devices get their addresses from. */
 export const DEVICE_RANGE = "setting:device-range";
 
-/** The settings of the WireGuard files of devices that do not override them. */
+/** The default settings of devices' WireGuard files. A device can override them. */
 export const DEVICE_DEFAULTS = "setting:device-defaults";
 
-/** Who last changed something, and when. */
+/** The author and the time of the last change. */
 export interface Authored {
   readonly changed_at: string;
   readonly changed_by: ClientId;
 }
 
-/** The parts of a node that the policy follows from. */
+/** The parts of a node from which the policy is computed. */
 export interface PolicySource {
   readonly registry: { live(kind: string): readonly LiveRecord[] };
   readonly cluster: { readonly id: ClusterId; readonly clients: Clients };
@@ -73,21 +73,24 @@ export interface PolicySource {
 export class Policy {
   /** The oldest first. */
   readonly networks: readonly (Network & Authored)[];
-  /** The oldest first. Those that have expired are among them, but not in `access`. */
+  /** The oldest first. Includes expired devices, which `access` leaves out. */
   readonly devices: readonly (Device & Authored)[];
-  /** `undefined` if no operator has set one. */
+  /** `undefined` if no operator has set a range. */
   readonly deviceRange: string | undefined;
-  /** Empty if no operator has set any. */
+  /** Empty if no operator has set defaults. */
   readonly deviceDefaults: DeviceSettings;
-  /** The oldest first. No gateway is in two of them. */
+  /** The oldest first. No gateway is in two failovers. */
   readonly failovers: readonly (Failover & Authored)[];
-  /** In `access`, a device's gateway is the one that has its session. */
+  /** The gateways' claims on devices. `access` assigns each device to the gateway that has its session. */
   readonly sessions: SessionClaims;
   /** When the next device expires. This object is outdated from then on. */
   readonly validUntil: Millis;
-  /** By name. */
+  /** Sorted by name. */
   readonly rules: readonly (Rule & Authored)[];
-  /** Whether services need an approval. In a cluster from before 0.3 they do not, until an operator says so. */
+  /**
+   * Whether services need an approval. In a cluster founded before 0.3, they need none until an operator turns
+   * approvals on.
+   */
   readonly requiresApproval: boolean;
   readonly #names: Versions;
   readonly #versions: Versions;
@@ -98,10 +101,10 @@ export class Policy {
   #conflicts: readonly Conflict[] | undefined;
   #revokedKeys: ReadonlyMap<string, RevokedKey> | undefined;
 
-  /** @param now without it, no device counts as expired */
+  /** @param now the time against which devices expire. If omitted, no device counts as expired. */
   constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
     this.#now = now;
-    // A device also has records as a network, for 0.3 peers.
+    // Skip the records that describe a device as a network. They exist only for 0.3 peers.
     const records = registry.live("policy").filter(({ body }) => body.for_device !== true);
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
@@ -147,14 +150,14 @@ export class Policy {
     return this.#access;
   }
 
-  /** A service's approval. `ended`: an operator has ended the service. */
+  /** Returns a service's approval, or `ended` if an operator has ended the service. */
   approvalOf(serviceId: string): Approval | "ended" | undefined {
     const body = this.recordOf(`approval:${serviceId}`)?.body;
     if (body?.deleted === true) return "ended";
     return hasShape(approvalShape, body?.value) ? body?.value : undefined;
   }
 
-  /** The date of a subject's latest record, or 0. The next one must be later. */
+  /** Returns the date of a subject's latest record, or 0. The subject's next record must have a later date. */
   changedAt(subject: Subject): Millis {
     return this.#versions.changedAt(subject);
   }
@@ -219,8 +222,8 @@ export class Policy {
   }
 
   /**
-   * An agent tells the operator which first name stands for a name, and the operator signs both. So a lying agent cannot point a
-   * rule at another network.
+   * Checks the network names that the operator typed. An agent tells the operator which first name stands for each
+   * name, and the operator signs both. This check keeps a dishonest agent from pointing a rule at another network.
    */
   #hasTrueNames({ body }: LiveRecord): boolean {
     return Object.entries(body.typed ?? {}).every(([name, first]) => this.namesOf(String(first)).includes(name));
@@ -253,7 +256,7 @@ export function editsFrom(records: readonly LiveRecord[], clients: Clients): Edi
   });
 }
 
-/** Networks, rules and devices, resolved. Of two that overlap, the one that was changed earlier is in force. */
+/** Networks, rules and devices, resolved. If two networks overlap, the network that was changed earlier is in force. */
 export function accessFrom(
   networks: readonly (Network & Pick<Authored, "changed_at">)[],
   rules: readonly Rule[],
@@ -275,10 +278,11 @@ export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">,
 }
 
 /**
- * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the subject. Any
- * operator with the scope may replace or delete what another one has signed.
+ * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the
+ * subject. Any operator with the scope may replace or delete another operator's record.
  * @param notes further fields of the body, which 0.3 peers ignore
- * @param basis from {@link Policy.basisFor}. A record without a basis replaces all earlier records, but never reinstates a key.
+ * @param basis from {@link Policy.basisFor}. A record without a basis replaces all earlier records, but never
+ * reinstates a key.
  */
 export function signPolicy(
   by: Decider,
@@ -289,7 +293,8 @@ export function signPolicy(
 ): SignedRecord {
   const { crypto, operator, customerId, now, after = 0, batch } = by;
   const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
-  // Peers of 0.2 keep the 256 lowest ids of an owner. With a falling stamp these are the latest records.
+  // A 0.2 peer keeps only the 256 lowest ids of an owner. The stamp decreases over time, so these are the latest
+  // records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
   const content = {
     body: policyBody(value, notes),
@@ -300,8 +305,9 @@ export function signPolicy(
 }
 
 /**
- * Signs that the TCP of a rule takes the tunnel. Peers of 0.3 discard a rule with an unknown field, so this is a record of its own.
- * It names the rule's record by its signature, so no other record of that rule's name inherits it.
+ * Signs a record that makes a rule's TCP bypass the proxy and use the tunnel. It is a separate record because 0.3 peers
+ * discard a rule with an unknown field. It refers to the rule's record by signature, so no other rule of the same name
+ * inherits the setting.
  */
 export function signNoProxy(by: Decider, rule: SignedRecord): SignedRecord {
   const name = policySubjectOf(rule.id).slice("rule:".length);
@@ -318,7 +324,7 @@ export function policyBody(value: object | undefined, notes: object = {}): JsonO
   return JSON.parse(JSON.stringify({ ...notes, ...(value === undefined ? { deleted: true } : { value }) }));
 }
 
-/** As `foundCluster`, for a cluster whose services need an approval from the start. */
+/** Like `foundCluster`, for a cluster whose services need an approval from the start. */
 export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: ClusterId; records: SignedRecord[] } {
   const { crypto, operator, customerId } = by;
   const { kind, id, version, body } = createClient(by, operator, ["admin"]) as LiveRecord;
@@ -336,7 +342,9 @@ function publicKeyIn(value: object | undefined): string | undefined {
   return (value as Partial<Device> | undefined)?.public_key;
 }
 
-/** The winner comes last: the higher version, then a deletion, then the higher owner and id. */
+/**
+ * Sorts records so that the winner comes last. A higher version wins, then a deletion, then the higher owner and id.
+ */
 function byPrecedence(a: LiveRecord, b: LiveRecord): number {
   const byText = `${a.owner}|${a.id}` < `${b.owner}|${b.id}` ? -1 : 1;
   return a.version - b.version || Number(isDeletion(a)) - Number(isDeletion(b)) || byText;

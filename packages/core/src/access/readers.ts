@@ -5,7 +5,9 @@ import { accepted, ambiguous, plainText, type Reading, refused } from "../reader
 import { formatPorts, ICMPV6, PROTOCOLS, parsePorts } from "./match.ts";
 import { ALL, isName, MOST } from "./values.ts";
 
-/** The names that stand for ports. Records store the ports, so a change here does not change an existing rule. */
+/**
+ * Well-known service names and their ports. Records store the ports, so a change here does not affect existing rules.
+ */
 const PORTS_BY_SERVICE: ReadonlyMap<string, readonly string[]> = /* @__PURE__ */ new Map([
   ["ping", ["icmp"]],
   ["ssh", ["tcp/22"]],
@@ -32,7 +34,7 @@ const PORTS_BY_SERVICE: ReadonlyMap<string, readonly string[]> = /* @__PURE__ */
   ["vnc", ["tcp/5900"]],
 ]);
 
-/** The limit keeps the time of reading a list short. */
+/** Bounds the time that parsing a list takes. */
 const MOST_ITEMS = 1024;
 
 /**
@@ -66,7 +68,7 @@ function itemsOf(part: string): string[] {
     .replace(/ ?([-:/]) ?/g, "$1");
   if (readPorts(text).ok) return [text];
   const words = text.split(" ");
-  // The author of `tcp https` does not mean all of TCP, so the text stays whole and is refused.
+  // Keep a text such as `tcp https` whole, so that it is refused. Its author does not mean all of TCP.
   const hasQualifier = words.some(
     (word, at) =>
       /^(tcp|udp|sctp)$/.test(word) && !/^$|\/|^(tcp|udp|sctp|icmp|gre|esp|ah|ipip)$/.test(words[at + 1] ?? ""),
@@ -120,14 +122,14 @@ export function readPorts(given: unknown): Reading<string> {
   );
 }
 
-/** Reads the name of a network, a group or a rule. It becomes lower case. */
+/** Reads the name of a network, a group or a rule, and converts it to lower case. */
 export function readName(given: unknown): Reading<string> {
   const text = plainText(given).toLowerCase();
   if (isName(text)) return accepted(text);
   return refused("is not a name: use up to 63 letters, digits, - _ and ., with at least one letter");
 }
 
-/** Reads a DNS search domain. It becomes lower case, and loses a final dot. */
+/** Reads a DNS search domain, converts it to lower case, and removes a trailing dot. */
 export function readDomain(given: unknown): Reading<string> {
   const host = readHost(given);
   if (host.ok && !/:|^[\d.]+$/.test(host.value)) return accepted(host.value.replace(/\.$/, ""));

@@ -1,4 +1,7 @@
-/** Finds networks by their names and addresses, so that hundreds of them need no comparison of all pairs. */
+/**
+ * Indexes networks by name and address, so that finding conflicts among hundreds of networks does not compare all
+ * pairs.
+ */
 import type { Cidr } from "../encoding/cidr.ts";
 import { overlaps } from "./match.ts";
 import type { Network } from "./values.ts";
@@ -8,12 +11,12 @@ interface Indexed extends Network {
   readonly isInternet: boolean;
 }
 
-/** The networks that it holds must not overlap, except for the internet. */
+/** The indexed networks must not overlap, except for the internet. */
 export class SiteIndex<Site extends Indexed> {
   readonly #sitesBySelector = new Map<string, Site[]>();
   readonly #names = new Set<string | undefined>();
   readonly #groups = new Set<string>();
-  /** Without the internet, by family and then by first address. */
+  /** All networks except the internet, sorted by family and then by first address. */
   readonly #sorted: Cidr[] = [];
 
   add(site: Site): Site {
@@ -33,7 +36,7 @@ export class SiteIndex<Site extends Indexed> {
     return this.#sitesBySelector.get(selector) ?? [];
   }
 
-  /** False only if the network takes neither a name nor an address of another. */
+  /** A quick check that returns false only if the network shares no name or address with an indexed network. */
   mayConflict({ name, groups, addresses, isInternet }: Site): boolean {
     if (isInternet || this.#groups.has(name) || [name, ...groups].some((word) => this.#names.has(word))) return true;
     const place = this.#placeOf(addresses);

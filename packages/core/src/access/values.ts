@@ -1,4 +1,4 @@
-/** What operators say in policy records. A value with a field that this version does not know has no effect: the field may restrict it. */
+/** The values of policy records. A value with an unknown field has no effect, because the field might restrict it. */
 import { parseCidr } from "../encoding/cidr.ts";
 import {
   and,
@@ -19,18 +19,18 @@ import { parsePorts } from "./match.ts";
 /** A LAN with a name. The network `0.0.0.0/0` or `::/0` is the internet. */
 export interface Network {
   readonly name: string;
-  /** Present if it was renamed. Records and derived ids use this name. */
+  /** The original name of a renamed network. Records and derived ids use this name. */
   readonly first_name?: string | undefined;
-  /** Present if it stands for a device, or for the LAN behind one: the name of that device. */
+  /** The name of the device, if the network represents a device or the LAN behind it. */
   readonly device?: string | undefined;
-  /** Its addresses at its own site. */
+  /** The network's addresses at its own site. */
   readonly cidr: string;
-  /** Its addresses for all other sites, if they differ. Both have the same size. */
+  /** The addresses that other sites use for the network, if they differ from `cidr`. Both ranges have the same size. */
   readonly as?: string | undefined;
-  /** Its gateways, the preferred one first. */
+  /** The network's gateways, in order of preference. */
   readonly peer_ids: readonly PeerId[];
   readonly groups: readonly string[];
-  /** Whether its servers see the gateway's address instead of the client's. */
+  /** Whether the network's servers see the gateway's address instead of the client's. */
   readonly masquerade: boolean;
 }
 
@@ -39,16 +39,19 @@ export interface Rule {
   readonly name: string;
   readonly from: readonly string[];
   readonly to: readonly string[];
-  /** Absent: every protocol. */
+  /** If absent, every protocol is allowed. */
   readonly ports?: readonly string[] | undefined;
-  /** False if its TCP takes the tunnel unchanged, even if other rules allow it too. */
+  /**
+   * False if the rule's TCP bypasses the proxy and travels through the tunnel, even if other rules also allow that
+   * traffic.
+   */
   readonly proxy?: boolean | undefined;
 }
 
-/** As a side of a rule: every network except the internet and devices. */
+/** The selector for every network except the internet and devices. */
 export const ALL = "all";
 
-/** The longest lists in networks, rules and devices. */
+/** The maximum lengths of the lists in networks, rules and devices. */
 export const MOST = {
   gateways: 8,
   groups: 32,
@@ -61,7 +64,7 @@ export const MOST = {
   issuedRoutes: 256,
 } as const;
 
-/** True for the name of a network, a group or a rule. It cannot be mistaken for an address. */
+/** True for the name of a network, a group or a rule. A name cannot be mistaken for an address. */
 export function isName(text: string): boolean {
   return /^[a-z0-9][a-z0-9._-]{0,62}$/.test(text) && /[a-z]/.test(text);
 }
@@ -102,7 +105,7 @@ export const approvalShape = exactly({
   routes: listOf(exactly({ route_id: integer(1), source_cidr: optional(cidr), dest_cidr: optional(cidr) }), 256),
 });
 
-/** The most that a service may carry. */
+/** An upper bound on the traffic that a service may carry. */
 export type Approval = Shaped<typeof approvalShape>;
 
 /** True if two networks can be mapped one to one. */

@@ -3,7 +3,10 @@ import type { PeerId } from "../../identity/id.ts";
 
 export interface Failover {
   readonly name: string;
-  /** The gateways' key for devices: X25519, base64url. A listed gateway that has its private key passes it to the others. */
+  /**
+   * The gateways' shared public key for devices: X25519, base64url. A listed gateway that holds the private key passes
+   * it to the others.
+   */
   readonly public_key: string;
   readonly peer_ids: readonly PeerId[];
 }

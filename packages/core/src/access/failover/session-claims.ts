@@ -9,7 +9,7 @@ import type { PeerId } from "../../identity/id.ts";
 import type { LiveRecord } from "../../registry/record.ts";
 import { type Failover, failoverOf } from "./failover.ts";
 
-/** The kind of the record with a gateway's claims. Its id is its owner's. */
+/** The kind of the record that holds a gateway's claims. The record's id is its owner's id. */
 export const SESSION_CLAIMS = "app.sessions";
 
 interface ClaimedDevice {
@@ -72,7 +72,7 @@ const TAG_LENGTH = 4;
 /** The number of tags that fit into a record. */
 const MAX_CLAIMS = 1800;
 
-/** The last three bytes of the address. They tell apart all addresses of a range for devices. */
+/** Returns the last three bytes of the device's address, which are unique within an address range for devices. */
 function tagOf({ address }: ClaimedDevice): string {
   return base64urlFromBytes(Uint8Array.from(address.split(".").slice(1), Number));
 }

@@ -1,6 +1,6 @@
 /**
- * The basis of a policy record says what its author knew. It is a signed field beside the body, which 0.4 peers store and
- * forward without reading it.
+ * The basis of a policy record lists the records and removals that its author had seen. It is a signed field beside the
+ * body, which 0.4 peers store and forward without reading it.
  */
 import { isJsonObject } from "../../encoding/json.ts";
 import type { ClientId } from "../../identity/id.ts";
@@ -9,7 +9,7 @@ import type { LiveRecord, SignedRecord } from "../../registry/record.ts";
 /** A version vector: for each origin, the version of the latest removal that was made there. */
 export type RemovalVector = Readonly<Record<string, number>>;
 
-/** What the author of a policy record had seen. */
+/** The records and removals that the author of a policy record had seen. */
 export interface Basis {
   /** The records that this record replaces, as {@link versionIdOf} names them. */
   readonly replaces: readonly string[];
@@ -19,7 +19,7 @@ export interface Basis {
   readonly key_removals?: RemovalVector | undefined;
   /** The client that added the device. Absent if this record adds it. */
   readonly added_by?: string | undefined;
-  /** The client that gave the device its key. Absent if this record does. */
+  /** The client that gave the device its key. Absent if this record sets the key. */
   readonly key_set_by?: string | undefined;
 }
 

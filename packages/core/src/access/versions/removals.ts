@@ -18,7 +18,10 @@ export function keyTarget(publicKey: string): string {
   return `key:${publicKey}`;
 }
 
-/** Removals through one peer happen in order, so only the latest is kept. The end of a peer's id is derived from its key. */
+/**
+ * Returns the subject of a removal. Removals through one peer happen in order, so they share a subject and only the
+ * latest is kept. The subject uses the end of the peer's id, which is derived from the peer's key.
+ */
 export function removalSubject(target: string, origin: PeerId): RemovalSubject {
   return `${target}${SEPARATOR}${origin.slice(-12)}`;
 }

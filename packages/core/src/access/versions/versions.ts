@@ -39,7 +39,7 @@ export interface DeviceOrigin {
 }
 
 interface Resolved {
-  /** In ascending order, as the heads are. */
+  /** In ascending order of precedence, like `heads`. */
   readonly edits: readonly Edit[];
   /** The edits that no other edit replaces. Several heads are concurrent. */
   readonly heads: readonly Edit[];
@@ -126,7 +126,10 @@ export class Versions {
     return revoked;
   }
 
-  /** Records without a basis do not name a device's origin, so the earliest record that is still held stands in for it. */
+  /**
+   * Returns who added the device and who set its key. A record without a basis names neither, so the author of the
+   * earliest record that is still held is used instead.
+   */
   originOf(subject: string): DeviceOrigin | undefined {
     const present = this.inForce(subject);
     if (present === undefined) return undefined;
