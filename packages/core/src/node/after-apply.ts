@@ -26,11 +26,14 @@ interface Parts {
 
 interface Applied {
   readonly record: SignedRecord;
-  /** The sender. None for a local write. */
+  /** The peer that sent the record. Undefined for a local write. */
   readonly from: PeerId | undefined;
 }
 
-/** Acts on the records of one input that became current: passes them on, greets new members and ends peers. */
+/**
+ * Acts on the records that one input applied: forwards them, greets new members, and disconnects peers whose membership
+ * has ended.
+ */
 export class AfterApply {
   readonly #state: NodeState;
   readonly #parts: Parts;
@@ -127,9 +130,9 @@ export class AfterApply {
 }
 
 /**
- * True for records that are passed on without a pause. These are this peer's own writes, so that a caller finds them
- * elsewhere at once, and records that end a peer, so that it learns the reason before its link is closed. Admissions
- * wait, because they come in bursts.
+ * True for records that are forwarded without delay. This peer's own writes are urgent, so that a caller finds them on
+ * other peers at once. Records that affect trust are urgent, so that a removed peer learns the reason before its link
+ * closes. Admissions wait, because they come in bursts.
  */
 function isUrgent({ record, from }: Applied): boolean {
   return record.kind !== "admission" && (from === undefined || touchesTrust(record));

@@ -22,7 +22,9 @@ export interface ExtrasEvents {
   onLicense(): void;
 }
 
-/** The components that a cluster does without if it only shares records. Passes inputs and messages to them. */
+/**
+ * Holds the components that a cluster does not need if it only shares records, and passes inputs and messages to them.
+ */
 export class Extras {
   readonly licensing: Licensing;
   readonly vouching: Vouching;
@@ -59,7 +61,7 @@ export class Extras {
     }
   }
 
-  /** Handles a message of a member. */
+  /** Handles a message from a member. */
   handleMessage(link: Link, message: ExtraMessage): void {
     switch (message.type) {
       case "license_wanted":

@@ -1,4 +1,4 @@
-/** The regular work that depends on the time: expiry, renewal, and the end of replaced keys. */
+/** Periodic work that depends on the time: expires and renews records, and closes replaced keys. */
 import * as LIMITS from "../base/limits.ts";
 import type { Apply } from "./replication/apply.ts";
 import { expire, reviewExpired } from "./replication/expiry.ts";
@@ -39,7 +39,7 @@ export class Maintenance {
     }
   }
 
-  /** Remembers replaced keys whose time is over, so that a clock that falls back does not let them in again. */
+  /** Remembers replaced keys whose grace period has ended, so that they stay invalid if the clock is set back. */
   #closeKeys(): void {
     const now = this.#state.time.forWrites;
     const keys = [...this.#state.authority.clients.all()].flatMap((client) => client.keys);

@@ -285,7 +285,7 @@ export class Node implements ClusterNode {
     return this.#handleMessage(link, decoded.value);
   }
 
-  /** Handles a message on a link. A guest may show why it is a member, and learns nothing else. */
+  /** Handles a message on a link. A guest may prove its membership, but learns nothing else. */
   #handleMessage(link: Link, message: Message): Rejection | undefined {
     if (message.type === "heartbeat") return this.#handleHeartbeat(link, message);
     this.#failureDetector.heard(link);

@@ -19,10 +19,13 @@ const OWN_KINDS = [
 ];
 
 /**
- * As `createClusterNode`, for a cluster that only shares records: its license allows no services, never ends and has no successor. The node
- * checks neither the definitions in `kinds` nor the bodies of service records, and neither watches nor exchanges licenses. It ignores
- * vouchers, relays no calls, and neither invites peers nor moves into another cluster: peers join by decisions that they bring along. So a
- * browser need not load that code.
+ * Like `createClusterNode`, for a cluster that only shares records. Such a cluster's license allows no services, never
+ * expires and has no successor. The node omits several features, so that a browser need not load their code:
+ *
+ * - It checks neither the definitions in `kinds` nor the bodies of service records.
+ * - It neither monitors nor exchanges licenses.
+ * - It ignores vouchers and relays no calls.
+ * - It neither invites peers nor moves into another cluster. Peers join with decisions that they bring along.
  */
 export function createRecordsNode(options: NodeOptions): ClusterNode {
   return new Node(options, new Map([...(options.kinds ?? []), ...OWN_KINDS].map((kind) => [kind.name, kind])));

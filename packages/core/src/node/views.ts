@@ -41,7 +41,7 @@ export function peersView(state: NodeState, detector: FailureDetector, reports: 
   const viewOf = (peer: PeerId): PeerView => {
     const previous = viewByPeer.get(peer);
     const next = peerView(state, detector, reports, peer);
-    // A new object of equal hashes shows that the peer has answered.
+    // Return a new view if the hashes are a new object, even with equal values: this shows that the peer has answered.
     const view = previous?.hashes === next.hashes ? nextSnapshot(previous, next) : frozenCopy(next);
     viewByPeer.set(peer, view);
     return view;

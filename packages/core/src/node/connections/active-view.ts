@@ -9,7 +9,7 @@ import type { RelayedCalls } from "./relayed-calls.ts";
 
 /**
  * The members with which this peer keeps links (HyParView's active view). All members are known, so all peers compute
- * their neighbours by one rule, see `neighboursOf`. They change with the members, and slowly with time.
+ * their neighbours by one rule, see `neighboursOf`. The neighbours change with the membership, and slowly with time.
  */
 export class ActiveView {
   readonly #state: NodeState;
@@ -30,18 +30,21 @@ export class ActiveView {
     return this.#neighbours;
   }
 
-  /** Chooses neighbours again when the changes pause. Members often join in groups, and each choice costs handshakes. */
+  /**
+   * Chooses neighbours again once the membership stops changing. Members often join in groups, and each choice costs
+   * handshakes.
+   */
   membersChanged(): void {
     this.#state.timers.set(QUIET_TIMER, LIMITS.neighboursAfterMs, () => this.#choose());
     this.#chooseWithin(LIMITS.neighboursLatestMs);
   }
 
-  /** Chooses neighbours again soon, also while members keep joining. */
+  /** Chooses neighbours again soon, even while members keep joining. */
   reachabilityChanged(): void {
     this.#chooseWithin(LIMITS.neighboursAfterMs);
   }
 
-  /** Ends a new link after some time if its peer is no neighbour and owes no answer. */
+  /** Closes a new link after some time, unless its peer is a neighbour or has yet to answer a call. */
   linked(link: Link): void {
     this.#state.timers.set(`${link.id} unneeded`, LIMITS.unneededLinkMs, () => {
       const isNeeded = this.#neighbours.targets.has(link.peer) || this.#calls?.isWaitingFor(link);
@@ -59,13 +62,16 @@ export class ActiveView {
     const { self, now, deadPeers, timers } = this.#state;
     const alive = this.#state.members().filter((peer) => !deadPeers.has(peer));
     this.#neighbours = this.#withUnmeteredWatch(neighboursOf(self, alive, now.wall), alive);
-    // The wall clock may be set meanwhile.
+    // Cap the delay, because the wall clock may be set in the meantime.
     const untilNextMs = Math.min(nextDrawAt(alive.length, now.wall) - now.wall, LIMITS.neighboursCheckedEveryMs);
     timers.set(TIMER, untilNextMs, () => this.#choose());
     this.#onChange();
   }
 
-  /** A metered member pings seldom. So the other members also watch each other as if the metered ones were absent. */
+  /**
+   * Makes the unmetered members also watch each other as if the metered members were absent, because metered members
+   * seldom ping.
+   */
   #withUnmeteredWatch(neighbours: Neighbours, alive: readonly PeerId[]): Neighbours {
     const { self, now } = this.#state;
     const unmetered = alive.filter((peer) => !this.#state.isMetered(peer));

@@ -8,7 +8,7 @@ import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { ActiveView } from "./active-view.ts";
 
-/** The dials of one member that did not lead to a link yet. The timer of the next one is named after the peer. */
+/** The state of dialling a member that has no link yet. The timer for the next dial is named after the peer. */
 interface Attempts {
   failed: number;
   /** Which of the peer's addresses is next. An update about the peer resets `failed`, but not this index. */
@@ -28,15 +28,18 @@ export class Dialer {
   readonly #dials = new Map<DialId, Dial>();
   readonly #attemptsByPeer = new Map<PeerId, Attempts>();
   readonly #failedJoinsByAddress = new Map<Address, number>();
-  /** Peers to dial although they are no neighbours: for a call, or to check whether they are back. */
+  /** Peers to dial although they are not neighbours: for a call, or to check whether they are back. */
   readonly #wanted = new Set<PeerId>();
-  /** How many links to a peer in a row ended within a minute. */
+  /** The number of consecutive links to each peer that ended within a minute. */
   readonly #shortLivedByPeer = new Map<PeerId, number>();
   /** When another member's report last caused a dial. Monotonic. */
   readonly #reportedAtByPeer = new Map<PeerId, Millis>();
   #probeEveryMs = LIMITS.probeFirstMs;
 
-  /** @param onFailed called for each failed dial of a member; `isReported` says whether to tell others */
+  /**
+   * @param onFailed called for each failed dial of a member; `isReported` says whether to report the failure to other
+   * members
+   */
   constructor(state: NodeState, activeView: ActiveView, onFailed: (peer: PeerId, isReported: boolean) => void) {
     this.#state = state;
     this.#activeView = activeView;
@@ -44,13 +47,13 @@ export class Dialer {
     this.#probeSoon();
   }
 
-  /** Dials the address of an operator's add. */
+  /** Dials the address of a peer that an operator adds. */
   join(cause: Join): void {
     this.#failedJoinsByAddress.set(cause.address, 0);
     this.#dial(cause, cause.address);
   }
 
-  /** Dials a member now, even if it is no neighbour. */
+  /** Dials a member now, even if it is not a neighbour. */
   want(peer: PeerId): void {
     if (this.#state.links.to(peer) !== undefined) return;
     this.#wanted.add(peer);
@@ -58,7 +61,10 @@ export class Dialer {
     if (!attempts.isDialling) this.#dialLater(peer, attempts, 0);
   }
 
-  /** Dials new neighbours, and gives up the others. Of two neighbours one waits, so that they seldom dial each other. */
+  /**
+   * Dials new neighbours, and stops dialling peers that are no longer needed. One of two neighbours waits before it
+   * dials, so that they seldom dial each other at once.
+   */
   neighboursChanged(): void {
     const { targets, dialled } = this.#activeView.neighbours;
     for (const peer of [...this.#attemptsByPeer.keys()]) if (!this.#isNeeded(peer)) this.#giveUp(peer);
@@ -70,7 +76,7 @@ export class Dialer {
     }
   }
 
-  /** True if no other peer dials this one: it has no address, or it is new and has met nobody. */
+  /** True if no other peer will dial this peer, because it has no address or has not yet completed any handshake. */
   #cannotBeDialled(): boolean {
     const { book, self } = this.#state;
     return (
@@ -78,7 +84,7 @@ export class Dialer {
     );
   }
 
-  /** The dial that led to a connection or a failure. Each can be taken once. */
+  /** Removes and returns the pending dial with this id, once it has connected or failed. */
   redeem(id: DialId): Dial | undefined {
     const dial = this.#dials.get(id);
     this.#dials.delete(id);
@@ -94,7 +100,7 @@ export class Dialer {
     else this.#memberFailed(dial, cause.peer, rejection);
   }
 
-  /** A dial has reached its peer. */
+  /** Records that a dial has reached its peer. */
   reached({ cause, address }: Dial, peer: PeerId): void {
     const known = this.#state.book.get(peer)?.provenAddresses ?? [];
     this.#state.updateBook(peer, { provenAddresses: [...new Set([address, ...known])].slice(0, 4) });
@@ -107,10 +113,13 @@ export class Dialer {
     this.#giveUp(peer);
   }
 
-  /** Handles the end of a link. After one of less than a minute the next dial waits longer each time. */
+  /**
+   * Handles the end of a link. Each consecutive link that lasts less than a minute increases the delay before the next
+   * dial.
+   */
   unlinked({ peer, openedAt }: Link): void {
     const { now, links } = this.#state;
-    // Another link to the peer may have taken the place of this one.
+    // Another link to the peer may have replaced this link.
     if (links.to(peer) !== undefined) return;
     const isShort = now.monotonic - openedAt < MINUTE_MS;
     const shortLived = isShort ? (this.#shortLivedByPeer.get(peer) ?? 0) + 1 : 0;
@@ -125,7 +134,7 @@ export class Dialer {
   changed(peer: PeerId): void {
     const attempts = this.#attemptsByPeer.get(peer);
     if (attempts === undefined || attempts.isDialling) return;
-    // The first dial keeps its time: the other side may be about to dial.
+    // Do not reschedule the first dial: the other side may be about to dial.
     if (attempts.failed === 0 && this.#state.timers.has(timerOf(peer))) return;
     attempts.failed = 0;
     this.#dialLater(peer, attempts, LIMITS.dialBackoffMs * this.#state.random());
@@ -135,7 +144,7 @@ export class Dialer {
     for (const peer of this.#attemptsByPeer.keys()) this.changed(peer);
   }
 
-  /** Tries an unreachable peer again, because another member reaches it. At most once a minute. */
+  /** Retries an unreachable peer because another member reaches it, at most once a minute. */
   reportedReachable(peer: PeerId): void {
     const { monotonic } = this.#state.now;
     if ((this.#attemptsByPeer.get(peer)?.failed ?? 0) < LIMITS.dialTries) return;
@@ -150,7 +159,7 @@ export class Dialer {
     this.#probeSoon();
   }
 
-  /** True while a peer has to be dialled. A dead former neighbour is tried again, too. */
+  /** True if this peer should keep dialling the other peer. This includes dead former neighbours. */
   #isNeeded(peer: PeerId): boolean {
     const { deadPeers } = this.#state;
     return this.#activeView.neighbours.targets.has(peer) || this.#wanted.has(peer) || deadPeers.has(peer);
@@ -181,7 +190,7 @@ export class Dialer {
     }
     const addresses = this.#addressesOf(peer);
     const address = addresses[attempts.addressAt % Math.max(1, addresses.length)];
-    // Without an address it waits for the peer's record, see `changed`.
+    // Without an address, wait for the peer's record. See `changed`.
     if (address === undefined) return;
     attempts.isDialling = true;
     this.#dial({ type: "member", peer }, address);
@@ -205,7 +214,8 @@ export class Dialer {
   #joinFailed({ address, found }: Dial, cause: Join, rejection: Rejection, isLinked: boolean): void {
     const failed = (this.#failedJoinsByAddress.get(address) ?? 0) + 1;
     this.#failedJoinsByAddress.set(address, failed);
-    // A refusal is an answer. A broken connection is none: the other side may already have moved into this cluster.
+    // Do not retry after a refusal. Retry after a broken connection: the other side may already have moved into this
+    // cluster.
     const isUnanswered = rejection.code === "peer_unreachable" || rejection.code === "link_closed";
     if (isUnanswered && failed < LIMITS.dialTries) {
       this.#state.timers.set(`join ${address}`, this.#backoffMs(failed), () => this.#dial(cause, address));
@@ -224,7 +234,7 @@ export class Dialer {
     attempts.addressAt += 1;
     attempts.isDialling = false;
     this.#wanted.delete(peer);
-    // A failed first dial to a peer that was never reached does not mean that it is down.
+    // A failed first dial to a peer that was never reached does not mean that the peer is down.
     const isMet = this.#state.book.get(peer)?.lastHandshakeAt !== undefined;
     this.#onFailed(peer, isMet || attempts.failed >= LIMITS.dialTries);
     if (attempts.failed < LIMITS.dialTries) {
@@ -244,8 +254,8 @@ export class Dialer {
   }
 
   /**
-   * Tries one random peer that no member reaches, less and less often. So after a partition some pair connects, and its
-   * reports bring the others together.
+   * Dials one random peer that no member reaches, with exponential backoff. After a partition, some pair of peers
+   * eventually connects, and their reports reconnect the others.
    */
   #probe(): void {
     const { authority, links, self, timers } = this.#state;
@@ -265,8 +275,8 @@ export class Dialer {
   }
 
   /**
-   * True if a peer was revoked and has not connected since. It would learn of it when it dials a member. But if two
-   * sides of a partition revoked each other, neither side would dial.
+   * True if a peer was revoked and has not connected since. Normally it learns of its revocation when it dials a
+   * member. But if the two sides of a partition revoked each other, neither side would dial.
    */
   #isUninformed(peer: PeerId): boolean {
     const ending = this.#state.authority.endingOf(peer);
@@ -274,14 +284,14 @@ export class Dialer {
     return (this.#state.book.get(peer)?.lastHandshakeAt ?? 0) < ending.at;
   }
 
-  /** A peer's addresses: first those that worked, then those in its record. */
+  /** Returns a peer's addresses: first the addresses that have worked, then the addresses in its record. */
   #addressesOf(peer: PeerId): readonly Address[] {
     const record = this.#state.registry.liveOne("peer", peer, peer);
     const announced = record === undefined ? [] : (record.body.addresses as readonly string[]);
     return [...new Set([...(this.#state.book.get(peer)?.provenAddresses ?? []), ...announced])];
   }
 
-  /** 1 s, 2 s, 4 s and so on up to a minute, with up to half of it more. */
+  /** Exponential backoff: 1 s, 2 s, 4 s and so on up to about a minute, plus up to 50% jitter. */
   #backoffMs(failed: number): number {
     return LIMITS.dialBackoffMs * 2 ** (Math.min(failed, 7) - 1) * (1 + this.#state.random() / 2);
   }

@@ -6,7 +6,10 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 const REPORTED_AT_MOST_EVERY_MS = 10 * MINUTE_MS;
-/** A second link follows a restart, too. Then the older one does not answer any more. */
+/**
+ * The delay before the older link is pinged. A restart also causes a second link, but then the older link no longer
+ * answers.
+ */
 const PING_AFTER_MS = 2 * SECOND_MS;
 const RUNS_KEPT = 4;
 
@@ -18,13 +21,14 @@ interface Run {
 }
 
 /**
- * Detects two running hosts with one key: a run of a member is still alive after a later one has begun. The peer that sees it tells both,
- * and each tells its owner. Nothing else follows, because any peer can claim a duplicate, and a thief of the key can, too.
+ * Detects two running hosts that share one key: a run of a member is still alive after a later run has started. The
+ * peer that detects this tells both hosts, and each host notifies its owner. Nothing else happens, because any peer can
+ * claim a duplicate, and so can a thief of the key.
  */
 export class DuplicateIdentity {
   readonly #state: NodeState;
   readonly #runsByPeer = new Map<PeerId, Map<string, Run>>();
-  /** The ping that was sent on a link after another one to its peer was proven. */
+  /** The ping that was sent on a link after a second link to the same peer completed its handshake. */
   readonly #pings = new PerLink((): { nonce?: string; at?: Millis } => ({}));
   #reportedAt: Millis = Number.NEGATIVE_INFINITY;
 
@@ -47,13 +51,19 @@ export class DuplicateIdentity {
     });
   }
 
-  /** Handles the answer to a ping. Other messages on the older link prove nothing, because they may have been on their way for long. */
+  /**
+   * Handles the answer to a ping. Other messages on the older link prove nothing, because they may have been in transit
+   * for a long time.
+   */
   handlePong(older: Link, message: MessageOf<"pong">): void {
     const { nonce, at } = this.#pings.of(older);
     if (message.nonce === nonce && at !== undefined) this.#alive(older, at);
   }
 
-  /** The other side of the link was running at that time. Tells it of its twin, and the twin if it is linked. */
+  /**
+   * Records that the other side of the link was running at time `at`. If it has a twin, tells it, and also tells the
+   * twin if the twin is linked.
+   */
   #alive(link: Link, at: Millis): void {
     const { links, outbox, now } = this.#state;
     const runs = this.#runsWith(link);
@@ -70,7 +80,7 @@ export class DuplicateIdentity {
       outbox.send(id, { type: "duplicate", boots: [boot, run.twin.boot] });
   }
 
-  /** The known runs of a link's peer, that of the link included. */
+  /** Returns the known runs of a link's peer, including the run behind this link. */
   #runsWith(link: Link): ReadonlyMap<string, Run> {
     const runs = this.#runsByPeer.get(link.peer) ?? new Map<string, Run>();
     this.#runsByPeer.set(link.peer, runs);

@@ -8,20 +8,20 @@ import type { NodeState } from "../state/state.ts";
 
 /** The send window of one link. */
 interface SendWindow {
-  /** Characters of records since the receiver last confirmed that it has read everything. */
+  /** The characters of records sent since the receiver last confirmed that it has read everything. */
   chars: number;
-  /** The ping whose answer confirms everything before it. Nothing more is sent until then. */
+  /** The nonce of the ping whose answer confirms everything before it. Further records wait for that answer. */
   nonce: string | undefined;
   /** Records that wait for the next window. Each is sent in the version that is current then. */
   readonly waiting: Set<RecordKey>;
-  /** When records were sent that the other side seemed to lack. */
+  /** The attempts to send each record that the other side seemed to lack. */
   resends: WeakMap<RegistryEntry, Attempts>;
 }
 
 /**
- * Limits the records on a link to what the receiver has read. It sends a window of pages, then a ping, and the next
- * window after the answer. Links keep messages in order, so the answer confirms everything before it. Without this a
- * large registry would overflow a host's send buffer and end the link.
+ * Limits the unread records on a link. Sends a window of pages and a ping, and sends the next window after the answer.
+ * Links keep messages in order, so the answer confirms everything before it. Without flow control, a large registry
+ * would overflow a host's send buffer and close the link.
  */
 export class FlowControl {
   readonly #state: NodeState;
@@ -41,7 +41,7 @@ export class FlowControl {
     return this.#windows.of(link).nonce !== undefined;
   }
 
-  /** Sends records, or queues them if the window is full. A few records never wait. */
+  /** Sends records, or queues them if the window is full. Small batches are sent without waiting. */
   push(link: Link, entries: readonly RegistryEntry[]): void {
     const window = this.#windows.of(link);
     for (const page of pagesOf(entries)) {
@@ -51,8 +51,8 @@ export class FlowControl {
   }
 
   /**
-   * Sends records that the other side seems to lack. A link loses nothing, so a record that is still missing was
-   * refused. It is sent again after longer and longer pauses.
+   * Sends records that the other side seems to lack. A link loses no messages, so a record that is still missing was
+   * refused. Such a record is resent with exponential backoff.
    */
   pushMissing(link: Link, entries: readonly RegistryEntry[]): void {
     const { resends } = this.#windows.of(link);
@@ -68,7 +68,7 @@ export class FlowControl {
     this.#windows.of(link).resends = new WeakMap();
   }
 
-  /** Sends the next window if the pong confirms the last one. */
+  /** Sends the next window if the pong confirms the previous window. */
   handlePong(link: Link, nonce: string): void {
     const window = this.#windows.of(link);
     if (window.nonce !== nonce) return;
@@ -108,7 +108,7 @@ export class FlowControl {
     if (window.chars >= LIMITS.windowChars && !this.isBusy(link)) this.#askForPong(link, window);
   }
 
-  /** Sends a ping, and again until it is answered or the link ends. */
+  /** Sends a ping, and repeats it until it is answered or the link ends. */
   #askForPong(link: Link, window: SendWindow): void {
     window.nonce ??= this.#state.randomText();
     this.#state.outbox.send(link.id, { type: "ping", nonce: window.nonce });

@@ -28,13 +28,13 @@ export type Origin =
   | { readonly direction: "in"; readonly remoteHost: string; readonly voucher?: Voucher };
 
 type Phase =
-  /** In: waits for hello. */
+  /** Inbound: waiting for `hello`. */
   | { readonly type: "waiting" }
-  /** Out: hello is sent. */
+  /** Outbound: `hello` was sent. */
   | { readonly type: "greeted"; readonly handshake: StartedHandshake }
-  /** In: welcome is sent. */
+  /** Inbound: `welcome` was sent. */
   | { readonly type: "proving"; readonly handshake: AnsweredHandshake; readonly theirs: Greeting }
-  /** Out: proof is sent. */
+  /** Outbound: `proof` was sent. */
   | { readonly type: "awaiting_license"; readonly theirs: Greeting; readonly publicKey: Uint8Array };
 
 /** A connection whose handshake is not finished. */
@@ -46,7 +46,7 @@ interface UnprovenConnection {
   phase: Phase;
 }
 
-/** The components that take part in a handshake, unless the cluster only shares records. */
+/** The components that take part in a handshake. A cluster that only shares records does not have them. */
 interface Participants {
   readonly licensing: Licensing;
   readonly vouching: Vouching;
@@ -56,7 +56,7 @@ interface Participants {
 interface HandshakeEvents {
   /** A dialled peer has proven its identity. */
   onReached(dial: Dial, peer: Greeting["peer_id"]): void;
-  /** A dialled connection ended before its handshake did. */
+  /** A dialled connection ended before its handshake finished. */
   onFailed(dial: Dial, rejection: Rejection): void;
 }
 
@@ -119,7 +119,7 @@ export class Handshakes {
     if (connection !== undefined) this.#forget(connection, rejectionOf("link_closed"));
   }
 
-  /** If too many inbound connections are pending, closes the oldest one of the address with the most. */
+  /** If too many connections are pending, closes the oldest inbound connection from the address that has the most. */
   #makeRoom(origin: Origin): Rejection | undefined {
     if (origin.direction === "out" || this.#connectionById.size < LIMITS.pendingHandshakes) return undefined;
     const hostOf = ({ origin }: UnprovenConnection) => (origin.direction === "in" ? origin.remoteHost : undefined);
@@ -159,7 +159,7 @@ export class Handshakes {
     return undefined;
   }
 
-  /** Checks the peer that answered. Shows the license only to the intended one. */
+  /** Checks the peer that answered. Sends the license only if it is the intended peer. */
   #answerWelcome(
     connection: UnprovenConnection,
     dial: Dial,
@@ -195,9 +195,10 @@ export class Handshakes {
     if (!proven.ok) return proven.rejection;
     const shown = checkOwnLicense(this.#state, proof.license);
     if (!shown.ok) return shown.rejection;
-    // The license may name the operator that signed the invitation, or end another one.
+    // The license may name the operator that signed the invitation, or revoke another operator.
     this.#extras?.licensing.adopt(shown.value);
-    // A peer that invites this one into its own cluster is a member that it has not heard of, or a guest.
+    // Ignore an invitation from a member, or into this peer's own cluster. The inviter is then a member that this peer
+    // may not have heard of, or a guest.
     const isAtHome = this.#state.isMember(theirs.peer_id) || proof.invitation?.cluster_id === this.#state.cluster;
     const invitation = isAtHome ? undefined : proof.invitation;
     if (invitation !== undefined) {
@@ -260,7 +261,7 @@ export class Handshakes {
 
   #end(connection: UnprovenConnection, rejection: Rejection): void {
     const { outbox } = this.#state;
-    // Before its welcome this peer gives no reason for a refusal: the reason would tell strangers about it.
+    // Give no reason for a refusal before the welcome: the reason would tell strangers about this peer.
     const code = connection.phase.type === "proving" ? rejection.code : "handshake_refused";
     if (connection.origin.direction === "in") outbox.send(connection.id, { type: "refusal", code });
     outbox.close(connection.id, rejection);
@@ -283,7 +284,10 @@ function admissionOf(state: NodeState, { cause }: Dial, theirs: Greeting): Signe
   return cause.type === "join" && !state.isMember(theirs.peer_id) ? cause.admission : undefined;
 }
 
-/** Translates a refusal. It contains a reason only after the other side has sent its welcome. */
+/**
+ * Converts a `refusal` message into a rejection. The message has a reason only after the other side has sent its
+ * welcome.
+ */
 function refusalFrom({ code }: MessageOf<"refusal">): Rejection {
   const reason = code === "handshake_refused" || !Object.hasOwn(REJECTIONS, code) ? undefined : code;
   return rejectionOf("handshake_refused", reason && REJECTIONS[reason as RejectionCode].text);

@@ -5,7 +5,7 @@ import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 interface LinkEvents {
-  /** A handshake is finished. The link may still lose against another one to the same peer. */
+  /** A handshake has finished. The link may still be rejected in favour of another link to the same peer. */
   onProven(link: Link): void;
   /** `isFirstContact`: one of the two peers has just moved into the other's cluster. */
   onLinked(link: Link, isFirstContact: boolean): void;
@@ -25,8 +25,8 @@ export class LinkLifecycle {
   }
 
   /**
-   * Adds a link after its handshake. Of two links to one peer, the one that the smaller id dialled stays. If one side
-   * dialled both, only that side knows which is newer, and closes the older one.
+   * Adds a link after its handshake. If there are two links to one peer, the link that the peer with the smaller id
+   * dialled stays. If one side dialled both, only that side knows which link is newer, so it closes the older link.
    */
   add(link: Link, isFirstContact: boolean): Rejection | undefined {
     this.#events.onProven(link);
@@ -58,7 +58,10 @@ export class LinkLifecycle {
     return (next.direction === "out") === this.#state.self < next.peer;
   }
 
-  /** Ends a link that a newer one replaces. If the other side dialled both, this side gives it time to close one. */
+  /**
+   * Closes a link that a newer link replaces. If the other side dialled both, first gives that side time to close one
+   * of them.
+   */
   #replace(before: Link, next: Link): void {
     const isTheirs = before.direction === "in" && next.direction === "in";
     for (const link of this.#state.links.allTo(next.peer))
@@ -70,8 +73,8 @@ export class LinkLifecycle {
   }
 
   /**
-   * Ends a guest's link after a minute, unless its admission has arrived by then. If there are too many guests, ends one
-   * at once: the oldest without a valid voucher, or else the oldest.
+   * Closes a guest's link after a minute, unless the guest's admission has arrived by then. If there are too many
+   * guests, closes one link at once: that of the oldest guest without a valid voucher, or else of the oldest guest.
    */
   #limitGuest(link: Link): void {
     this.#state.timers.set(`${link.id} guest`, LIMITS.guestMs, () => {

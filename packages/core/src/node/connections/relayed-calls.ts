@@ -12,7 +12,7 @@ interface WaitingCall {
   readonly body: string;
 }
 
-/** Relays operators' calls between members over their links. Core does not read them. */
+/** Relays operators' calls between members over their links. Core does not interpret the calls. */
 export class RelayedCalls {
   readonly #state: NodeState;
   /** Calls to members without a link. They wait for a dial to end. */

@@ -11,16 +11,16 @@ import type { Effect, NodeFlags } from "./effect.ts";
 import type { Input } from "./input.ts";
 import type { ClusterView, PeersView, RegistryView } from "./view.ts";
 
-/** The parts of a node. The same options and inputs give the same steps. */
+/** The options for creating a node. The same options and inputs give the same steps. */
 export interface NodeOptions {
   readonly crypto: Crypto;
   readonly identity: Identity;
   readonly roots: readonly LicenseRoot[];
-  /** Verified under `roots` when the node is created, which throws if it does not verify. */
+  /** Verified against `roots` when the node is created. Creation throws if the verification fails. */
   readonly license: License;
   /** The cluster that the peer started in, see `foundCluster`. */
   readonly cluster: ClusterId;
-  /** New at every start of the process: any text that was never used before. */
+  /** Identifies this run of the process. Any string that was never used before. */
   readonly bootId: string;
   /** The contents of earlier `persist` effects. Trusted, because the node verified them then. */
   readonly stored: {
@@ -29,17 +29,21 @@ export interface NodeOptions {
     readonly flags: NodeFlags;
   };
   readonly kinds?: readonly KindDefinition[];
-  /** The rules for records of kinds that this node does not know. Without it: 256 of one owner, of 8 KiB each. */
+  /**
+   * The rules for records of kinds that this node does not know. The default is 256 records for each owner, of 8 KiB
+   * each.
+   */
   readonly unknownKinds?: UnknownKinds;
   /**
-   * Accepts writes from the start, for people who do not want to wait. Without it, a peer that knows other members first learns which
-   * of its records they hold, because its disk may be an old copy. A write on an old copy replaces what the copy lacks.
+   * Accepts writes immediately after startup. By default, a peer that knows other members first learns which of its
+   * records they hold, because its disk may have been restored from an old copy. A write on an old copy overwrites the
+   * changes that the copy lacks.
    */
   readonly writesAtOnce?: boolean;
   readonly heartbeatEveryMs: number;
   /**
-   * Until when another cluster may take this peer in, by the wall clock. Only `acceptKey` may ask; without it every peer of the customer
-   * may. Ignored if this peer already knows other members.
+   * Lets another cluster take this peer in until a wall-clock time. Only the peer with `acceptKey` may ask; without
+   * that key, any peer of the customer may. Ignored if this peer already knows other members.
    */
   readonly open?: { readonly until: Millis; readonly acceptKey?: Uint8Array };
   readonly startedAt: Now;

@@ -9,7 +9,7 @@ import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 import type { Address, CallId, DialId, LinkId } from "./input.ts";
 
-/** An action for the host. It performs them in order: disk first, then network. */
+/** An action for the host to perform. The host performs effects in order: disk first, then network. */
 export type Effect =
   | {
       readonly type: "persist";
@@ -32,20 +32,20 @@ export type Effect =
 
 /** Small values of the node that are stored together. */
 export interface NodeFlags {
-  /** The cluster that this peer moved to after its first one. */
+  /** The cluster that this peer has moved to, if it has left its first cluster. */
   readonly cluster?: ClusterId;
   readonly hasLeft?: boolean;
-  /** Peers that were invited from here and have not refused. They may already be in this peer's cluster. */
+  /** Peers that this peer has invited and that have not refused. They may already be in this peer's cluster. */
   readonly invited?: readonly PeerId[];
   /** The license's state, which follows its dates with a delay. */
   readonly license?: LicenseProgress;
   /** A member's voucher for this peer, while some members have not met it. */
   readonly voucher?: Voucher | undefined;
-  /** The time by which records expire, and the one by which they are erased. */
+  /** The proven times that decide when records expire (`agreed`) and when they are erased (`settled`). */
   readonly time?: { readonly agreed: ProvenTime; readonly settled: ProvenTime };
-  /** The highest version of an own tombstone that was erased. */
+  /** The highest version among this peer's own tombstones that were erased. */
   readonly erasedUntil?: number;
-  /** Replaced keys whose time was seen to be over. */
+  /** Replaced keys whose grace period this peer has seen end. */
   readonly closedKeys?: readonly OperatorKeyId[];
 }
 
@@ -60,7 +60,7 @@ export type Notice =
     }
   | { readonly type: "peer_unlinked"; readonly peer: PeerId; readonly link: LinkId; readonly reason: string }
   | { readonly type: "peer_unreachable"; readonly peer: PeerId; readonly address: Address; readonly reason: string }
-  /** Enough other members report that a peer is gone, or one reports that it answers. */
+  /** Enough other members report that a peer is gone, or one member reports that the peer answers. */
   | {
       readonly type: "peer_reachability";
       readonly peer: PeerId;
@@ -109,7 +109,7 @@ export type Notice =
    * links to both.
    */
   | { readonly type: "duplicate_identity"; readonly record?: SignedRecord; readonly reportedBy?: PeerId }
-  /** This host's clock has begun to disagree, or agrees again: see `ClusterView.clockSkewMs`. */
+  /** This host's clock has started or stopped disagreeing with the cluster's time. See `ClusterView.clockSkewMs`. */
   | { readonly type: "clock_skew"; readonly skewMs: number | undefined }
   | { readonly type: "called"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "answered"; readonly peer: PeerId; readonly call: CallId; readonly body: string }

@@ -3,9 +3,9 @@ import type { License } from "../../license/license.ts";
 import type { RecordBody, SignedRecord } from "../../registry/record.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 
-/** Names an open connection. The host chooses it and never uses it again. */
+/** Identifies an open connection. The host chooses the id and never reuses it. */
 export type LinkId = string;
-/** Names a call. The caller never uses it again. */
+/** Identifies a call. The caller never reuses the id. */
 export type CallId = string;
 /** `host:port` of an agent; an IPv6 host in brackets. */
 export type Address = string;
@@ -40,15 +40,15 @@ export type Input =
   | ({ readonly type: "write"; readonly kind: string; readonly id: string; readonly body: RecordBody } & Authored)
   | ({ readonly type: "delete"; readonly kind: string; readonly id: string } & Authored)
   /**
-   * Records that came without a link: from an invite, or from another process that shares this peer's store. Each is checked and merged as
-   * if a member had sent it, and the node passes it on. Refused records are skipped.
+   * Records that did not arrive over a link: from an invite, or from another process that shares this peer's store. The
+   * node checks, merges and forwards each record as if a member had sent it. Refused records are skipped.
    */
   | { readonly type: "merge"; readonly records: readonly SignedRecord[] }
   /** Decisions that an operator signed. */
   | { readonly type: "decide"; readonly records: readonly SignedRecord[] }
   /**
-   * An operator's add: dials the address. `admission` admits the peer that answers. Without it `join_failed` names a
-   * peer that is not a member, so that an operator can admit it.
+   * An operator adds a peer: the node dials the address. `admission` admits the peer that answers. Without an
+   * admission, `join_failed` reports a peer that is not a member, so that an operator can admit it.
    */
   | {
       readonly type: "join";
@@ -56,7 +56,10 @@ export type Input =
       readonly expectKey?: Uint8Array;
       readonly admission?: SignedRecord;
     }
-  /** The owner allows another cluster to take this peer in, until a wall-clock time. Only `acceptKey` may ask; without it every peer may. */
+  /**
+   * The owner lets another cluster take this peer in until a wall-clock time. Only the peer with `acceptKey` may ask;
+   * without that key, any peer may.
+   */
   | { readonly type: "open"; readonly until: number; readonly acceptKey?: Uint8Array }
   /** The owner moves this peer to another cluster. The decisions must make it a member there. */
   | { readonly type: "move"; readonly cluster: ClusterId; readonly records: readonly SignedRecord[] }
@@ -66,7 +69,7 @@ export type Input =
   | { readonly type: "answer"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   /** A license from the operator. The node verifies it. */
   | { readonly type: "license"; readonly document: License }
-  /** Signed deactivation: final for this id. */
+  /** This peer leaves the cluster with a signed record. Leaving is permanent for this id. */
   | { readonly type: "leave" }
   /** Sends heartbeats, asks the linked peers for their hashes, and retries dials now. */
   | { readonly type: "sync" }
@@ -75,13 +78,13 @@ export type Input =
   /** The monotonic clock reached `wakeAt`. */
   | { readonly type: "wake" };
 
-/** Names one attempt to open a connection. */
+/** Identifies one attempt to open a connection. */
 export type DialId = string;
 
-/** What an input that changes a record may say about its author. */
+/** Optional attribution for an input that changes a record. */
 export interface Authored {
   /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
   readonly by?: string | undefined;
-  /** Names the command that the change is a step of. It is signed like `by`. */
+  /** Identifies the command that this change is a step of. It is signed like `by`. */
   readonly batch?: string | undefined;
 }

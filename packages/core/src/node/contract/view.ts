@@ -12,19 +12,22 @@ import type { LinkId } from "./input.ts";
 /** SHA-256 of each part of the registry, base64url. */
 export type RegistryHashes = Readonly<Record<DigestGroup, string>>;
 
-/** The records that a peer holds. Records that ended with their owner are not included. */
+/** The records that a peer holds. Records that were dropped when their owner's membership ended are not included. */
 export interface RegistryView {
   readonly size: number;
   readonly hashes: RegistryHashes;
-  /** The record under a key, also a tombstone. `undefined` if this version does not understand its body. */
+  /**
+   * Returns the record under a key, which may be a tombstone. Returns `undefined` if this version does not understand
+   * its body.
+   */
   get(kind: string, owner: OwnerId, id: string): SignedRecord | undefined;
   /** Live records of a kind that this version understands, in the order of (owner, id). Returns the same list until it changes. */
   live(kind: string): readonly LiveRecord[];
-  /** All held records, also those that this version does not understand. */
+  /** All held records, including records that this version does not understand. */
   all(): Iterable<SignedRecord>;
 }
 
-/** This peer's view of another one. */
+/** This peer's view of another peer. */
 export interface PeerView {
   readonly peerId: PeerId;
   readonly publicKey: string | undefined;
@@ -38,24 +41,27 @@ export interface PeerView {
   readonly rttMs: number | undefined;
   readonly lastSeenAt: Millis | undefined;
   readonly lastHandshakeAt: Millis | undefined;
-  /** Its clock minus ours, as of its last heartbeat. */
+  /** The peer's clock minus the local clock, as of its last heartbeat. */
   readonly skewMs: number | undefined;
-  /** The hashes that it last sent on the present link. Each message gives a new object. */
+  /** The hashes that the peer last sent on the current link. Each message produces a new object. */
   readonly hashes: RegistryHashes | undefined;
   /**
-   * How many members report that they reach it, this one included. In a cluster of more than 32 each reports on a few.
+   * How many members, including the local peer, report that they reach the peer. In a cluster of more than 32, each
+   * member reports on only a few peers.
    */
   readonly reachedBy: number;
-  /** The members that reported it as gone, since a member last reported an answer; by id. */
+  /** The members that have reported the peer as gone since a member last reported an answer. Sorted by id. */
   readonly unreachedBy: readonly PeerId[];
   readonly provenAddresses: readonly string[];
-  /** The address from which this peer's connection arrives there, as the other side reports it. */
+  /** The source address of the local peer's connection, as the other side reports it. */
   readonly observedHost: string | undefined;
 }
 
-/** The other peers that this one knows. */
+/** The other peers that this peer knows. */
 export interface PeersView {
-  /** All but this peer itself, by id. The list and each view keep their identity until their data changes. */
+  /**
+   * Returns all other peers, sorted by id. The list and each view keep their object identity until their data changes.
+   */
   list(): readonly PeerView[];
   get(peer: PeerId): PeerView | undefined;
   isMember(peer: OwnerId): peer is PeerId;
@@ -63,7 +69,7 @@ export interface PeersView {
   hashes(): Iterable<readonly [PeerId, RegistryHashes]>;
 }
 
-/** Two contents that one owner signed under one version. */
+/** Two different records that one owner signed with the same version. */
 export interface Equivocation {
   readonly kept: SignedRecord;
   readonly other: SignedRecord;
@@ -77,16 +83,19 @@ export interface ClusterView {
   readonly licenseState: LicenseState;
   /** Until when another cluster may take this peer in; absent if it may not. */
   readonly openUntil: Millis | undefined;
-  /** The clients of the API, with the keys that open it. */
+  /** The API's clients, with the keys that authenticate them. */
   readonly clients: Clients;
-  /** The client that a peer belongs to: the person whose device it is. `undefined` if it never agreed to belong to one. */
+  /**
+   * Returns the client that a peer belongs to: the person whose device it is. `undefined` if the peer never agreed to
+   * belong to a client.
+   */
   ownerOf(peer: PeerId): ClientId | undefined;
   /** This peer's own standing, and who revoked it. */
   readonly standing: Standing | "unknown";
   readonly ending: Ending | undefined;
   /**
-   * When this peer begins to accept writes. After a start it first learns which of its records other members hold. 0
-   * once it has.
+   * When this peer begins to accept writes, or 0 if it already does. After startup, it first learns which of its
+   * records other members hold.
    */
   readonly writesFrom: Millis;
   /**
@@ -94,18 +103,22 @@ export interface ClusterView {
    * fallen back. `undefined` while nothing contradicts the clock.
    */
   readonly clockSkewMs: number | undefined;
-  /** The date of the latest decision by a client's keys or about them; 0 if there is none. See `Decider.after`. */
+  /**
+   * Returns the date of the latest decision that a client's keys signed, or that concerns those keys; 0 if there is
+   * none. See `Decider.after`.
+   */
   decidedUntil(client: ClientId): Millis;
   /** How often an owner signed two records under one version, and the latest 16 pairs. */
   readonly equivocations: { readonly count: number; readonly evidence: readonly Equivocation[] };
   /**
-   * License hashes of linked peers that differ from this peer's: unrelated licenses, or a new one that is spreading.
+   * License hashes of linked peers that differ from this peer's: unrelated licenses, or a new license that is
+   * spreading.
    */
   readonly otherLicenseHashes: readonly string[];
   /**
-   * The records that a newcomer needs besides a new decision about it. With an operator's admission they make it a member, by the
-   * input `move` on that peer. With a credential they are a start for a peer that will admit itself. Refuses an admission that
-   * has no effect, and one for which the cluster has no room.
+   * Returns a new decision about a newcomer, with the other records that the newcomer needs. For an admission, the
+   * newcomer passes them to the input `move` and becomes a member. For a credential, they are the initial records of a
+   * peer that will admit itself. Refuses an admission that has no effect, or for which the cluster has no room.
    */
   recordsFor(decision: SignedRecord): Result<readonly SignedRecord[]>;
 }

@@ -24,7 +24,7 @@ export class AntiEntropy {
   readonly #compareSoon: (link: Link) => void;
   readonly #comparisons = new PerLink(() => new Map<DigestGroup, Comparison>());
   readonly #answeredAt = new PerLink(() => new Map<DigestGroup, Millis>());
-  /** When this peer last compared with any other one. Monotonic. */
+  /** When this peer last compared hashes with any peer. Monotonic. */
   #comparedAt: Millis = Number.NEGATIVE_INFINITY;
 
   /** @param compareSoon sends a heartbeat soon, so that both sides compare again */
@@ -34,14 +34,14 @@ export class AntiEntropy {
     this.#compareSoon = compareSoon;
   }
 
-  /** Compares each group whose hash differs from the one in a heartbeat. */
+  /** Compares each group whose hash differs from the heartbeat's hash. */
   handleHeartbeat(link: Link, { hashes }: MessageOf<"heartbeat">): void {
     const own = this.#state.registry.hashes;
     const now = this.#state.now.monotonic;
     const differing = DIGEST_GROUPS.filter((group) => own[group] !== hashes[group]);
     // While records wait for the link, the other side's hashes are out of date.
     if (differing.length === 0 || this.#flowControl.isBusy(link)) return;
-    // Several neighbours would send the same records at the same time.
+    // Space out comparisons. Otherwise several neighbours would send the same records at the same time.
     if (now < this.#comparedAt + LIMITS.comparedEveryMs) {
       this.#compareSoon(link);
       return;
@@ -50,21 +50,21 @@ export class AntiEntropy {
     for (const group of differing) {
       const both = `${own[group]} ${hashes[group]}`;
       const before = comparisons.get(group);
-      // If nothing has changed on either side, neither can accept the other's records.
+      // Back off if the hashes are the same as last time: neither side can then accept the other's records.
       const attempts = tryAgain(before?.hashes === both ? before.attempts : undefined, now);
       if (attempts === undefined) continue;
       comparisons.set(group, { hashes: both, attempts });
       this.#comparedAt = now;
       this.#sendHashes(link, group, false);
-      // Records may have crossed on the way.
+      // Compare again soon, because records may have crossed in transit.
       this.#compareSoon(link);
     }
   }
 
-  /** Sends the records in the buckets that differ, and own hashes so that the other side does the same. */
+  /** Sends the records in the buckets that differ, and this peer's hashes so that the other side does the same. */
   handleBuckets(link: Link, { group, hashes, is_answer }: MessageOf<"buckets">): void {
     if (this.#flowControl.isBusy(link)) return;
-    // Hashes are cheap to send, but the answer may contain the whole registry. So answers are limited.
+    // Rate-limit the answers: hashes are cheap to send, but an answer may contain the whole registry.
     const answeredAt = this.#answeredAt.of(link);
     const now = this.#state.now.monotonic;
     if (now < (answeredAt.get(group) ?? Number.NEGATIVE_INFINITY) + LIMITS.comparedEveryMs) return;
@@ -73,7 +73,7 @@ export class AntiEntropy {
     if (!is_answer) this.#sendHashes(link, group, true);
   }
 
-  /** Compares at the next heartbeat, however often that has failed. */
+  /** Resets the backoff, so that the next heartbeat leads to a comparison. */
   retry(link: Link): void {
     this.#comparisons.of(link).clear();
     this.#flowControl.forgetResends(link);
@@ -81,8 +81,9 @@ export class AntiEntropy {
   }
 
   /**
-   * Handles what depends on the other side's time. After its first heartbeat a member gets its own records that have expired here: if its
-   * disk is an old copy, it would renew what it has deleted. After its clock was set, it may accept what it has refused.
+   * Reacts to the time in a heartbeat. After a member's first heartbeat, sends the member its own records that have
+   * expired here. If its disk is an old copy, it would otherwise renew records that it has deleted. If the member's
+   * clock was set, compares again, because the member may now accept records that it refused.
    */
   handleClock(link: Link, before: ReceivedHeartbeat | undefined): void {
     if (before === undefined) {

@@ -10,16 +10,16 @@ import type { NodeState } from "../state/state.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { sendOffer } from "./offer.ts";
 
-/** A new record on its way: the links whose other sides are known to hold it, and whether it was pushed already. */
+/** A new record that is being spread: the links whose peers are known to hold it, and whether it was already pushed. */
 interface Spread {
   readonly holders: Set<LinkId>;
   isPushed: boolean;
 }
 
 /**
- * Passes on new records as Plumtree does: whole to a few neighbours (eager push), and a moment later by key and version
- * to the others (lazy push), which ask for what they lack. Unlike Plumtree it draws the few again each time, so that there
- * is no tree to repair.
+ * Forwards new records as Plumtree does: in full to a few neighbours (eager push), and shortly afterwards by key and
+ * version to the others (lazy push), which request the records that they lack. Unlike Plumtree, it picks the eager
+ * neighbours at random each time, so there is no tree to repair.
  * Source: Leitão, Pereira, Rodrigues, "Epidemic Broadcast Trees" (SRDS 2007).
  */
 export class Gossip {
@@ -34,14 +34,14 @@ export class Gossip {
     this.#heartbeats = heartbeats;
   }
 
-  /** Takes a record that became current. `from`: the link that it came by, if any. */
+  /** Queues a record that became current. `from` is the link on which it arrived, if any. */
   add(key: RecordKey, from: LinkId | undefined): void {
     this.#spreadByKey.set(key, { holders: new Set(from === undefined ? [] : [from]), isPushed: false });
   }
 
   /**
-   * Passes on the new records. The first go on at once. Those that follow them within a tenth of a second wait for each
-   * other, unless they are urgent.
+   * Forwards the new records. The first records are sent at once. Records that follow within a tenth of a second are
+   * batched, unless they are urgent.
    */
   spread(isUrgent: boolean): void {
     if (isUrgent || !this.#state.timers.has("push")) this.#push();
@@ -75,13 +75,13 @@ export class Gossip {
     const { timers, links } = this.#state;
     const isNew = ({ isPushed }: Spread) => !isPushed;
     if (![...this.#spreadByKey.values()].some(isNew)) return;
-    // A peer that has just ended learns of it before its link is closed.
+    // Include a peer whose membership has just ended, so that it learns of this before its link is closed.
     const members = links.inUse().filter((link) => this.#heartbeats.hasBegun(link));
     for (const link of this.#state.someOf(members, LIMITS.pushLinks))
       this.#flowControl.push(link, this.#unknownTo(link, isNew));
     for (const spread of this.#spreadByKey.values()) spread.isPushed = true;
     timers.set("push", LIMITS.pushEveryMs, () => this.#push());
-    // The random delay prevents that both ends of a link offer each other the same at once.
+    // The random delay keeps the two ends of a link from offering each other the same records at once.
     const offerAfterMs = LIMITS.offerAfterMs * (0.5 + this.#state.random() / 2);
     timers.setSooner("offer", offerAfterMs, () => this.#offerPushed());
   }
@@ -93,7 +93,7 @@ export class Gossip {
     for (const [key, spread] of this.#spreadByKey) if (spread.isPushed) this.#spreadByKey.delete(key);
   }
 
-  /** The records that the other side of a link is not known to hold. It is taken to hold them from now on. */
+  /** Returns the records that the other side of a link is not known to hold, and marks them as held there. */
   #unknownTo(link: Link, isMeant: (spread: Spread) => boolean): RegistryEntry[] {
     return [...this.#spreadByKey].flatMap(([key, spread]) => {
       if (!isMeant(spread) || spread.holders.has(link.id)) return [];

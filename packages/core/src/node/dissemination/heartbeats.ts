@@ -7,7 +7,7 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { sendOffer } from "./offer.ts";
 
-/** The values that this peer sent in its heartbeats on a link, and what decides about the next ones. */
+/** What this peer has sent in its heartbeats on a link, and the state that determines later messages. */
 interface Sent {
   count: number;
   hashes: RegistryHashes | undefined;
@@ -26,7 +26,7 @@ export class Heartbeats {
     this.#reports = reports;
   }
 
-  /** True if the other side was a member on this link. */
+  /** True if this peer has sent a heartbeat on the link, which means that the other side was a member then. */
   hasBegun(link: Link): boolean {
     return this.#sent.of(link).count > 0;
   }
@@ -63,7 +63,7 @@ export class Heartbeats {
     timers.set(`${link.id} heartbeat`, delayMs, () => this.#sendRegular(link));
   }
 
-  /** Keeps what a heartbeat reports. Returns false for a repeated one, which refreshes nothing. */
+  /** Stores the contents of a heartbeat. Returns false for a repeated heartbeat, which refreshes nothing. */
   receive(link: Link, message: MessageOf<"heartbeat">): boolean {
     const { boot, seq, time, hashes, license_hash: licenseHash = link.heartbeat?.licenseHash } = message;
     const { observed_host: observedHost } = message;
@@ -71,7 +71,7 @@ export class Heartbeats {
     const { wall, monotonic } = this.#state.now;
     const clockOffsetMs = (msFromRfc3339(time) ?? wall) - monotonic;
     link.heartbeat = { boot, seq, clockOffsetMs, hashes: Object.freeze(hashes), licenseHash, observedHost };
-    // The other side compares: the next answer tells it this peer's hashes, changed or not.
+    // The other side wants to compare, so include this peer's hashes in the next pong even if they are unchanged.
     this.#sent.of(link).hashes = undefined;
     return true;
   }
@@ -81,8 +81,9 @@ export class Heartbeats {
   }
 
   /**
-   * Answers a ping. A member gets this peer's hashes too, if they have changed since they were last sent, or if it sent a heartbeat.
-   * The ping after a full window gets none: more records follow, and each window would cost a pass over the whole registry.
+   * Answers a ping. The pong to a member includes this peer's hashes if they have changed since they were last sent, or
+   * if the member has sent a heartbeat. The pong after a full window has no hashes: more records follow, and each
+   * window would cost a pass over the whole registry.
    */
   handlePing(link: Link, { nonce }: MessageOf<"ping">): void {
     const { registry, outbox } = this.#state;
@@ -94,15 +95,18 @@ export class Heartbeats {
     outbox.send(link.id, { type: "pong", nonce, ...(hasChanged ? { hashes: registry.hashes } : {}) });
   }
 
-  /** Keeps the hashes of a pong for status only. Records may still be on their way, so they do not start anti-entropy. */
+  /**
+   * Stores a pong's hashes for the status only. They do not start anti-entropy, because records may still be in
+   * transit.
+   */
   handlePong(link: Link, { hashes }: MessageOf<"pong">): void {
     if (hashes !== undefined && link.heartbeat !== undefined)
       link.heartbeat = { ...link.heartbeat, hashes: Object.freeze(hashes) };
   }
 
   /**
-   * Sends the regular heartbeat. Every tenth one is followed by an offer of all own records, in case the other side
-   * always reports equal hashes.
+   * Sends the regular heartbeat. Every tenth heartbeat is followed by an offer of all this peer's own records, in case
+   * the other side always reports equal hashes.
    */
   #sendRegular(link: Link): void {
     if (!this.#state.isMember(link.peer)) return;

@@ -3,7 +3,7 @@ import type { RegistryEntry } from "../../registry/registry.ts";
 import type { Link } from "../state/link.ts";
 import type { Outbox } from "../state/outbox.ts";
 
-/** Names records by key and version (Plumtree's IHAVE). The receiver asks for those that it lacks. */
+/** Announces records by key and version (Plumtree's IHAVE). The receiver requests the records that it lacks. */
 export function sendOffer(outbox: Outbox, { id: link }: Link, held: readonly RegistryEntry[]): void {
   const entries = held.filter(({ isLocal }) => !isLocal);
   for (let from = 0; from < entries.length; from += LIMITS.offerEntries) {

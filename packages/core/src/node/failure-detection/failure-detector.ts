@@ -26,7 +26,7 @@ interface Health {
   answerMs: number;
   /** The ping that is not answered yet. */
   ping: Ping | undefined;
-  /** When the other side last answered a ping, and when it last sent one. */
+  /** When the other side last answered a ping, and when it last sent a ping. */
   answeredAt: Millis;
   pingedAt: Millis;
   /** This peer's hashes at its last ping. */
@@ -34,9 +34,10 @@ interface Health {
 }
 
 /**
- * Pings linked peers: a few of them often (SWIM's probes), all others only if nothing arrives from them, and at once if
- * another member suspects a peer. Closes a link after four unanswered pings, and never deletes anything for it.
- * If two peers watch each other, the pings of one serve both. A metered link is pinged only after a long silence.
+ * Pings linked peers. A few watched peers are pinged often (SWIM's probes), and the others only if nothing arrives from
+ * them. A peer that another member suspects is pinged at once. Four unanswered pings close the link, but never delete
+ * any data.
+ * If two peers watch each other, the pings of one peer serve both. A metered link is pinged only after a long silence.
  */
 export class FailureDetector {
   readonly #state: NodeState;
@@ -77,7 +78,7 @@ export class FailureDetector {
     this.#checkWithin(link, LIMITS.pingEveryMs * this.#state.random());
   }
 
-  /** A message has arrived on a link. */
+  /** Notes that a message has arrived on a link. */
   heard(link: Link): void {
     this.#health.of(link).heardAt = this.#state.now.monotonic;
   }
@@ -113,9 +114,9 @@ export class FailureDetector {
     const { ping } = health;
     if (ping?.nonce !== nonce) return;
     const now = this.#state.now.monotonic;
-    // The answer to a repeated ping gives only a rough time.
+    // Take the RTT from a repeated ping only if there is no measurement yet, because it is imprecise.
     if (ping.tries === 1 || health.rttMs === undefined) health.rttMs = now - ping.firstAt;
-    // Measured from the last repetition, because earlier ones may be lost (Karn and Partridge, 1987).
+    // Measured from the last repetition, because earlier pings may be lost (Karn and Partridge, 1987).
     health.answerMs = now - ping.lastAt;
     health.ping = undefined;
     health.answeredAt = now;
@@ -123,7 +124,10 @@ export class FailureDetector {
     this.#checkAfter(link, this.#state.isMeteredLink(link) ? LIMITS.pingEveryMs : usualMs);
   }
 
-  /** `undefined` if this peer does not watch the other. It stands in for a member that has lost it, which may be its only watcher. */
+  /**
+   * Returns the ping interval, or `undefined` if this peer does not watch the other peer. If a member has lost contact
+   * with the other peer, this peer watches in its place, because that member may be the only watcher.
+   */
   #pingEveryMs({ peer }: Link): number | undefined {
     const assigned = this.#activeView.neighbours.pingEveryMs.get(peer);
     return assigned ?? (this.#reports.isMissed(peer) ? LIMITS.backupPingEveryMs : undefined);
@@ -141,19 +145,19 @@ export class FailureDetector {
   #check(link: Link, lateMs: number): void {
     const { heardAt, ping, rttMs } = this.#health.of(link);
     const waitMs = ping === undefined && rttMs !== undefined ? this.#nextPingAt(link) - this.#state.now.monotonic : 0;
-    // If this node runs late, replies may still be queued.
+    // If this node runs late, replies may still be queued. Do not close the link then.
     const isSilent = ping !== undefined && ping.tries >= LIMITS.pingTries && heardAt <= ping.lastAt;
     if (isSilent && lateMs <= LIMITS.pingTimeoutMs) this.#end(link);
     else if (waitMs > 0) this.#checkAfter(link, waitMs);
     else this.#ping(link);
   }
 
-  /** When a link whose last ping was answered needs the next one. Any past instant means now. */
+  /** Returns when the next ping is due on a link whose last ping was answered. Any past instant means now. */
   #nextPingAt(link: Link): Millis {
     const { self, registry, now } = this.#state;
     const { heardAt, pingedAt, answeredAt, askedWith, rttMs = 0 } = this.#health.of(link);
     const everyMs = this.#pingEveryMs(link);
-    // Without this order, both sides would ping at the same moment.
+    // The peer with the larger id yields. Otherwise both sides would ping at the same moment.
     const yields = self > link.peer;
     const isSame = (hashes: RegistryHashes | undefined): boolean =>
       DIGEST_GROUPS.every((group) => hashes?.[group] === registry.hashes[group]);
@@ -163,7 +167,7 @@ export class FailureDetector {
       return heardAt + silenceMs + (yields ? LIMITS.pingEveryMs : 0);
     }
     if (everyMs === undefined) return heardAt + this.#silenceMs();
-    // Only an answer brings the other side's hashes.
+    // Do not yield while the hashes differ, because only a pong brings the other side's hashes.
     if (!yields || !isSame(link.heartbeat?.hashes)) return now.monotonic;
     return Math.min(pingedAt + everyMs + rttMs + LIMITS.yieldSlackMs, answeredAt + LIMITS.yieldedPingEveryMs);
   }

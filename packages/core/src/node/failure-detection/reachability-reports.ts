@@ -25,13 +25,13 @@ const REPORT_TIMER = "report";
 /** This peer's report about a neighbour. */
 interface OwnReport {
   reachable: boolean;
-  /** How often it answered although others suspected it. SWIM calls this the incarnation number. */
+  /** How often the neighbour answered while others suspected it. SWIM calls this the incarnation number. */
   confirmed: number;
   /** By the wall clock. */
   lastSeenAt: Millis;
   /** A change that was not reported yet: the neighbour is gone, it is back, or it answered while others suspected it. */
   change: "loss" | "return" | "answer" | undefined;
-  /** When a change was last reported. The next loss waits. Monotonic. */
+  /** When a change was last reported. Rate-limits the reports of losses. Monotonic. */
   reportedAt: Millis;
 }
 
@@ -52,14 +52,14 @@ interface ReachabilityEvents {
   onSuspected(peer: PeerId): void;
   /** Another member reports that a peer answers. */
   onRefuted(peer: PeerId): void;
-  /** Enough members report that a peer is gone, or one reports that it is back. */
+  /** Enough members report that a peer is gone, or one member reports that the peer is back. */
   onChange(peer: PeerId, isDead: boolean, suspectedBy: number): void;
 }
 
 /**
- * Collects members' reports about the peers that they reach, like SWIM's suspicion. A peer counts as dead if three
- * members suspect it and none has reported an answer since. An own link outweighs all reports. Nothing is stored, and
- * nothing is ever deleted for it.
+ * Collects members' reports of which peers they reach, like SWIM's suspicion mechanism. A peer counts as dead if three
+ * members suspect it and no member has reported an answer since. A direct link to the peer overrides all reports.
+ * Reports are not stored, and never cause data to be deleted.
  */
 export class ReachabilityReports {
   readonly #state: NodeState;
@@ -67,12 +67,15 @@ export class ReachabilityReports {
   readonly #relay: ReportRelay;
   readonly #receivedByOwner = new Map<PeerId, ReceivedReport>();
   readonly #suspectorsByPeer = new Map<PeerId, Set<PeerId>>();
-  /** The owners whose latest report calls a peer reachable. A list of all peers would otherwise read every report for each. */
+  /**
+   * For each peer, the members whose latest report calls it reachable. Without this index, listing all peers would read
+   * every report once for each peer.
+   */
   readonly #reachersByPeer = new Map<string, Set<PeerId>>();
   readonly #ownByPeer = new Map<PeerId, OwnReport>();
   readonly #sentVersion = new PerLink((): { version?: number } => ({}));
   #own: OwnRecord | undefined;
-  /** True if links have changed since the own record was made. */
+  /** True if links have changed since this peer's record was issued. */
   #isOutdated = true;
 
   constructor(state: NodeState, events: ReachabilityEvents) {
@@ -81,7 +84,7 @@ export class ReachabilityReports {
     this.#relay = new ReportRelay(state);
   }
 
-  /** How many members reach a peer, this one included, and which of them suspect it. */
+  /** Returns how many members reach a peer, including this peer, and which members suspect it. */
   about(peer: PeerId): { readonly reachedBy: number; readonly unreachedBy: readonly PeerId[] } {
     let reachedBy = this.#state.links.to(peer) === undefined ? 0 : 1;
     for (const owner of this.#reachersByPeer.get(peer) ?? []) if (this.#state.isMember(owner)) reachedBy += 1;
@@ -109,7 +112,7 @@ export class ReachabilityReports {
     if (!isId("peer", owner)) return rejectionOf("record_malformed", "the owner is not a peer");
     const refused = this.#checkReport(record, owner);
     if (refused !== undefined) return refused;
-    // A newer version may know this form, so the sender is not at fault.
+    // Ignore an unknown body without blaming the sender: a newer version may understand it.
     if (isTombstone(record) || !hasShape(connectivityShape, record.body)) return undefined;
     const before = this.#receivedByOwner.get(owner)?.entryByPeer;
     const entryByPeer = new Map(record.body.peers.map((entry) => [entry.peer_id as string, entry]));
@@ -154,7 +157,7 @@ export class ReachabilityReports {
     this.#publishSoon(0);
   }
 
-  /** A link to a peer has ended. The reports of others may count now. */
+  /** Handles the end of a link to a peer. Other members' reports may now make the peer count as dead. */
   unlinked(peer: PeerId): void {
     this.#isOutdated = true;
     this.#updateVerdict(peer);
@@ -166,7 +169,8 @@ export class ReachabilityReports {
     // A guest's link begins to count with its first heartbeat.
     if (sent.version === undefined) this.#isOutdated = true;
     const isOld = this.#own === undefined || this.#state.now.monotonic >= this.#own.madeAt + 5 * SECOND_MS;
-    // A new record would take the changes that wait for `#publish`, and only this link would hear of them.
+    // Issue no record while changes wait for `#publish`. The record would consume them, and only this link would
+    // receive them.
     if (isOld && this.#isOutdated && !this.#state.timers.has(REPORT_TIMER)) this.#issue();
     if (this.#own === undefined || sent.version === this.#own.version) return [];
     sent.version = this.#own.version;
@@ -181,15 +185,15 @@ export class ReachabilityReports {
     if (owner === self) return rejectionOf("record_held");
     const held = this.#receivedByOwner.get(owner);
     const at = this.#state.time.forWrites;
-    // A report that was accepted while the clocks were ahead does not hold back later ones.
+    // A report that was accepted while the clocks were ahead does not hold back later reports.
     if (held !== undefined && held.version >= record.version && !isAhead(held, at))
       return rejectionOf("record_superseded");
     if (isAhead(record, at)) return rejectionOf("record_ahead");
     const standing = this.#state.standingOf(owner);
     if (standing === undefined) return rejectionOf("record_owner_unknown", owner);
     if (standing !== "member") return rejectionOf("record_owner_ended", owner);
-    // Two records may arrive together although they were sent apart. Nobody is at fault, and the next one contains the
-    // same.
+    // Rate-limit each owner. Two records may arrive together although they were sent apart, so the sender is not at
+    // fault. The next record repeats the information.
     if (held !== undefined && now.monotonic < held.receivedAt + LIMITS.connectivityEveryMs)
       return rejectionOf("record_superseded", "too soon after the last one");
     const bytes = checkSignedBytes(record);
@@ -197,7 +201,7 @@ export class ReachabilityReports {
     return proof.ok ? undefined : proof.rejection;
   }
 
-  /** Handles what a member reports about a peer. True if others should hear of it. */
+  /** Handles a member's report about one peer. Returns true if the report should be forwarded. */
   #handleEntry(
     peer: PeerId,
     owner: PeerId,
@@ -252,7 +256,8 @@ export class ReachabilityReports {
   /** Reports the changes after a delay, unless enough others report them first. */
   #publishSoon(delayMs: number): void {
     const { now, timers } = this.#state;
-    // Links have different delays. Receivers drop two records of one owner that arrive too close together.
+    // Keep twice the minimum interval. Link delays vary, and receivers drop a record that arrives too soon after its
+    // owner's previous record.
     const sinceLastMs = now.monotonic - (this.#own?.madeAt ?? Number.NEGATIVE_INFINITY);
     const leastMs = Math.max(0, delayMs, 2 * LIMITS.connectivityEveryMs - sinceLastMs);
     timers.setSooner(REPORT_TIMER, leastMs + this.#state.random() * LIMITS.reportSpreadMs, () => this.#publish());

@@ -4,14 +4,15 @@ import type { LinkId } from "../contract/input.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
 import type { NodeState } from "../state/state.ts";
 
-/** A connectivity record, and the link that it came by. This peer's own has none. */
+/** A connectivity record, and the link on which it arrived. This peer's own record has no link. */
 interface Report extends SerializedRecord {
   readonly from: LinkId | undefined;
 }
 
 /**
- * Passes on connectivity records, the newest of each owner, at the rate of a token bucket. An overloaded network makes
- * all members suspect each other, and their reports must not add to the load. Heartbeats deliver the others.
+ * Forwards the newest connectivity record of each owner, rate-limited by a token bucket. An overloaded network makes
+ * all members suspect each other, and their reports must not add to the load. Heartbeats deliver the records that are
+ * not forwarded.
  */
 export class ReportRelay {
   readonly #state: NodeState;
@@ -22,7 +23,7 @@ export class ReportRelay {
     this.#state = state;
   }
 
-  /** Passes on a record now, or in its turn. Each owner has one place in the queue. */
+  /** Forwards a record now, or queues it. Each owner has one slot in the queue. */
   add(owner: PeerId, report: Report): void {
     if (this.#waitingByOwner.size < LIMITS.reportsWaiting || this.#waitingByOwner.has(owner))
       this.#waitingByOwner.set(owner, report);
@@ -48,7 +49,7 @@ export class ReportRelay {
     });
   }
 
-  /** Sends a record to some random members, never back to the link that it came by. */
+  /** Sends a record to some random members, never back over the link on which it arrived. */
   #send(report: Report): void {
     const links = this.#state.links.inUse().filter(({ id, peer }) => id !== report.from && this.#state.isMember(peer));
     for (const { id } of this.#state.someOf(links, LIMITS.reportLinks)) this.#state.outbox.sendRecords(id, [report]);

@@ -8,7 +8,7 @@ import type { Dial } from "../state/dial.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkLicensed } from "./licensing.ts";
 
-/** Refuses the peer that answered a dial if it is not the intended one. */
+/** Refuses the peer that answered a dial if it is not the intended peer. */
 export function checkAnswering(state: NodeState, theirs: Greeting, { cause }: Dial): Rejection | undefined {
   if (cause.type === "member")
     return theirs.peer_id === cause.peer ? undefined : rejectionOf("handshake_wrong_peer", theirs.peer_id);
@@ -24,9 +24,10 @@ export function checkAnswering(state: NodeState, theirs: Greeting, { cause }: Di
 }
 
 /**
- * Refuses a cluster that wants to take this peer in, unless the owner has opened the peer to the asking key or to any.
- * A peer that was invited from here may have moved to this cluster, and would be left alone. So this peer only follows
- * a peer that it invited itself, and of two that invite each other the one with the younger cluster moves.
+ * Refuses a cluster that wants to take this peer in, unless the owner has opened the peer to the asking key or to any
+ * key. A peer that this peer invited may already have moved into this cluster, and a move would leave it alone there.
+ * So after sending an invitation, this peer follows only the peer that it invited. If two peers invite each other, the
+ * peer with the younger cluster moves.
  */
 export function checkTakeover(state: NodeState, theirs: Greeting, cluster: ClusterId): Rejection | undefined {
   const { open } = state;
@@ -57,8 +58,8 @@ export function checkAdmission(state: NodeState, admission: SignedRecord): Rejec
 }
 
 /**
- * Refuses an add if this peer cannot take another one into its cluster. `newcomer` is the peer that the operator
- * admits, if it is known yet.
+ * Refuses to add a peer if this peer cannot take another member into its cluster. `newcomer` is the peer that the
+ * operator admits, if it is already known.
  */
 export function checkRoom(state: NodeState, newcomer: PeerId | undefined): Rejection | undefined {
   if (!state.isTakingPart()) return rejectionOf("peer_left");

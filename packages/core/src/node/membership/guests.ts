@@ -23,8 +23,8 @@ export class Guests {
   }
 
   /**
-   * Sends a guest its standing. A former member also gets all decisions, so that it learns what ended it. A stranger
-   * does not.
+   * Sends a guest its standing. A former member also gets all decisions, so that it learns why its membership ended. A
+   * stranger gets none.
    */
   linked({ id, peer }: Link): void {
     const { outbox, registry, authority, now } = this.#state;
@@ -39,10 +39,10 @@ export class Guests {
   /** Answers a peer that does not count this peer as a member. Shows it the decisions that make this peer a member. */
   handleGuest(link: Link, { standing }: MessageOf<"guest">): void {
     const { registry, authority } = this.#state;
-    // Any peer can send this message. One that never belonged to this cluster learns nothing about it.
+    // Any peer can send this message. Reveal nothing to a peer that never belonged to this cluster.
     if (this.#shown.of(link).has("standing") || !authority.admitted().has(link.peer)) return;
     this.#shown.of(link).add("standing");
-    // A revoked peer may be the only one that knows the addresses of two members.
+    // Include the peer records: a revoked peer may be the only peer that knows the addresses of two members.
     const peers = this.#state.isMember(link.peer) ? registry.ofKind("peer") : [];
     this.#send(
       link.id,
@@ -51,9 +51,9 @@ export class Guests {
   }
 
   /**
-   * Sends all decisions to a stranger that shows an admission by a key of this cluster which had ended by then, or by a key that such a
-   * key has tried to hand over to. The stranger belonged to another part of the cluster, or has an invite that was used or withdrawn.
-   * It learns what ended the key.
+   * Sends all decisions to a stranger that shows an admission by an ended key, so that the stranger learns what ended
+   * the key. This applies to a key of this cluster that had ended when it signed, and to a key that such a key tried to
+   * rotate to. The stranger belonged to another partition of the cluster, or has an invite that was used or withdrawn.
    */
   handleRecords(link: Link, records: readonly unknown[]): void {
     const { authority, crypto, registry } = this.#state;

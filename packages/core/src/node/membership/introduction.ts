@@ -26,20 +26,22 @@ function keyChain(registry: Registry, keyId: OwnerId): RegistryEntry[] {
   return [...chain].reverse();
 }
 
-/** The decisions that make this peer and some others members, and their own records. */
+/** Returns the decisions that make this peer and `others` members, and the `peer` records of these peers. */
 export function introductionOf({ registry, self }: NodeState, others: readonly PeerId[] = []): RegistryEntry[] {
   const peers = [self, ...others];
   const own = peers.flatMap((peer) => registry.entry(recordKey({ kind: "peer", owner: peer, id: peer })) ?? []);
   return [...admissionChain(registry, peers), ...own];
 }
 
-/** The records that a newcomer needs besides a decision about it, and the decision: an admission or a credential. */
+/**
+ * Returns a decision about a newcomer (an admission or a credential), after the other records that the newcomer needs.
+ */
 export function recordsFor(state: NodeState, decision: SignedRecord): SignedRecord[] {
   const reachable = state.members().filter((peer) => peer !== state.self && hasAddress(state.registry, peer));
   const linked = reachable.filter((peer) => state.links.to(peer) !== undefined);
-  // The newcomer learns of a few other members at once, because this peer may disappear before it meets them.
+  // Introduce a few other members at once, because this peer may disappear before the newcomer meets them.
   const others = state.someOf(linked.length > 0 ? linked : reachable, LIMITS.introducedAtOnce);
-  // The decision may be signed by another key than those that admitted this peer.
+  // Add the signer's key chain: the decision's key may differ from the keys that admitted this peer.
   const entries = new Set([...keyChain(state.registry, decision.owner), ...introductionOf(state, others)]);
   return [...[...entries].map(({ record }) => record).filter(({ id }) => id !== decision.id), decision];
 }

@@ -7,7 +7,7 @@ import type { LinkId } from "../contract/input.ts";
 
 export type Invitation = NonNullable<MessageOf<"proof">["invitation"]>;
 
-/** What a handshake needs to invite a peer into this cluster, or to follow an invitation. */
+/** The operations that a handshake needs to invite a peer into this cluster, or to follow an invitation. */
 export interface Invitations {
   invite(peer: PeerId, admission: SignedRecord): Invitation;
   refusedBy(peer: PeerId): void;

@@ -32,7 +32,7 @@ const ASK_AGAIN_MS = 2 * MINUTE_MS;
 const TRIES = 8;
 const HASHES_REMEMBERED = 64;
 
-/** Lets the state of this peer's license follow its dates, and exchanges licenses with neighbours. */
+/** Updates the license's state according to its dates, and exchanges licenses with neighbours. */
 export class Licensing {
   readonly #state: NodeState;
   readonly #askedByHash = new Map<string, Asked>();
@@ -43,7 +43,7 @@ export class Licensing {
     this.#relaxLater();
   }
 
-  /** Lets the license's state follow its dates. */
+  /** Periodically advances the license's state according to its dates. */
   #checkLater(): void {
     this.#state.timers.set("license", LICENSE_TICK_MS, (lateMs) => {
       const { license, licenseProgress, now } = this.#state;
@@ -55,7 +55,10 @@ export class Licensing {
     });
   }
 
-  /** Lets the license's state go back soon after a clock that was ahead is set. A clock before the license's issue is not set yet. */
+  /**
+   * Moves the license's state back soon after a clock that ran ahead is corrected. Ignores a time before the license's
+   * issue date, which means that the clock is not set yet.
+   */
   #relaxLater(): void {
     this.#state.timers.set("license relaxed", LIMITS.maintainedEveryMs, () => {
       const { license, licenseProgress, time } = this.#state;
@@ -68,8 +71,8 @@ export class Licensing {
 
   /**
    * Asks a member for a newer license that its heartbeat named. Without an answer, asks again after two minutes, at
-   * most eight times in all. After that it asks each member once that it has not asked yet, so that a silent member
-   * does not block the others.
+   * most eight times in all. After that, asks each remaining member once, so that a silent member does not block the
+   * others.
    */
   pull({ id, peer }: Link, message: MessageOf<"heartbeat">): void {
     const { license, licenseHash } = this.#state;
@@ -92,7 +95,7 @@ export class Licensing {
     if (hash === licenseHash) outbox.send(id, { type: "license", document: license as never });
   }
 
-  /** Adopts a license from a neighbour if it succeeds the held one. True if it did. */
+  /** Adopts a neighbour's license if it is a successor of the current license. Returns true if it was adopted. */
   receive(document: JsonValue): boolean {
     const checked = checkOwnLicense(this.#state, document);
     // A document that is not a successor now will never become one.
@@ -100,7 +103,10 @@ export class Licensing {
     return checked.ok && this.adopt(checked.value);
   }
 
-  /** Adopts a verified license if it succeeds the held one. True if it did. Its state can go back at once, but never forward. */
+  /**
+   * Adopts a verified license if it is a successor of the current license, and returns true if so. The license's state
+   * can go back at once, but does not advance here.
+   */
   adopt(license: License): boolean {
     const { licenseProgress, now, outbox } = this.#state;
     if (!isSuccessor(this.#state.license, license)) return false;

@@ -10,8 +10,8 @@ const CHECK_EVERY_MS = 10 * MINUTE_MS;
 const GIVEN_AT_MOST_EVERY_MS = MINUTE_MS;
 
 /**
- * Exchanges vouchers. A newcomer keeps its voucher, also across restarts, while there is a member that it has not met.
- * Within six hours of the voucher's end it asks a linked member for another.
+ * Exchanges vouchers. A newcomer keeps its voucher, even across restarts, while there is a member that it has not met.
+ * In the last six hours before the voucher expires, the newcomer asks a linked member for a new voucher.
  */
 export class Vouching {
   readonly #state: NodeState;
@@ -46,7 +46,7 @@ export class Vouching {
     this.#checkLater(checked.value);
   }
 
-  /** The voucher in a handshake, if it has the shape of one. */
+  /** Returns the value from a handshake as a voucher, if it has a voucher's shape. */
   read(value: unknown): Voucher | undefined {
     return complaintOfVoucher(value) === undefined ? (value as Voucher) : undefined;
   }
@@ -65,7 +65,7 @@ export class Vouching {
     this.#state.timers.set("voucher", CHECK_EVERY_MS, () => this.#check(voucher));
   }
 
-  /** Drops the voucher if it is no longer needed, or asks for another if it ends soon. */
+  /** Drops the voucher if it is no longer needed, or asks for a new voucher if it expires soon. */
   #check(voucher: Voucher): void {
     const { now } = this.#state;
     if (!this.#isNeeded()) this.#state.setFlags({ voucher: undefined });
@@ -75,7 +75,9 @@ export class Vouching {
     }
   }
 
-  /** True while there is a member that this peer has not met: it may not have heard of this peer's admission. */
+  /**
+   * True while there is a member that this peer has not met. That member may not have heard of this peer's admission.
+   */
   #isNeeded(): boolean {
     const { self, book } = this.#state;
     return this.#state.members().some((peer) => peer !== self && book.get(peer)?.lastHandshakeAt === undefined);

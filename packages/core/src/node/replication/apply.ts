@@ -21,13 +21,15 @@ import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
 
 interface ApplyEvents {
-  /** A record became current. `from`: the link that it came by; none for a local write. */
+  /** A record became current. `from` is the link on which it arrived, or undefined for a local write. */
   onApplied(entry: RegistryEntry, from: LinkId | undefined): void;
   /** A link brought a record that is already held. */
   onHeld(key: RecordKey, from: LinkId): void;
-  /** Checks a valid record in this peer's name that came over a link and beats the held one. */
+  /** Checks a valid record in this peer's name that came over a link and beats the held record. */
   onOwnReceived(record: SignedRecord): Rejection | undefined;
-  /** A link brought a record in this peer's name that the held one beats. Its signature is not checked. */
+  /**
+   * A link delivered a record in this peer's name that loses to the held record. Its signature has not been checked.
+   */
   onOwnSuperseded(record: SignedRecord): void;
 }
 
@@ -38,7 +40,7 @@ export class Apply {
   /** The latest pairs of records that an owner signed under one version. */
   readonly #equivocationByKey = new Map<RecordKey, Equivocation>();
   #equivocations = 0;
-  /** The time by which the records of the present frame expire. */
+  /** The time against which the records of the current frame are checked for expiry. */
   #expiresBy = 0;
 
   constructor(state: NodeState, events: ApplyEvents) {
@@ -52,7 +54,7 @@ export class Apply {
 
   /**
    * Applies the valid records of one frame, and returns the refusals. Stops after more than `faultsLeft` faults of the
-   * sender, so that bad signatures cost no more than good ones.
+   * sender, so that invalid signatures cost no more than valid signatures.
    */
   applyAll(values: readonly unknown[], from: LinkId | undefined, faultsLeft: number): readonly Rejection[] {
     this.#expiresBy = this.#state.time.forExpiry;
@@ -69,7 +71,8 @@ export class Apply {
       if (faults > faultsLeft) return rejections;
       const rejection = this.#applyOne(record, from);
       if (rejection === undefined) {
-        // A decision may come after the records of the owner that it names. They are tried again.
+        // Retry the records that waited for this owner: a decision may come after the records of the owner that it
+        // names.
         queue.push(...(unknownByOwner.get(record.id) ?? []));
         unknownByOwner.delete(record.id);
       } else if (rejection.code === "record_owner_unknown")
@@ -83,7 +86,7 @@ export class Apply {
     return [...rejections, ...unknown.map(({ owner }) => rejectionOf("record_owner_unknown", owner))];
   }
 
-  /** Applies decisions that were checked before. A decision that is already held is no fault. */
+  /** Applies decisions that were checked before. A decision that is already held is not an error. */
   applyDecisions(records: readonly SignedRecord[]): Rejection | undefined {
     const rejections = this.applyAll(records, undefined, records.length);
     return rejections.find(({ code }) => code !== "record_held" && code !== "record_superseded");
@@ -123,7 +126,10 @@ export class Apply {
     return undefined;
   }
 
-  /** Keeps two contents under one version as evidence. True if the new one beats the held one. */
+  /**
+   * Keeps two different records with the same version as evidence. Returns true if the new record beats the held
+   * record.
+   */
   #isNewerOfTwo(record: SignedRecord, held: RegistryEntry): boolean {
     const { crypto, kinds, unknownKinds } = this.#state;
     const isNewer = mergeRecords(crypto, held.record, record, kinds.get(record.kind) ?? unknownKinds) === record;
@@ -174,8 +180,8 @@ export class Apply {
   }
 
   /**
-   * True for an expired record of another owner. A peer takes back its own records of any age, because its disk may be an old copy. But
-   * it refuses those that an erased tombstone may have ended.
+   * True for an expired record of another owner. A peer accepts its own records at any age, because its disk may be an
+   * old copy, unless an erased tombstone may have deleted them.
    */
   #isTooOld(record: SignedRecord, held: RegistryEntry | undefined): boolean {
     const { registry, self, flags } = this.#state;
@@ -194,7 +200,8 @@ export class Apply {
     const validateWith = (authority: Authority): Result<SignedRecord> => {
       const isHeld = authority.isHeld(record, isDurableRecord);
       if (isHeld === undefined) return err("record_owner_unknown", owner);
-      // The holder of a replaced key, or of a revoked peer's, could backdate records. Members may bring old ones, guests may not.
+      // The holder of a replaced key, or of a revoked peer's key, could backdate records. Accept such a key's old
+      // records from members, but not from guests.
       const isGuest = sender !== undefined && sender !== self && authority.standingOf(sender) !== "member";
       const isReplaced = isOperatorKeyId(owner)
         ? (authority.clients.key(owner)?.opensUntil ?? Number.POSITIVE_INFINITY) <= now.wall

@@ -1,6 +1,6 @@
 /**
- * Removes expired records in two steps. First they leave the registry and stay on disk, from where they come back if the clocks were
- * wrong. They are erased once the running time proves their age.
+ * Removes expired records in two steps. First a record leaves the registry but stays on disk, so that it can be
+ * restored if the clocks were wrong. It is erased once the host's running time proves its age.
  */
 import { isTombstone } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
@@ -8,7 +8,10 @@ import { isDurable, isExpired } from "../../registry/retention.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Apply } from "./apply.ts";
 
-/** Takes expired records out of the registry, except durable ones and own live ones. True if there were any. */
+/**
+ * Takes expired records out of the registry, except durable records and this peer's live records. Returns true if there
+ * were any.
+ */
 export function expire({ registry, kinds, self, time, outbox }: NodeState): boolean {
   const now = time.forExpiry;
   let hasExpired = false;
@@ -22,7 +25,7 @@ export function expire({ registry, kinds, self, time, outbox }: NodeState): bool
   return hasExpired;
 }
 
-/** Erases expired records, or brings them back. True if any came back. */
+/** Erases expired records, or restores those that are no longer expired. Returns true if any were restored. */
 export function reviewExpired(state: NodeState, apply: Apply): boolean {
   const { registry, time, outbox, self } = state;
   const forExpiry = time.forExpiry;
@@ -37,7 +40,7 @@ export function reviewExpired(state: NodeState, apply: Apply): boolean {
     registry.forgetExpired(key);
     outbox.erase(key);
   }
-  // They are checked like new ones, because their owners may have ended meanwhile.
+  // Check restored records like new records, because their owners' membership may have ended in the meantime.
   const records = back.map(({ record }) => record);
   apply.applyAll(records, undefined, records.length);
   return records.length > 0;

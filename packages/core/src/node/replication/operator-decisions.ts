@@ -19,7 +19,7 @@ export function applyOperatorDecisions(
   apply: Apply,
   records: readonly SignedRecord[],
 ): Rejection | undefined {
-  // A peer that has left passes nothing on.
+  // Refuse if this peer has left, because it would not forward the decisions.
   if (!state.isTakingPart()) return rejectionOf("peer_left");
   const held = signedByOperators(state.registry);
   const { wall } = state.now;
@@ -28,7 +28,8 @@ export function applyOperatorDecisions(
     const proven = verifyRecord(state.crypto, record, state.kinds.get(record?.kind));
     if (!proven.ok) return proven.rejection;
     const at = versionAt(record.version);
-    // A deletion may be signed in advance, as it is for the network that waits for an invited host.
+    // Allow an old date on a deletion. It may be signed in advance, as it is for the network of an invited host that
+    // has not joined.
     const mayBeOld = record.kind === "policy" && isRestriction(record);
     if ((at < wall - LIMITS.clockToleranceMs && !mayBeOld) || at > latest + LIMITS.clockToleranceMs)
       return rejectionOf(

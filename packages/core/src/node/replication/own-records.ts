@@ -29,20 +29,23 @@ import { limitOf } from "./quota.ts";
 export class OwnRecords {
   readonly #state: NodeState;
   readonly #apply: Apply;
-  /** The versions of the own records that the disk held at the start. */
+  /** The versions of this peer's records that were on disk at startup. */
   readonly #storedByKey: ReadonlyMap<RecordKey, number>;
-  /** The records that were written in this run, and have not yet been written again to beat an earlier run's. */
+  /** The records that this run has written, and has not yet reissued to beat a record from an earlier run. */
   readonly #written = new Set<RecordKey>();
-  /** The date of the latest own record that the disk lacked. This peer ran until then, and its disk is an old copy. */
+  /**
+   * The date of this peer's latest record that was missing from the disk. The peer ran until then, so its disk is an
+   * old copy.
+   */
   #ranUntil: Millis = 0;
   /**
-   * The first comparison with a member after the start: when it began, and when a record last arrived (monotonic). A renewal before its end
-   * could replace a later record that a restored disk lacks.
+   * The first sync with a member after startup: when it began, and when a record last arrived (monotonic). Renewals
+   * wait for its end, because they could overwrite a later record that a restored disk lacks.
    */
   #sync: "awaited" | { readonly since: Millis; heardAt: Millis } | "done";
   /**
-   * When this peer begins to write. After a start it first learns which of its records other members hold, since its
-   * disk may be a restored one. 0 once that is done. Monotonic.
+   * When this peer begins to accept writes (monotonic), or 0 if it already does. After startup it first learns which of
+   * its records other members hold, because its disk may have been restored from a backup.
    */
   #writesFrom: Millis;
 
@@ -112,7 +115,10 @@ export class OwnRecords {
     return record === undefined || isTombstone(record) ? undefined : record;
   }
 
-  /** Checks a valid record in this peer's name that another peer sent, and that beats the held one. This run did not write it. */
+  /**
+   * Checks a valid record in this peer's name that another peer sent, and that beats the held record. This run did not
+   * write it.
+   */
   received(record: SignedRecord): Rejection | undefined {
     const { registry, outbox, self } = this.#state;
     if (this.#isOfThisRun(record)) {
@@ -121,17 +127,21 @@ export class OwnRecords {
       return undefined;
     }
     this.#ranUntil = Math.max(this.#ranUntil, versionAt(record.version));
-    // If the kind has an order of its own, a higher version would not help.
+    // If the kind has its own merge order, reissuing with a higher version would not help.
     if (this.#state.kinds.get(record.kind)?.compare !== undefined) return undefined;
     const held = registry.get(record.kind, self, record.id);
-    // A write of this run is the later one, even if a wrong clock gave it the lower version. Only once, or two clones would take turns.
+    // Reissue a write of this run: it is the later write, even if a wrong clock gave it the lower version. Reissue only
+    // once, or two clones would keep overwriting each other.
     if (held === undefined || isTombstone(held) || isTombstone(record) || !this.#written.delete(recordKey(record)))
       return undefined;
     const issued = this.#issue(record.kind, record.id, { body: held.body }, record.version);
     return issued.ok ? rejectionOf("record_superseded") : undefined;
   }
 
-  /** Notes an own record that a write of this run has replaced. It may still show that the disk was restored. */
+  /**
+   * Notes one of this peer's records that a write of this run has replaced. The record may still show that the disk was
+   * restored.
+   */
   superseded(record: SignedRecord): void {
     const stored = this.#storedByKey.get(recordKey(record));
     if (this.#sync === "done" || stored === undefined || record.version <= stored) return;
@@ -145,8 +155,8 @@ export class OwnRecords {
   }
 
   /**
-   * A member has sent its hashes. Equal ones mean that this peer has all its own records. Otherwise they come within two
-   * round trips.
+   * Handles a member's hashes. Equal hashes mean that this peer has all its own records. Otherwise the missing records
+   * arrive within two round trips.
    */
   compared(areEqual: boolean): void {
     const now = this.#state.now.monotonic;
@@ -167,7 +177,8 @@ export class OwnRecords {
         continue;
       if (!this.#isOutdated(record, now)) this.#issue(record.kind, record.id, { body: record.body });
       else {
-        // In memory it keeps older copies out, and returns if the clocks were wrong. On disk, the next start would renew it.
+        // Keep the record in memory, where it blocks older copies and can be restored if the clocks were wrong. Remove
+        // it from disk, or the next run would renew it.
         registry.expire(key);
         this.#state.outbox.drop(key);
       }
@@ -186,15 +197,16 @@ export class OwnRecords {
   }
 
   /**
-   * True for a record that this peer has deleted, although its tombstone is gone. The disk is then an old copy, and the peer has run
-   * since. It would have renewed the record otherwise, and the members would still hold that renewal.
+   * True for a record that this peer has deleted, although the tombstone is gone. This is the case if the disk is an
+   * old copy and the peer has run since the copy was made. Had the peer not deleted the record, it would have renewed
+   * it, and the members would still hold that renewal.
    */
   #isOutdated(record: SignedRecord, now: Millis): boolean {
     const expiredBefore = now - LIMITS.retentionMs;
     const key = recordKey(record);
     const { storedAt } = this.#state.time;
     const isOldCopy = storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
-    // A slow clock has dated a record that seems older than the copy, but is not in it.
+    // A record that seems older than the copy, but is not in the copy, was dated by a slow clock.
     const isBackdated = !this.#storedByKey.has(key) && versionAt(record.version) < storedAt;
     return isOldCopy && !isBackdated && record.kind !== "peer" && isExpired(record, now) && !this.#written.has(key);
   }
@@ -216,7 +228,9 @@ export class OwnRecords {
     return ok(undefined);
   }
 
-  /** Signs a record and makes it current. `above`: the version that it must exceed, if not the held one's. */
+  /**
+   * Signs a record and makes it current. `above` is the version to exceed; it defaults to the held record's version.
+   */
   #issue(kind: string, id: string, content: RecordContent, above?: number): Result<SignedRecord> {
     const { crypto, identity, registry, kinds, unknownKinds, customerId, self, time } = this.#state;
     if (!this.#state.isTakingPart()) return err("peer_left");

@@ -9,8 +9,8 @@ import { isExpired } from "../../registry/retention.ts";
 import type { NodeState } from "../state/state.ts";
 
 /**
- * Erases replaced policy records, so that a peer holds one record for each subject and the changes of the last 30 days. Until then
- * a replaced record comes back into force if its successor's author is revoked from an earlier instant.
+ * Erases replaced policy records, so that a peer holds one record for each subject and the changes of the last 30 days.
+ * Until it is erased, a replaced record comes back into force if its successor's author is revoked retroactively.
  */
 export class PolicyRecords {
   readonly #state: NodeState;
@@ -44,8 +44,9 @@ export class PolicyRecords {
   }
 
   /**
-   * A void record must not erase the earlier version that is in force. But a 0.4 peer erases that version in any case, so this
-   * peer does the same while such a member exists: otherwise their digests would never agree.
+   * Returns the void records, which must not erase the earlier version that is in force. Returns none while the cluster
+   * has a 0.4 member: that member erases the earlier version anyway, and the digests would never agree unless this peer
+   * does the same.
    */
   #voidRecords(): ReadonlySet<SignedRecord> {
     const { registry, authority } = this.#state;

@@ -12,9 +12,9 @@ export type QuotaResult =
   | { readonly type: "full"; readonly limit: number };
 
 /**
- * Above an owner's limit the lowest records stay: durable kinds by (version, id), others by id. So all peers keep the
- * same ones, whatever the order of arrival. Tombstones have a limit of their own. All unknown kinds share one, and
- * there equal ids are ordered by kind.
+ * Checks a record against its owner's quota. Over the limit, the lowest records stay: durable kinds by (version, id),
+ * other kinds by id. All peers therefore keep the same records, whatever the order of arrival. Tombstones have a
+ * separate limit. Unknown kinds share a limit, within which equal ids are ordered by kind.
  */
 export function checkQuota(
   { registry, unknownKinds }: Pick<NodeState, "registry" | "unknownKinds">,

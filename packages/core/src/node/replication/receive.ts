@@ -26,7 +26,7 @@ export class Receiver {
   readonly #onIncomplete: (link: Link) => void;
   readonly #charged = new PerLink((): Charged => ({ since: this.#state.now.monotonic, faults: 0 }));
 
-  /** @param onIncomplete called if records were refused whose owner may soon be known */
+  /** @param onIncomplete called if records were refused because their owner is not known yet */
   constructor(
     state: NodeState,
     apply: Apply,

@@ -19,8 +19,9 @@ import type { Apply } from "./apply.ts";
 import type { OwnRecords } from "./own-records.ts";
 
 /**
- * Invites other peers into this cluster, and moves this peer into another one, by invitation or by its owner's order. A move drops all
- * decisions of the old cluster. It changes nothing unless the records make this peer a member of the new one.
+ * Invites other peers into this cluster, and moves this peer into another one, by invitation or by its owner's order. A
+ * move drops all decisions of the old cluster. It happens only if the records make this peer a member of the new
+ * cluster.
  */
 export class Takeover implements Invitations {
   readonly #state: NodeState;
@@ -40,12 +41,12 @@ export class Takeover implements Invitations {
     return invitation;
   }
 
-  /** An invited peer has refused. */
+  /** Handles a refusal by an invited peer. */
   refusedBy(peer: PeerId): void {
     this.#state.setFlags({ invited: this.#invitedBesides(peer) });
   }
 
-  /** The peer that an operator admitted has accepted its invitation. */
+  /** Applies an operator's admission after the peer has accepted its invitation. */
   acceptedBy(admission: SignedRecord): void {
     this.#close();
     this.#apply.applyDecisions([admission]);
@@ -56,7 +57,7 @@ export class Takeover implements Invitations {
     return checkTakeover(this.#state, by, cluster) ?? this.move(cluster, records, from);
   }
 
-  /** @param from the link that the records came by; none if the owner supplied them */
+  /** @param from the link on which the records arrived, or undefined if the owner supplied them */
   move(cluster: ClusterId, values: readonly unknown[], from: LinkId | undefined): Rejection | undefined {
     const state = this.#state;
     const records: SignedRecord[] = [];
@@ -86,7 +87,7 @@ export class Takeover implements Invitations {
     return undefined;
   }
 
-  /** This peer has joined other members: no other cluster may take it in. */
+  /** Closes this peer to other clusters, once it has joined other members. */
   #close(): void {
     this.#state.open = undefined;
     if (this.#state.flags.invited !== undefined) this.#state.setFlags({ invited: [] });

@@ -1,6 +1,6 @@
 /**
- * The time as far as a peer can prove it. There are three witnesses: the local clock, the clocks of the linked members, and the time
- * that this host has run. One wrong witness changes nothing. Section 7.3 of the protocol has the rules.
+ * Estimates the time from three witnesses: the local clock, the clocks of the linked members, and this host's running
+ * time. One wrong witness does not affect the result. Section 7.3 of the protocol has the rules.
  */
 import { median } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
@@ -12,21 +12,21 @@ type StoredTime = NonNullable<NodeFlags["time"]>;
 
 interface Witnesses {
   readonly now: Now;
-  /** The clocks of the linked members minus the local one. */
+  /** Each linked member's clock minus the local clock. */
   skewsMs(): number[];
 }
 
 export class ClusterTime {
-  /** The proven time that the disk held at the start. */
+  /** The proven time that was on disk at startup. */
   readonly storedAt: Millis;
   readonly #witnesses: Witnesses;
-  /** Both as of `#tickedAt`. */
+  /** `#agreed` and `#settled` are both as of `#tickedAt`. */
   #agreed: ProvenTime;
   #settled: ProvenTime;
   #tickedAt: Now;
   /** The agreed time before the last tick, as of that tick. */
   #before: Millis;
-  /** The local clock at the end of the last run, at least. */
+  /** A lower bound on the local clock at the end of the previous run. */
   readonly #lastRun: Now;
 
   /** @param first the time to begin with if none is stored */
@@ -40,7 +40,7 @@ export class ClusterTime {
     this.#lastRun = { wall: this.#agreed.candidate?.at ?? this.#agreed.at, monotonic: witnesses.now.monotonic };
   }
 
-  /** The time that two witnesses have reached. Without a link there are only two. */
+  /** The latest time that two witnesses have reached. Without a link there are only two witnesses. */
   get agreed(): Millis {
     return this.#byThree() ?? Math.min(this.#witnesses.now.wall, this.#agreed.at + this.#elapsedMs);
   }
@@ -50,19 +50,25 @@ export class ClusterTime {
     return this.#byThree() ?? this.#witnesses.now.wall;
   }
 
-  /** The time by which records expire. It follows a leap one tick late, so that their owners can renew them first. */
+  /**
+   * The time against which records expire. It follows a clock jump one tick late, so that owners can renew their
+   * records first.
+   */
   get forExpiry(): Millis {
     return Math.min(this.agreed, this.#before + this.#elapsedMs);
   }
 
-  /** The time by which expired records are erased. It follows a leap after days, because all clocks may be wrong together. */
+  /**
+   * The time against which expired records are erased. It follows a clock jump only after days, because all clocks may
+   * be wrong together.
+   */
   get forErasure(): Millis {
     return Math.min(this.forExpiry, this.#settled.at + this.#elapsedMs);
   }
 
   /**
-   * The members' clocks minus the local one, if they disagree. Without a link: how far the local clock has fallen back, during the first
-   * hour also since the last run.
+   * The members' clocks minus the local clock, if they disagree. Without a link, this is how far the local clock has
+   * gone back. During the first hour, that includes a jump since the previous run.
    */
   get skewMs(): number | undefined {
     const { wall, monotonic } = this.#witnesses.now;
@@ -102,7 +108,7 @@ export class ClusterTime {
     return Math.abs(at - wall) <= LIMITS.clockAgreesMs ? wall : at;
   }
 
-  /** The members' median. The local clock breaks a tie. */
+  /** The median skew of the members. The local clock breaks a tie. */
   #membersSkewMs(): number | undefined {
     const skewsMs = this.#witnesses.skewsMs();
     if (skewsMs.length === 0) return undefined;

@@ -17,7 +17,7 @@ export interface Link {
   readonly handshakeMs: number;
   /** The voucher that the other side showed when it dialled. */
   readonly voucher: Voucher | undefined;
-  /** Names the run of the other side's process. Older versions name it only in heartbeats. */
+  /** Identifies the run of the other side's process. Older versions send it only in heartbeats. */
   readonly boot: string | undefined;
   /** The latest heartbeat from the other side. Written by `Heartbeats` only. */
   heartbeat: ReceivedHeartbeat | undefined;
@@ -25,18 +25,18 @@ export interface Link {
 
 /** The contents of a peer's latest heartbeat. */
 export interface ReceivedHeartbeat {
-  /** Names the run of the other side's process. */
+  /** Identifies the run of the other side's process. */
   readonly boot: string;
   readonly seq: number;
-  /** Its wall clock minus our monotonic one, which does not change when our wall clock is set. */
+  /** The other side's wall clock minus the local monotonic clock. Setting the local wall clock does not change it. */
   readonly clockOffsetMs: number;
   readonly hashes: RegistryHashes;
   readonly licenseHash: string | undefined;
-  /** The address from which this side's connection arrived there. */
+  /** The source address of this side's connection, as the other side sees it. */
   readonly observedHost: string | undefined;
 }
 
-/** State that one component keeps for each link. It ends with the link. */
+/** State that one component keeps for each link. It is discarded with the link. */
 export class PerLink<T> {
   readonly #stateByLink = new WeakMap<Link, T>();
   readonly #create: (link: Link) => T;
@@ -54,7 +54,7 @@ export class PerLink<T> {
   }
 }
 
-/** All live links. For a short time there can be two to one peer. Then the newer one is in use. */
+/** All live links. A peer can briefly have two links, in which case the newer link is in use. */
 export class LinkTable {
   readonly #linkById = new Map<LinkId, Link>();
   readonly #inUseByPeer = new Map<PeerId, Link>();
@@ -88,7 +88,7 @@ export class LinkTable {
     this.#inUseByPeer.set(link.peer, link);
   }
 
-  /** Removes a link. If there is another one to its peer, that one is used again. */
+  /** Removes a link. If there is another link to the same peer, that link is used again. */
   remove(link: Link): void {
     this.#linkById.delete(link.id);
     if (this.#inUseByPeer.get(link.peer) !== link) return;

@@ -6,7 +6,7 @@ import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { Effect, NodeFlags, Notice } from "../contract/effect.ts";
 import type { LinkId } from "../contract/input.ts";
 
-/** A record as text, as it travels. */
+/** A record in its serialized form. */
 export interface SerializedRecord {
   readonly text: string;
 }
@@ -17,7 +17,7 @@ export interface SerializedRecord {
  */
 export class Outbox {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
-  /** Records that leave the disk, and those that leave the registry. */
+  /** Records to remove from the disk (`#erased`), and records that have left the registry (`#hidden`). */
   readonly #erased = new Set<RecordKey>();
   readonly #hidden = new Set<RecordKey>();
   readonly #bookByPeer = new Map<string, PeerBookEntry>();

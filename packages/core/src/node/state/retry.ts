@@ -7,8 +7,8 @@ export interface Attempts {
 }
 
 /**
- * The attempts with another one at `now`, or `undefined` if it is too early. The pause after an attempt is twice as long
- * as all attempts so far took together. So it grows from a second up to an hour.
+ * Returns the attempts updated with another attempt at `now`, or `undefined` if it is too early. The pause after an
+ * attempt is twice the time from the first attempt to the last, so it grows from a second to an hour.
  */
 export function tryAgain(attempts: Attempts | undefined, now: Millis): Attempts | undefined {
   if (attempts === undefined) return { firstAt: now, lastAt: now };

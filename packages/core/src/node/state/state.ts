@@ -41,7 +41,10 @@ export class NodeState {
   readonly book = new Map<PeerId, PeerBookEntry>();
   /** Public keys (base64url) that were verified for an id. */
   readonly keyByOwner = new Map<OwnerId, string>();
-  /** Members that enough others report as gone, and that have no link here. Kept by `ReachabilityReports`. */
+  /**
+   * Members that enough other members report as gone, and that have no link to this peer. Maintained by
+   * `ReachabilityReports`.
+   */
   readonly deadPeers = new Set<PeerId>();
   /** The time of the current input. */
   now: Now;
@@ -53,15 +56,15 @@ export class NodeState {
   licenseProgress: LicenseProgress;
   /**
    * Until when another cluster may take this peer in, by the wall clock, and the key (base64url) that may ask. Without
-   * a key every peer may.
+   * a key, any peer may ask.
    */
   open: { readonly until: Millis; readonly acceptKey: string | undefined } | undefined;
   flags: NodeFlags;
-  /** Judges policy records. Absent in a cluster that only shares records. */
+  /** Decides whether a policy record counts or is obsolete. Absent in a cluster that only shares records. */
   declare policy?: Readonly<Record<"counts" | "isObsolete", (record: SignedRecord) => boolean>>;
   #authority: Authority | undefined;
   #isAuthorityOutdated = false;
-  /** Results of consent checks, by signature. The authority is computed again after every change. */
+  /** Caches the results of consent checks by signature, because the authority is recomputed after every change. */
   readonly #isConsentedBySignature = new Map<string, boolean>();
 
   constructor(options: NodeOptions, kinds: KindTable) {
@@ -114,7 +117,7 @@ export class NodeState {
     return this.now.wall - (this.now.monotonic - monotonic);
   }
 
-  /** A linked peer's wall clock minus this one's, as of its last heartbeat. */
+  /** A linked peer's wall clock minus the local wall clock, as of its last heartbeat. */
   skewMsOf({ heartbeat }: Link): number | undefined {
     return heartbeat && heartbeat.clockOffsetMs + this.now.monotonic - this.now.wall;
   }
@@ -142,8 +145,9 @@ export class NodeState {
   }
 
   /**
-   * The authority as it was last computed. New clients of the current frame may be missing, so it can accept a record
-   * but not refuse one. Otherwise a frame with a thousand clients would cost a thousand computations.
+   * The authority as it was last computed. It may lack clients from the current frame, so use it only to accept a
+   * record, not to refuse one. Without this shortcut, a frame with a thousand clients would recompute the authority a
+   * thousand times.
    */
   get latestAuthority(): Authority {
     return this.#authority ?? this.authority;
@@ -176,7 +180,7 @@ export class NodeState {
     else if (touchesTrust(record)) this.#authority = undefined;
   }
 
-  /** Ends the access of replaced keys, whatever the clock shows later. */
+  /** Permanently invalidates replaced keys for the API, whatever the clock shows later. */
   closeKeys(keys: readonly OperatorKeyId[]): void {
     this.setFlags({ closedKeys: [...(this.flags.closedKeys ?? []), ...keys] });
     this.#authority = undefined;
@@ -190,7 +194,7 @@ export class NodeState {
     return this.standingOf(peer) === "member";
   }
 
-  /** Members in the order of their ids, this peer included while it is one. */
+  /** Members in the order of their ids, including this peer while it is a member. */
   members(): readonly PeerId[] {
     return this.authority.members();
   }
@@ -246,7 +250,7 @@ export class NodeState {
     return this.keyByOwner.get(owner) === publicKey;
   }
 
-  /** A number from 0 up to 1, from the injected randomness. */
+  /** Returns a number in [0, 1) from the injected source of randomness. */
   random(): number {
     const [a = 0, b = 0, c = 0, d = 0] = this.crypto.randomBytes(4);
     return (((a << 24) | (b << 16) | (c << 8) | d) >>> 0) / 2 ** 32;
@@ -263,7 +267,10 @@ export class NodeState {
   }
 }
 
-/** The proven time of a store that has none: the date of its latest record, unless the clock shows an earlier one. */
+/**
+ * Returns the initial proven time for a store that has none: the date of its latest record, or the clock if that is
+ * earlier.
+ */
 function firstTimeOf({ stored, startedAt }: NodeOptions): Millis {
   const latest = stored.records.reduce((version, record) => Math.max(version, record.version), 0);
   return latest === 0 ? startedAt.wall : Math.min(startedAt.wall, versionAt(latest));

@@ -8,7 +8,7 @@ interface Timer {
   readonly run: Action;
 }
 
-/** All timers of a node, by monotonic time. The earliest one says when the host must wake the node. */
+/** All timers of a node, by monotonic time. The earliest timer determines when the host must wake the node. */
 export class Timers {
   readonly #timerByName = new Map<string, Timer>();
   #now: Millis;
@@ -47,12 +47,12 @@ export class Timers {
     if (this.#timerByName.delete(name)) this.#nextAt = undefined;
   }
 
-  /** Cancels all timers whose names begin with a text. */
+  /** Cancels all timers whose names begin with the prefix. */
   cancelAll(prefix: string): void {
     for (const name of this.#timerByName.keys()) if (name.startsWith(prefix)) this.cancel(name);
   }
 
-  /** Sets the present time. Call it before every input. */
+  /** Sets the current time. Call it before every input. */
   advance(now: Now): void {
     this.#now = now.monotonic;
   }
