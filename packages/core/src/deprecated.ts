@@ -1,6 +1,6 @@
 /**
- * The names and call forms of version 0.1, over today's core. In 0.1 every peer could admit and revoke others. Here a
- * node that is created in the old form founds a cluster, and is the operator of that cluster only.
+ * The API of version 0.1, implemented on the current core. In 0.1 every peer could admit and revoke other peers. Here,
+ * a node that is created with the old options founds a cluster, and is the operator of that cluster only.
  */
 import { LIMITS as PRESENT_LIMITS } from "./base/public-limits.ts";
 import type { Rejection } from "./base/rejection.ts";
@@ -202,8 +202,8 @@ function presentKind(kind: KindDefinition | OldKindDefinition): KindDefinition {
 }
 
 /**
- * A `join` that gets its admission when the other side has named itself. Core uses it only if that side proves the name. It is a
- * class, because the node copies plain inputs.
+ * A `join` input whose admission is added once the other side has sent its id. Core uses the admission only if that
+ * side proves the id. This is a class because the node copies inputs that are plain objects.
  */
 class OpenJoin {
   readonly type = "join";
@@ -302,12 +302,18 @@ function createOldNode(options: OldNodeOptions): OldClusterNode {
   };
 }
 
-/** Only its text tells a deleted id from other refused writes, so programs look for that text. */
+/**
+ * Restores the 0.1 message for a deleted id. Only the message distinguishes this case from other refused writes, so
+ * programs match it.
+ */
 function oldRejection(rejection: Rejection): Rejection {
   return { ...rejection, message: rejection.message.replace("id cannot be used again", "id is never used again") };
 }
 
-/** Keeps the getters of both objects alive, which a spread would not. */
+/**
+ * Extends `view` through the prototype chain, so that the getters of both objects keep working. A spread would evaluate
+ * them once.
+ */
 function extended<View extends object, More extends object>(view: View, more: More): View & More {
   return Object.setPrototypeOf(more, view);
 }

@@ -18,7 +18,7 @@ export function keepLatest<K>(held: Pick<Map<K, unknown>, "keys" | "delete" | "s
   }
 }
 
-/** The middle value, the higher of two; 0 of none. */
+/** Returns the median, or 0 for an empty list. For an even count, returns the higher of the two middle values. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? 0;

@@ -1,6 +1,6 @@
 /**
- * All refusals. A refusal never changes anything. `fault` says what caused it: the `sender` of the frame (charged to
- * its link), `nobody` (a race, or a repetition), or `us` (the local caller asked for something impossible).
+ * All refusals. A refusal never changes anything. `fault` names the cause: the `sender` of the frame (counted against
+ * its link), `nobody` (a race or a duplicate), or `us` (the local caller asked for something impossible).
  */
 export const REJECTIONS = {
   frame_malformed: { fault: "sender", text: "the frame is not a well-formed message" },
@@ -55,7 +55,7 @@ export const REJECTIONS = {
 
   decision_without_right: { fault: "us", text: "the operator that signed it may not decide this" },
   write_refused: { fault: "us", text: "the write cannot be made" },
-  /** Right after a start. `ClusterView.writesFrom` says when it ends. */
+  /** Occurs right after startup. `ClusterView.writesFrom` says when writes become possible. */
   not_merged_yet: {
     fault: "us",
     text: "this peer has just started and does not yet know which of its records others hold",
@@ -68,7 +68,7 @@ export const REJECTIONS = {
 /** Identifies a refusal. {@link Rejection} contains its fault and its message. */
 export type RejectionCode = keyof typeof REJECTIONS;
 
-/** A refusal, as a value: it changed nothing. */
+/** A refusal, returned as a value. The refused operation changed nothing. */
 export interface Rejection {
   readonly code: RejectionCode;
   readonly fault: "sender" | "nobody" | "us";

@@ -1,10 +1,10 @@
-/** Core shares no mutable state with its caller: it keeps frozen copies of what it is given, and hands out frozen values. */
+/** Core shares no mutable state with its caller: it keeps frozen copies of its inputs, and returns frozen values. */
 import * as LIMITS from "./limits.ts";
 
 /**
- * Returns a deeply frozen copy of arrays and plain objects, or the value itself if it is one already. Bytes are copied, because
- * they cannot be frozen. -0 becomes 0, as it does in JSON. Instances of classes, and values that are nested too deep for any
- * message, stay as they are: the validation that follows refuses them.
+ * Returns a deeply frozen copy of arrays and plain objects, or the value itself if it is already deeply frozen. Bytes
+ * are copied, because they cannot be frozen. -0 becomes 0, as it does in JSON. Instances of classes, and values that
+ * are nested too deep for any message, stay as they are: the validation that follows refuses them.
  */
 export function frozenCopy<T>(value: T): T {
   return copy(value, LIMITS.parseDepth, []) as T;

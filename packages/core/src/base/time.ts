@@ -1,11 +1,11 @@
 /** Milliseconds: a duration, or an instant. Instants are counted from the Unix epoch (UTC) unless their name says otherwise. */
 export type Millis = number;
 
-/** The present by both clocks of a host. */
+/** The current time on both clocks of a host. */
 export interface Now {
-  /** Since the Unix epoch. It jumps when the clock is set. For dates that other peers or people read. */
+  /** Time since the Unix epoch. Jumps when the clock is set. Use it for dates that other peers or people read. */
   readonly wall: Millis;
-  /** Since an arbitrary instant. It never jumps. For timers, intervals and timeouts. */
+  /** Time since an arbitrary instant. Never jumps. Use it for timers, intervals and timeouts. */
   readonly monotonic: Millis;
 }
 
@@ -16,7 +16,7 @@ export const DAY_MS = 24 * HOUR_MS;
 
 const RFC3339_UTC = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,3})?Z$/;
 
-/** RFC 3339 in UTC with milliseconds, as all data that travels carries it. */
+/** Formats an instant as RFC 3339 in UTC with milliseconds, the format of all dates on the wire. */
 export function rfc3339FromMs(at: Millis): string {
   return new Date(at).toISOString();
 }
@@ -26,6 +26,6 @@ export function msFromRfc3339(text: string): Millis | undefined {
   if (!RFC3339_UTC.test(text)) return undefined;
   const at = Date.parse(text);
   if (!Number.isSafeInteger(at)) return undefined;
-  // `Date` reads 2026-02-30 as 2 March, and 24:00 as the next day. Then the day differs from the text's.
+  // Reject overflowing dates by comparing the day: `Date` reads 2026-02-30 as 2 March, and 24:00 as the next day.
   return new Date(at).getUTCDate() === Number(text.slice(8, 10)) ? at : undefined;
 }

@@ -1,4 +1,4 @@
-// The cipher and the ladder enter here, too, and in this order: so the libraries compress best in a bundle.
+// The cipher and the Montgomery ladder are also imported here. In this order, the libraries compress best in a bundle.
 export { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
 
 import { etc, getPublicKey, hashes, Point, sign } from "@noble/ed25519";
@@ -32,8 +32,8 @@ export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * noble's own `verify` multiplies by the cofactor; OpenSSL's does not. Two peers that disagree about a signature would
- * never converge. So the equation is written out: [S]B - [k]A, encoded, must be R (RFC 8032 section 5.1.7).
+ * Verifies without the cofactor, as OpenSSL does: the encoding of [S]B - [k]A must equal R (RFC 8032 section 5.1.7).
+ * noble's own `verify` multiplies by the cofactor, and two peers that disagree about a signature would never converge.
  */
 function verifyCofactorless(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
   try {

@@ -50,7 +50,10 @@ export function cryptoFromNode(node: NodeCryptoModule): Crypto {
   };
 }
 
-/** Keeps the key objects that `parse` makes. Node needs longer to parse a key than to use it, and few keys sign most records. */
+/**
+ * Caches the key objects that `parse` returns. Node takes longer to parse a key than to use it, and a few keys sign
+ * most records.
+ */
 function parsedOnce(parse: (key: Uint8Array) => unknown): (key: Uint8Array) => never {
   const parsed = new Map<string, unknown>();
   return (key) => {
@@ -64,9 +67,10 @@ function parsedOnce(parse: (key: Uint8Array) => unknown): (key: Uint8Array) => n
 }
 
 /**
- * Lets OpenSSL do the multiplication, which is most of the work when many peers join. A key is P + T, with P of prime order L and
- * T of small order. X25519 accepts the scalar 5L − 1 unchanged. It is a multiple of 8, so the product is −P. That has the key's
- * own u only if T is zero.
+ * Checks for torsion with OpenSSL's X25519, because the scalar multiplication is most of the work when many peers join.
+ * A key is P + T, where P has prime order L and T has small order. X25519's clamping leaves the scalar 5L − 1
+ * unchanged. The scalar is a multiple of 8, so the product is −P, which has the key's own u coordinate only if T is
+ * zero.
  */
 function isTorsionFreeByX25519(node: NodeCryptoModule, key: Uint8Array): boolean {
   try {
@@ -98,7 +102,7 @@ function pkcs8(algorithm: number, key: Uint8Array): never {
   return der("pkcs8", [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, algorithm, 4, 0x22, 4, 0x20], key);
 }
 
-/** A raw key after its DER head (RFC 8410), as Node reads it. */
+/** Prefixes a raw key with its DER header (RFC 8410), in the form that Node reads. */
 function der(type: "spki" | "pkcs8", head: readonly number[], raw: Uint8Array): never {
   if (raw.length !== 32) throw new RangeError("an Ed25519 key has 32 bytes");
   return { key: Uint8Array.of(...head, ...raw), format: "der", type } as never;

@@ -4,17 +4,17 @@ import { ChaCha20Poly1305, hmacSha256, sha256 } from "./noble-crypto.ts";
 import { x25519, x25519PublicKey } from "./x25519.ts";
 
 /**
- * The Noise protocol `Noise_NN_25519_ChaChaPoly_SHA256`: both sides send a new public key, and encrypt with what the two keys
- * share. It authenticates nobody, so its caller signs the handshake hash (section 11.2).
- * Source: Perrin, "The Noise Protocol Framework", revision 34. The names are the specification's.
+ * The Noise protocol `Noise_NN_25519_ChaChaPoly_SHA256`: both sides send an ephemeral public key, and encrypt with the
+ * shared secret. The protocol authenticates neither side, so the caller signs the handshake hash (section 11.2).
+ * Source: Perrin, "The Noise Protocol Framework", revision 34. Names follow the specification.
  */
 const PROTOCOL_NAME = "Noise_NN_25519_ChaChaPoly_SHA256";
-/** The longest message of the specification. */
+/** The maximum message length in the specification. */
 export const NOISE_MESSAGE_BYTES = 65_535;
 export const TAG_BYTES = 16;
 const KEY_BYTES = 32;
 
-/** A message that was changed on its way, or that does not belong here. The connection has to end. */
+/** A message was modified in transit, or does not belong to this connection. The caller must close the connection. */
 export class NoiseError extends Error {
   override readonly name = "NoiseError";
 }
@@ -32,7 +32,7 @@ export class CipherState {
     return this.#cipher.seal(this.#nextNonce(), plain, data);
   }
 
-  /** Throws NoiseError if the message is not the next one of the other side. */
+  /** Throws NoiseError if the message is not the next message from the other side. */
   decrypt(sealed: Uint8Array, data?: Uint8Array): Uint8Array {
     const plain = this.#cipher.open(this.#nextNonce(), sealed, data);
     if (plain === null) throw new NoiseError("a message was changed on its way");
@@ -48,7 +48,7 @@ export class CipherState {
   }
 }
 
-/** The ciphers of both directions, and the hash that names this connection. */
+/** The ciphers of both directions, and the hash that identifies this connection. */
 export interface Session {
   readonly sending: CipherState;
   readonly receiving: CipherState;
@@ -75,7 +75,7 @@ export class NoiseHandshake {
     this.#mixHash(prologue);
   }
 
-  /** `e` of the initiator, or `e, ee` of the responder. */
+  /** Writes the initiator's message (`e`) or the responder's message (`e, ee`). */
   write(payload: Uint8Array = new Uint8Array()): Uint8Array {
     this.#mixHash(this.#publicKey);
     this.#mixSharedKey();
@@ -84,7 +84,7 @@ export class NoiseHandshake {
     return concatBytes(this.#publicKey, sealed);
   }
 
-  /** The payload of the other side's message. Throws NoiseError. */
+  /** Reads the other side's message and returns its payload. Throws NoiseError. */
   read(message: Uint8Array): Uint8Array {
     if (message.length < KEY_BYTES) throw new NoiseError("a handshake message is too short");
     this.#theirs = message.slice(0, KEY_BYTES);

@@ -19,7 +19,7 @@ export function signedBytes(purpose: Purpose, object: JsonObject): Uint8Array {
   return utf8FromText(`arctic/${purpose}/v1\u0000${canonicalJson(unsigned)}`);
 }
 
-/** The label and its end mark, the first bytes under every signature and hash. */
+/** Returns the label followed by a zero byte: the domain separator at the start of all signed and hashed data. */
 export function domain(label: string): Uint8Array {
   return utf8FromText(`${label}\u0000`);
 }
@@ -48,7 +48,7 @@ export function isSignedBy(
   return signature !== undefined && verifySignature(publicKey, bytes, signature, crypto);
 }
 
-/** As `isSignedBy`, for a document that keeps unknown fields. One without canonical JSON was never signed. */
+/** Like `isSignedBy`, for a document that keeps unknown fields. Returns false if the document has no canonical JSON. */
 export function isDocumentSignedBy(
   crypto: Pick<Crypto, "verify">,
   purpose: Purpose,

@@ -27,12 +27,12 @@ export function isAcceptableKey(publicKey: Uint8Array, provider: Pick<Crypto, "i
 }
 
 const ORDER_8_Y = 0x05fc536d880238b13933c6d305acdfd5f098eff289f4c345b027b2c28f95e826n;
-/** y of the eight points of small order. */
+/** The y coordinates of the eight points of small order. */
 const SMALL_ORDER_Y = [0n, 1n, FIELD - 1n, ORDER_8_Y, FIELD - ORDER_8_Y];
 
 /**
- * True if the encoding is canonical, and not of a point of small order. The sign bit does not matter: it is not canonical only on x = 0,
- * and both such points have small order.
+ * True if the encoding is canonical and the point does not have small order. The sign bit is ignored: it can be
+ * non-canonical only for x = 0, and both such points have small order.
  */
 function isStrictPoint(bytes: Uint8Array): boolean {
   const y = littleEndian(bytes) % 2n ** 255n;

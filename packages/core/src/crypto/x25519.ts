@@ -14,7 +14,7 @@ export function x25519PublicKey(secret: Uint8Array): Uint8Array {
   return curve.getPublicKey(secret);
 }
 
-/** The secret that two keys share (RFC 7748 section 6.1). `undefined` for a public key of small order. */
+/** Returns the shared secret (RFC 7748 section 6.1), or `undefined` if the public key has small order. */
 export function x25519(secret: Uint8Array, publicKey: Uint8Array): Uint8Array | undefined {
   try {
     return curve.getSharedSecret(secret, publicKey);

@@ -11,7 +11,10 @@ export function base64urlFromBytes(bytes: Uint8Array): string {
   return text;
 }
 
-/** The bytes, or `undefined` if the text is padded, has a foreign character or does not re-encode to itself. */
+/**
+ * Decodes base64url. Returns `undefined` if the text is padded, has a character outside the alphabet, or is not
+ * canonical.
+ */
 export function bytesFromBase64url(text: string): Uint8Array | undefined {
   const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
   let pending = 0;

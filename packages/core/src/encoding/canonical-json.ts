@@ -30,7 +30,7 @@ function write(value: unknown, path: (string | number)[]): string {
   }
 }
 
-/** Printable ASCII without quote and backslash. Most strings are like this, and JSON never escapes it. */
+/** Matches printable ASCII without quotes and backslashes. Most strings match, and need no JSON escapes. */
 const PLAIN = /^[ !#-[\]-~]*$/;
 
 function writeString(value: string, path: (string | number)[]): string {

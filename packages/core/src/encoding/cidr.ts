@@ -54,7 +54,10 @@ export function maskAddress(address: IpAddress, prefix: number): bigint {
   return address.value & (MASKS[hostBits] ?? -1n << BigInt(hostBits));
 }
 
-/** By the number of host bits. Each operation on a bigint allocates, and large plans compare many networks. */
+/**
+ * Precomputed masks, indexed by the number of host bits. Each bigint operation allocates, and large plans compare many
+ * networks.
+ */
 const MASKS = /* @__PURE__ */ Array.from({ length: 129 }, (_, hostBits) => -1n << BigInt(hostBits));
 
 /** True for ::ffff:0:0/96, which a dual-stack socket treats as IPv4. */

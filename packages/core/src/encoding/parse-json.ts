@@ -1,6 +1,7 @@
 /**
- * A strict JSON parser (RFC 8259). `JSON.parse` reads only the strings. It hides duplicate keys and the spelling of numbers, and in
- * Node 24 it confuses keys with escapes: after `{"\\r":1}` it reads `{"\r\r":1}` as `{"\\r":1}`.
+ * A strict JSON parser (RFC 8259). It uses `JSON.parse` only for strings, because `JSON.parse` hides duplicate keys and
+ * the spelling of numbers, and in Node 24 it confuses keys with escapes: after `{"\\r":1}` it reads `{"\r\r":1}` as
+ * `{"\\r":1}`.
  */
 
 import * as LIMITS from "../base/limits.ts";

@@ -1,13 +1,13 @@
 import { isJsonObject, type JsonValue } from "./json.ts";
 
-/** The place of a fault in a value, as keys joined by dots (empty: the value itself), and the fault. */
+/** A validation error. `path` is the faulty field's keys joined by dots, and is empty for the value itself. */
 export interface Complaint {
   readonly path: string;
   readonly message: string;
 }
 
 /**
- * Returns the first fault of a value. Without one the value is a T. Checks what JSON can contain, and changes nothing.
+ * A validator for JSON values. Returns the first error, or `undefined` if the value is a T. Does not modify the value.
  */
 export type Shape<T> = ((value: unknown) => Complaint | undefined) & { readonly of?: T };
 /** The type of the values that a shape accepts. */
@@ -71,22 +71,22 @@ export function union<K extends string, S extends Readonly<Record<string, Shape<
   };
 }
 
-/** A text with a length in Unicode code points. */
+/** A string of `least` to `most` Unicode code points. */
 export function text(least: number, most: number): Shape<string> {
   return matching((value) => {
-    // A code point takes one or two units.
+    // A code point takes one or two UTF-16 code units.
     if (value.length > 2 * most || value.length < least) return false;
     const { length } = value.length <= most && value.length >= 2 * least ? value : [...value];
     return length >= least && length <= most;
   }, `not a text of ${least} to ${most} characters`);
 }
 
-/** A text that a rule accepts. */
+/** A string that satisfies the predicate. */
 export function matching<T extends string = string>(isRight: (value: string) => boolean, complaint: string): Shape<T> {
   return where((value) => typeof value === "string" && isRight(value), complaint);
 }
 
-/** A safe integer between the two, both included. */
+/** A safe integer from `least` to `most`, inclusive. */
 export function integer(least = Number.MIN_SAFE_INTEGER, most = Number.MAX_SAFE_INTEGER): Shape<number> {
   const isRight = (value: unknown) => Number.isSafeInteger(value) && Number(value) >= least && Number(value) <= most;
   return where(isRight, `not a whole number from ${least} to ${most}`);
@@ -98,7 +98,7 @@ export function oneOf<const T extends string>(...values: readonly T[]): Shape<T>
   return where((value) => (values as readonly unknown[]).includes(value), `not one of ${values.join(", ")}`);
 }
 
-/** A list of at most `most`, and at least `least`. */
+/** A list of `least` to `most` items. */
 export function listOf<T>(shape: Shape<T>, most: number, least = 0): Shape<readonly T[]> {
   return (value) => {
     if (!Array.isArray(value)) return wrong("not a list");
@@ -112,7 +112,7 @@ export function listOf<T>(shape: Shape<T>, most: number, least = 0): Shape<reado
   };
 }
 
-/** A list with just these members, each with a shape of its own. */
+/** A list of fixed length, with one shape for each position. */
 export function tuple<const S extends readonly Shape<unknown>[]>(
   ...shapes: S
 ): Shape<{ readonly [I in keyof S]: Shaped<S[I]> }> {
@@ -127,13 +127,13 @@ export function tuple<const S extends readonly Shape<unknown>[]>(
 }
 
 export const anything: Shape<JsonValue> = () => undefined;
-/** An object or a list, for a later check. */
+/** Any object or list. Its contents are checked later. */
 export const document: Shape<JsonValue> = where(
   (value) => typeof value === "object" && value !== null,
   "neither an object nor a list",
 );
 
-/** A shape and a rule about several of its fields. */
+/** Adds a predicate to a shape, for a constraint across several fields. */
 export function and<T>(shape: Shape<T>, isRight: (value: T) => boolean, complaint: string): Shape<T> {
   return (value) => shape(value) ?? (isRight(value as T) ? undefined : wrong(complaint));
 }

@@ -1,4 +1,4 @@
-// Both are in every JavaScript runtime; declared here because core compiles without ambient types.
+// Every JavaScript runtime has both classes. They are declared here because core compiles without ambient types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (
   label: "utf-8",

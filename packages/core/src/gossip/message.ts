@@ -37,8 +37,8 @@ const messageShape = union("type", {
   hello: object(GREETING_FIELDS),
   welcome: object({ ...GREETING_FIELDS, signature }),
   /**
-   * With the initiator's license. `invitation`: the initiator's cluster takes the responder in, by these decisions. `voucher`: for
-   * transports that cannot carry it.
+   * Carries the initiator's license. `invitation` has the decisions by which the initiator's cluster admits the
+   * responder. `voucher` is for transports that cannot carry the voucher themselves.
    */
   proof: object({
     signature,
@@ -49,14 +49,17 @@ const messageShape = union("type", {
   }),
   /** Ends the handshake. Before the welcome the code is always the same, so that strangers learn nothing. */
   refusal: object({ code: short }),
-  /** Tells a peer that is not a member its standing. That peer answers with the decisions that say otherwise. */
+  /** Tells a peer that it is not a member, and why. That peer answers with any decisions that prove its membership. */
   guest: object({ standing: oneOf("unknown", "left", "revoked") }),
   heartbeat: object({
     boot: short,
     seq: integer(1),
     time: instant,
     cluster_id: optional(idOf("clu")),
-    /** The license, on the first heartbeat of a link and after a change. All three fields or none. */
+    /**
+     * Identifies the license, in the first heartbeat of a link and after a change. Either all three fields are present,
+     * or none.
+     */
     license_id: optional(idOf("lic")),
     license_hash: optional(bytes32),
     license_issued_at: optional(instant),
@@ -66,10 +69,13 @@ const messageShape = union("type", {
     records,
   }),
   push: object({ records }),
-  /** Keys and versions of records that are new to the sender. The receiver asks for those that it lacks. */
+  /** Keys and versions of records that are new to the sender. The receiver asks for the records that it lacks. */
   offer: object({ entries: listOf(tuple(short, owner, short, version), 8192) }),
   want: object({ keys: listOf(tuple(short, owner, short), 8192) }),
-  /** The first 8 bytes of each of 256 bucket hashes. `is_answer` if it answers the receiver's own. */
+  /**
+   * The first 8 bytes of each of the 256 bucket hashes. `is_answer` is true in a reply to the receiver's own `buckets`
+   * message.
+   */
   buckets: object({
     group: oneOf(...DIGEST_GROUPS),
     hashes: listOf(
@@ -80,15 +86,15 @@ const messageShape = union("type", {
     is_answer: boolean,
   }),
   ping: object({ nonce: short }),
-  /** With the sender's hashes, so that a neighbour's status does not lag a whole heartbeat behind. */
+  /** Carries the sender's hashes, so that a neighbour's status does not lag by a whole heartbeat. */
   pong: object({ nonce: short, hashes: optional(hashes) }),
   voucher: object({ voucher: document }),
-  /** Asks a member for a new voucher before the present one ends. */
+  /** Asks a member for a new voucher before the current voucher expires. */
   voucher_wanted: object({}),
-  /** Tells both hosts that two links have one id, with the boot ids of both. */
+  /** Tells two hosts that they have connected with the same peer id. Carries the boot ids of both hosts. */
   duplicate: object({ boots: tuple(short, short) }),
   license_wanted: object({ hash: bytes32 }),
-  /** `boot`: in a handshake only. */
+  /** `boot` is present only during a handshake. */
   license: object({ document, boot: optional(short) }),
   call: object({ call: short, body: anyText }),
   answer: object({ call: short, body: anyText }),
@@ -102,7 +108,7 @@ export function encodeMessage(message: Message): string {
   return JSON.stringify(message);
 }
 
-/** A message that carries records, without them. */
+/** The fields of a message that carries records, except for the records. */
 export type RecordsHead = Omit<MessageOf<"push">, "records"> | Omit<MessageOf<"heartbeat">, "records">;
 
 /** Encodes a message with records that are available as text. */

@@ -5,23 +5,25 @@ import type { PeerId } from "../identity/id.ts";
 /** The members with which a peer keeps links. */
 export interface Neighbours {
   readonly targets: ReadonlySet<PeerId>;
-  /** Those of them that this peer dials; the others dial it, by the same rule. */
+  /** The targets that this peer dials. The other targets dial this peer, by the same rule. */
   readonly dialled: ReadonlySet<PeerId>;
-  /** Those of them that it watches, and how often it pings each. */
+  /** The targets that this peer watches, with the ping interval of each. */
   readonly pingEveryMs: ReadonlyMap<PeerId, Millis>;
 }
 
-/** How long a ring stays before it is redrawn. */
+/** How long a ring lasts before it is reshuffled. */
 const RING_MS = 24 * HOUR_MS;
 
 /**
- * Chooses a peer's neighbours. Up to 32 members every member is one. In a larger cluster all members stand on log2(N) +
- * 3 rings, each in another order that every peer can compute, and a peer's neighbours are the two next to it on each
- * ring. Each ring alone connects all members, and both ends agree on every link. The rings are redrawn one after the
- * other, so links change slowly.
- * On the first ring each member is watched by the one before it, and on the second ring too, less often. Of two
- * neighbours the one that stands before the other on the first ring they share dials, so that all dial equally many. Up
- * to 32 members the smaller id dials.
+ * Chooses a peer's neighbours. With up to 32 members, every member is a neighbour. A larger cluster arranges its
+ * members on log2(N) + 3 rings, each in a different order that every peer can compute. A peer's neighbours are its
+ * predecessor and successor on each ring. Each ring alone connects all members, and both ends agree on every link. The
+ * rings are reshuffled one at a time, so links change slowly.
+ *
+ * Each member is watched by its predecessor on the first ring, and less often by its predecessor on the second ring. Of
+ * two neighbours, the predecessor on the first ring where they are adjacent dials, so that all peers dial equally many
+ * links. With up to 32 members, the peer with the smaller id dials.
+ *
  * Source: Law and Siu, "Distributed Construction of Random Expander Networks" (INFOCOM 2003).
  */
 export function neighboursOf(self: PeerId, members: readonly PeerId[], now: Millis): Neighbours {
@@ -44,7 +46,7 @@ export function neighboursOf(self: PeerId, members: readonly PeerId[], now: Mill
   return { targets, dialled, pingEveryMs };
 }
 
-/** When the next ring is redrawn. */
+/** Returns the time at which the next ring is reshuffled. */
 export function nextDrawAt(members: number, now: Millis): Millis {
   const stepMs = RING_MS / ringCount(members);
   return (Math.floor(now / stepMs) + 1) * stepMs;
@@ -56,13 +58,15 @@ function ringCount(members: number): number {
 
 const PING_EVERY_MS = [LIMITS.pingEveryMs, LIMITS.backupPingEveryMs];
 
-/** The ring's number and how often it was redrawn. The rings are redrawn one after the other. */
+/**
+ * Derives a salt from the ring's number and how often the ring was reshuffled. The rings are reshuffled one at a time.
+ */
 function saltOf(ring: number, rings: number, now: Millis): number {
   const draw = Math.floor((now + Math.floor((ring * RING_MS) / rings)) / RING_MS);
   return mix(ring * 0x9e3779b1 + draw);
 }
 
-/** A 32-bit word of each id. The last 16 characters are already a hash. */
+/** Hashes each id to 32 bits. The last 16 characters of an id are already a hash. */
 function placesOf(members: readonly PeerId[]): Uint32Array {
   return Uint32Array.from(members, (peer) => {
     let word = 0;
@@ -80,7 +84,7 @@ function nextTo(own: number, members: readonly PeerId[], places: Uint32Array, sa
   let afterBy = Number.POSITIVE_INFINITY;
   for (let index = 0; index < places.length; index += 1) {
     if (index === own) continue;
-    // Two that share a place stand in the order of their ids.
+    // Members with the same position are ordered by id.
     const ahead = (mix((places[index] ?? 0) ^ salt) - ownPlace) >>> 0 || ((members[index] ?? "") > self ? 0.5 : LAST);
     if (ahead < afterBy) [after, afterBy] = [index, ahead];
     if (2 ** 32 - ahead < beforeBy) [before, beforeBy] = [index, 2 ** 32 - ahead];
@@ -88,7 +92,7 @@ function nextTo(own: number, members: readonly PeerId[], places: Uint32Array, sa
   return { before: members[before], after: members[after] };
 }
 
-/** Behind every other place of a ring. */
+/** A distance that is greater than that of any other position on a ring. */
 const LAST = 2 ** 32 - 0.5;
 
 /** The finalizer of MurmurHash3 (Appleby, public domain): every bit of the word depends on every other. */

@@ -1,8 +1,8 @@
 import * as LIMITS from "../base/limits.ts";
 
 /**
- * The order in which records are sent: clients, keys and members first, then endings and peers, because the rest
- * depends on them.
+ * The order in which records are sent: clients, keys and admissions first, then revocations and peers. All other
+ * records depend on these.
  */
 const ORDER = ["credential", "rotation", "admission", "revocation", "peer"];
 
@@ -10,13 +10,13 @@ export function inGossipOrder<T extends { readonly kind: string }>(records: read
   return [...records].sort((a, b) => rank(a.kind) - rank(b.kind));
 }
 
-/** A record and its text as it travels. */
+/** A record and its serialized form. */
 interface Serialized {
   readonly record: { readonly kind: string };
   readonly text: string;
 }
 
-/** Records in gossip order, in lists that stay below the page size. */
+/** Sorts records into gossip order, and splits them into pages of limited size. */
 export function pagesOf<T extends Serialized>(records: readonly T[]): T[][] {
   const pages: T[][] = [];
   let page: T[] = [];

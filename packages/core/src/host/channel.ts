@@ -8,22 +8,22 @@ import { textFromUtf8, utf8FromText } from "../encoding/utf8.ts";
 export interface Received {
   /** A message to send back. */
   readonly answer?: Uint8Array;
-  /** The channel is open now. These 32 bytes are the `binding` that core's handshake signs. */
+  /** Present when the channel has just opened: the 32 bytes of channel binding that core's handshake signs. */
   readonly binding?: Uint8Array;
   /** A complete text. */
   readonly text?: string;
 }
 
 const PROLOGUE = utf8FromText("arctic/channel/v1");
-/** The first byte of a message says whether the text goes on in the next one. */
+/** The first byte of a message says whether the text continues in the next message. */
 const LAST = 0;
 const MORE = 1;
 const CHUNK_BYTES = NOISE_MESSAGE_BYTES - TAG_BYTES - 1;
 
 /**
- * One end of an encrypted channel, for transports without TLS or without its exporter: WebSockets of browsers, MessagePorts,
- * WebRTC data channels, brokers. The transport must deliver messages whole and in order. The channel keeps texts secret and
- * unchanged, and core's handshake, which signs `binding`, proves who is at the other end.
+ * One end of an encrypted channel, for transports without TLS or without its exporter: WebSockets of browsers,
+ * MessagePorts, WebRTC data channels, brokers. The transport must deliver messages whole and in order. The channel
+ * provides confidentiality and integrity. Core's handshake authenticates the other end by signing `binding`.
  */
 export class Channel {
   /** The first message, which the initiator sends. */
@@ -51,7 +51,10 @@ export class Channel {
     return messages;
   }
 
-  /** Takes a message from the other side. Throws NoiseError if it was changed on its way, and then the channel has to end. */
+  /**
+   * Processes a message from the other side. Throws NoiseError if the message was modified in transit. The caller must
+   * then close the channel.
+   */
   receive(message: Uint8Array): Received {
     if (this.#session !== undefined) return this.#open(this.#session, message);
     this.#handshake.read(message);

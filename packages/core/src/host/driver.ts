@@ -20,7 +20,7 @@ import {
 export interface DriverOptions<State extends StoredState = StoredState> {
   /** This peer's id. */
   readonly self: PeerId;
-  /** `startedAt` is the present time. Each new node needs a new boot id. */
+  /** Creates a node from the stored state. `startedAt` is the current time. Each new node needs a new boot id. */
   readonly createNode: (stored: State, startedAt: Now) => ClusterNode;
   readonly store: Store<State>;
   readonly transport: Transport;
@@ -32,7 +32,10 @@ export interface DriverOptions<State extends StoredState = StoredState> {
 
 const RETRY_STORAGE_MS = 5_000;
 
-/** The inputs of operators, who rely on the result. They do not reach the node while the store refuses writes. */
+/**
+ * Marks the inputs that come from operators, who rely on the result. These inputs do not reach the node while the store
+ * refuses writes.
+ */
 const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   write: true,
   delete: true,
@@ -55,10 +58,12 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
 };
 
 /**
- * Feeds a node one input at a time and executes its effects in order. After an operator's input, `feed` returns when the
- * changes are on disk and sent, if the store can block. All other inputs do not wait for the disk. If the store fails completely, the peer goes
- * silent: it closes its links and creates its node again from the stored state, so that it knows nothing that a restart
- * would lose. It refuses writes until the disk works again. Restrictions are the exception: they take effect although they are not stored.
+ * Feeds a node one input at a time and executes its effects in order. For an operator's input, `feed` returns once the
+ * changes are on disk and sent, if the store can block. Other inputs do not wait for the disk.
+ *
+ * If the store fails completely, the peer goes silent: it closes its links and recreates its node from the stored
+ * state, so that it holds nothing that a restart would lose. It refuses writes until the disk works again.
+ * Restrictions, such as deletions and revocations, are the exception: they take effect even if they cannot be stored.
  */
 export class Driver<State extends StoredState = StoredState> {
   readonly #options: DriverOptions<State>;
@@ -70,7 +75,7 @@ export class Driver<State extends StoredState = StoredState> {
   #cancelRetry: (() => void) | undefined;
   readonly #executor: EffectExecutor;
   readonly #openLinks = new Set<LinkId>();
-  /** Restrictions that the node knew and the store lacked when it failed. */
+  /** Restrictions that the node held, but that were not stored when the store failed. */
   #unsaved: readonly SignedRecord[] = [];
   #isFeeding = false;
   #isStopped = false;
@@ -96,9 +101,9 @@ export class Driver<State extends StoredState = StoredState> {
   }
 
   /**
-   * Feeds an input and executes its effects. For an operator's input, they are complete when it returns. A step with a
-   * rejection has changed nothing. Throws StoreError if the change cannot be stored. Then nothing has changed, either, unless the input
-   * is a deletion or a revocation: that is in effect, and the error says so.
+   * Feeds an input and executes its effects. For an operator's input, the effects are complete on return. A step with a
+   * rejection has changed nothing. Throws StoreError if the change cannot be stored. In that case nothing has changed
+   * either, unless the input is a deletion or a revocation: these take effect anyway, and the error says so.
    */
   feed(input: Input): Step {
     if (this.#isFeeding) throw new Error("an input was fed while another was being executed");
@@ -148,7 +153,7 @@ export class Driver<State extends StoredState = StoredState> {
     return this.#options.createNode({ ...stored, records: [...recordByKey.values()] }, this.#now());
   }
 
-  /** Executes a restriction, stored or not. Returns the error if it is not stored. */
+  /** Executes a restriction even if it cannot be stored. Returns the store's error in that case. */
   #restrict({ effects, rejection }: Step): StoreError | undefined {
     const storeErrorOf = (execute: () => void) => {
       try {
@@ -161,7 +166,7 @@ export class Driver<State extends StoredState = StoredState> {
     };
     const unsaved = this.#storageError ?? storeErrorOf(() => this.#executor.executeSync(effects));
     if (unsaved === undefined) return undefined;
-    // The store may be able to keep it in memory. Then the peer stays linked.
+    // The store may still be able to keep the change in memory. If so, the peer keeps its links.
     const failure = this.#storageError ?? storeErrorOf(() => this.#executor.executeAsync(effects));
     if (failure !== undefined) {
       this.#executor.executeAsync(effects.filter(({ type }) => type === "send"));
@@ -197,7 +202,7 @@ export class Driver<State extends StoredState = StoredState> {
     }
   }
 
-  /** Keeps a timer that fires too early, because most inputs move `wakeAt` to a later time. */
+  /** Schedules the next wake. Leaves an earlier timer running, because most inputs move `wakeAt` to a later time. */
   #scheduleWake(): void {
     const { clock } = this.#options;
     const { wakeAt } = this.#node;
@@ -245,7 +250,10 @@ export class Driver<State extends StoredState = StoredState> {
   }
 }
 
-/** A rotation alone does not count: its caller would get an error in place of the new secret. */
+/**
+ * True if the input only restricts. A rotation alone does not count, because its caller would get an error instead of
+ * the new secret.
+ */
 function restricts(input: Input): boolean {
   if (input.type !== "decide") return input.type === "delete";
   return input.records.every(isRestriction) && input.records.some(({ kind }) => kind !== "rotation");

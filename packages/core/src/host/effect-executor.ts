@@ -10,7 +10,10 @@ export interface EffectExecutorOptions {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called in order, each time once the changes before the notice are on disk. It may lead to more effects. */
+  /**
+   * Called for each notice in order, once the changes before the notice are on disk. The callback may cause more
+   * effects.
+   */
   readonly onNotice: (notice: Notice) => void;
   /** Called if a write did not reach the disk. */
   readonly onFailure: (error: StoreError) => void;
@@ -18,21 +21,26 @@ export interface EffectExecutorOptions {
 
 type Outgoing = Exclude<Effect, { type: "persist" | "notify" }>;
 
-/** An item that waits until that many writes are on disk. */
+/** An item that waits until `afterWrite` writes are on disk. */
 interface Waiting<T> {
   readonly item: T;
   readonly afterWrite: number;
 }
 
-/** If more items wait for the disk, the event loop waits, too. This slows down reading from the links. */
+/**
+ * If more items than this wait for the disk, the executor blocks the event loop. This applies backpressure to the
+ * links.
+ */
 const MOST_WAITING = 10_000;
-/** The peer book only holds hints where to find peers. Without another write, its changes are written after this time. */
+/**
+ * Changes to the peer book wait up to this long for another write. The book holds only hints about where to find peers.
+ */
 const BOOK_WAITS_MS = 1_000;
 
 /**
- * Executes a node's effects in order. The peer's own records are on disk before they are sent, and before anything that is
- * sent after them. Received records need not be, because gossip brings them again after a power cut. Notices are delivered
- * once the changes before them are on disk.
+ * Executes a node's effects in order. The peer's own records are on disk before they are sent, and before anything that
+ * is sent after them. Received records are forwarded without waiting for the disk, because gossip delivers them again
+ * after a power cut. Notices are delivered once the changes before them are on disk.
  */
 export class EffectExecutor {
   readonly #options: EffectExecutorOptions;
@@ -41,7 +49,10 @@ export class EffectExecutor {
   /** Changes of the peer book that wait for the next write. */
   readonly #entryByPeer = new Map<PeerId, PeerBookEntry>();
   #cancelBook: (() => void) | undefined;
-  /** The number of writes, the last write with an own record, and the number of writes that are on disk. */
+  /**
+   * The total number of writes, the number of the last write with one of this peer's records, and the number of writes
+   * on disk.
+   */
   #writes = 0;
   #lastOwnWrite = 0;
   #writesOnDisk = 0;
@@ -54,8 +65,8 @@ export class EffectExecutor {
   }
 
   /**
-   * Returns once the changes are on disk and the messages are sent, if the store can block. Throws StoreError, and then has
-   * done nothing.
+   * Returns once the changes are on disk and the messages are sent, if the store can block. If it throws StoreError, no
+   * effect was executed.
    */
   executeSync(effects: readonly Effect[]): void {
     if (this.#options.store.commit === undefined) {
@@ -68,7 +79,7 @@ export class EffectExecutor {
     }
   }
 
-  /** Returns before the changes are on disk. Throws StoreError if the store refuses them, and then has done nothing. */
+  /** Returns before the changes are on disk. If the store refuses them, throws StoreError and executes no effect. */
   executeAsync(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.type === "persist") this.#write(changeOf(effect));
@@ -97,7 +108,7 @@ export class EffectExecutor {
     }
   }
 
-  /** Drops everything that waits. */
+  /** Discards all pending messages, notices and peer book changes. */
   clear(): void {
     this.#takeBook([]);
     this.#outgoing.length = 0;
@@ -131,7 +142,7 @@ export class EffectExecutor {
     return this.#entryByPeer.size === 0 ? change : { ...change, book: this.#takeBook(change.book ?? []) };
   }
 
-  /** Returns the waiting entries together with these, and clears them. */
+  /** Returns the pending peer book entries merged with `entries`, and clears the pending entries. */
   #takeBook(entries: readonly PeerBookEntry[]): PeerBookEntry[] {
     const taken = new Map([...this.#entryByPeer, ...entries.map((entry) => [entry.peer, entry] as const)]);
     this.#entryByPeer.clear();
@@ -154,7 +165,7 @@ export class EffectExecutor {
     if (!this.#isStopped) void this.#flush();
   }
 
-  /** Runs one flush at a time. The next one covers the writes that arrive meanwhile. */
+  /** Runs one flush at a time. The next flush covers the writes that arrive meanwhile. */
   async #flush(): Promise<void> {
     if (this.#isFlushing) return;
     this.#isFlushing = true;

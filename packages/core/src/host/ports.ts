@@ -15,7 +15,7 @@ export interface Clock {
   after(delayMs: Millis, callback: () => void): () => void;
 }
 
-/** Takes a line for each event. `event` is its name. Fields never contain a secret. */
+/** Logs one line for each event. `event` is the event's name. Fields never contain a secret. */
 export interface Log {
   info(event: string, fields?: Readonly<Record<string, unknown>>): void;
   error(event: string, fields?: Readonly<Record<string, unknown>>): void;
@@ -51,7 +51,7 @@ export interface Store<State extends StoredState = StoredState> {
    * unless only the sync to disk failed: `load` may then return the change. A store that cannot block leaves this method out.
    */
   commit?(change: Change): void;
-  /** As `commit`, but returns before the sync to disk. The change survives a power cut after `flush`. */
+  /** Like `commit`, but returns before the sync to disk. The change survives a power cut after `flush`. */
   write(change: Change): void;
   /** Resolves once all earlier writes would survive a power cut. Rejects with StoreError. */
   flush(): Promise<void>;

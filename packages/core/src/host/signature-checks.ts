@@ -11,29 +11,29 @@ import { isOwnAdmission } from "../trust/authority.ts";
 import { isConsented } from "../trust/consent.ts";
 import { sortedDecisions } from "../trust/decision.ts";
 
-/** A provider of signatures, and how to pause between checks. */
+/** The crypto provider, and how to pause between checks. */
 export interface SignatureChecksOptions {
   readonly crypto: Crypto;
   readonly elapsedMs: () => Millis;
-  /** Resolves after the host has done what waited, such as drawing the page. */
+  /** Resolves after the host has done its pending work, such as drawing the page. */
   readonly pause: () => Promise<void>;
   /**
-   * The runtime's own `verify`, which computes on another thread, such as Web Cryptography's. It must use the same equation as `crypto`.
-   * If it rejects, `crypto` verifies.
+   * A `verify` of the runtime that runs on another thread, such as Web Cryptography's. It must use the same equation as
+   * `crypto`. If its promise rejects, `crypto` verifies the signature instead.
    */
   readonly verifyAsync?: ((...signed: Signed) => Promise<boolean>) | undefined;
 }
 
 type Signed = Parameters<Crypto["verify"]>;
 
-/** Checks follow each other without a pause for this long. One check takes a few milliseconds, and a page draws every 16. */
+/** The time slice between two pauses. One check takes a few milliseconds, and a page draws every 16 ms. */
 const SLICE_MS = 2;
 const MOST_RUNNING = 8;
 const MOST_KNOWN = 16_384;
 
 /**
- * Checks signatures before a node needs them, with pauses, so that a page goes on answering its user. The node gets `crypto`, which
- * remembers the results. It checks everything again by its own rules, and only skips the computations.
+ * Verifies signatures before a node needs them, with pauses that keep a web page responsive. The node gets `crypto`,
+ * which caches the results. The node still applies all its own checks, and skips only the computations.
  */
 export class SignatureChecks {
   readonly crypto: Crypto;
@@ -51,7 +51,10 @@ export class SignatureChecks {
     };
   }
 
-  /** Checks the records of a link's message. `isHeld`: the node has this very record, so it will not check it. */
+  /**
+   * Verifies the records in a link's message. `isHeld` returns true for a record that the node already holds and will
+   * not check.
+   */
   async prepareMessage(text: string, isHeld: (record: SignedRecord) => boolean): Promise<void> {
     // The node checks the signatures of a handshake itself, so each message needs a slice of its own.
     await this.#rest();
@@ -64,7 +67,7 @@ export class SignatureChecks {
     let faults = 0;
     for (const record of records) {
       if (!verified.has(record)) {
-        // The node ends a link with more faults.
+        // Stop early: the node closes a link that has more faults than this.
         if (!checkRecordProof(this.crypto, record).ok && ++faults > LIMITS.refusalsPerMinute) return;
         await this.#rest();
       }
@@ -76,7 +79,7 @@ export class SignatureChecks {
     await this.prepareConsents(records);
   }
 
-  /** Checks the consents in decisions. A node needs those of all decisions in its store when it starts. */
+  /** Verifies the consents in decisions. At startup, a node checks the consents of all decisions in its store. */
   async prepareConsents(records: readonly SignedRecord[]): Promise<void> {
     const { credentialsByOwner, rotationsByClient, admissions } = sortedDecisions(records);
     const agreed = admissions.filter(isOwnAdmission);
@@ -88,7 +91,10 @@ export class SignatureChecks {
     }
   }
 
-  /** Lets the runtime compute the signatures that checks will ask for, as far as it can. Returns the items with a valid signature. */
+  /**
+   * Verifies the signatures that `check` needs with `verifyAsync`, if possible. Returns the items with a valid
+   * signature.
+   */
   async #verifyAsync<T>(items: readonly T[], check: (crypto: Crypto, item: T) => unknown): Promise<ReadonlySet<T>> {
     const { verifyAsync } = this.#options;
     const verified = new Set<T>();
@@ -101,7 +107,7 @@ export class SignatureChecks {
     for (const item of items) {
       const verify = (...signed: Signed) => running.push(remember(item, signed).catch(() => undefined)) > 0;
       check({ ...this.crypto, verify }, item);
-      // A browser handles all results that wait before it turns to the page again.
+      // Limit the batch, because a browser handles all pending results before it returns to the page.
       if (running.length >= MOST_RUNNING) await Promise.all(running.splice(0));
       await this.#rest();
     }
@@ -109,7 +115,7 @@ export class SignatureChecks {
     return verified;
   }
 
-  /** Pauses if the present slice is over. */
+  /** Pauses if the current time slice has ended. */
   async #rest(): Promise<void> {
     const { elapsedMs, pause } = this.#options;
     if (elapsedMs() - this.#sliceBegan < SLICE_MS) return;

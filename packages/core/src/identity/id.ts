@@ -8,7 +8,7 @@ export type PeerId = `peer_${string}`;
 export type ClusterId = `clu_${string}`;
 /** Identifies a service of its owner. */
 export type ServiceId = `svc_${string}`;
-/** Identifies a license over its renewals. */
+/** Identifies a license across its renewals. */
 export type LicenseId = `lic_${string}`;
 /** Identifies a customer. Only peers of one customer form a cluster. */
 export type CustomerId = `cust_${string}`;

@@ -60,7 +60,8 @@ export function operatorKeyFrom(
   }
   const { clientId } = client;
   const isFirst = doesIdCommitToKey(crypto, clientId, publicKey);
-  // A later key has the time part of its client's id, so that the client id and the secret determine it.
+  // A later key's id reuses the timestamp of its client's id, so that the client id and the secret determine the key's
+  // id.
   const keyId = isFirst ? clientId : idFromKey("rot", crypto, publicKey, mintedAt(clientId));
   return { keyId, clientId, publicKey, secretKey };
 }

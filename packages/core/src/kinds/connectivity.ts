@@ -4,8 +4,8 @@ import { idOf, instant } from "../identity/fields.ts";
 import { kindOf } from "./define.ts";
 
 /**
- * A peer's report on which neighbours it reaches. Ephemeral: neither stored nor hashed, only the newest of an owner counts,
- * and only while its owner is a member.
+ * A peer's report of which neighbours it can reach. The record is ephemeral: it is neither stored nor hashed. Only an
+ * owner's newest report counts, and only while the owner is a member.
  */
 export const connectivityShape = object({
   peers: listOf(

@@ -14,7 +14,7 @@ export function kindTable(embedded: readonly KindDefinition[] = []): KindTable {
   return new Map([...kindTableWith(serviceKind, embedded), [policyKind.name, policyKind]]);
 }
 
-/** As `kindTable`, with this definition of services, and without policy records. */
+/** Like `kindTable`, with this definition of services, and without policy records. */
 export function kindTableWith(service: KindDefinition, embedded: readonly KindDefinition[] = []): KindTable {
   for (const kind of embedded) {
     if (

@@ -2,7 +2,7 @@ import * as LIMITS from "../base/limits.ts";
 import { isId } from "../identity/id.ts";
 import type { KindDefinition } from "../registry/kind.ts";
 
-/** What all peers must agree on about service records in order to converge. It accepts any body. */
+/** The rules for service records on which all peers must agree in order to converge. Accepts any body. */
 export const opaqueServiceKind: KindDefinition = {
   name: "service",
   group: "services",

@@ -14,7 +14,7 @@ const peerShape = object({
   is_relay: optional(boolean),
   /** Whether the peer's site pays for each byte. Both ends of its links then send less while they are idle. */
   is_metered: optional(boolean),
-  /** The cluster that the peer belongs to. Peers before version 0.2 do not say it. */
+  /** The cluster that the peer belongs to. Peers before version 0.2 omit this field. */
   cluster_id: optional(idOf("clu")),
   /** WireGuard public key (32 bytes, base64url) and UDP port. Absent without a data plane. */
   tunnel: optional(object({ public_key: key32, port })),
@@ -26,7 +26,7 @@ const peerShape = object({
 /** The body of a peer's own record. */
 export type PeerBody = Shaped<typeof peerShape>;
 
-/** True for a body that a peer record may have. Unknown fields are no fault. */
+/** True for a body that a peer record may have. Unknown fields are allowed. */
 export function isPeerBody(body: unknown): body is PeerBody {
   return hasShape(peerShape, body);
 }

@@ -7,8 +7,8 @@ export function policySubjectOf(id: string): string {
 }
 
 /**
- * An operator's word on one network, rule, service or setting. The body has the subject's `value`, or says that it is `deleted`.
- * Every body is understood, so a value from a later version still replaces the one before it.
+ * An operator's decision about one network, rule, service or setting. The body has the subject's `value`, or marks the
+ * subject as `deleted`. Any body is accepted, so a value from a later release still replaces the previous value.
  */
 export const policyKind = /* @__PURE__ */ (() =>
   decisionKind({

@@ -6,7 +6,7 @@ import { decisionKind } from "./define.ts";
 export const revocationShape = object({
   reason: text(0, 1024),
   revoked_at: instant,
-  /** For a client: its decisions up to this instant still count. Absent: up to `revoked_at`. */
+  /** For a client: its decisions up to this instant still count. Defaults to `revoked_at`. */
   decisions_until: optional(instant),
 });
 

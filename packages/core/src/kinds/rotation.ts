@@ -6,12 +6,12 @@ import { decisionKind } from "./define.ts";
 export const rotationShape = object({
   client_id: idOf("cli"),
   public_key: key32,
-  /** The client's keys that the new one replaces. */
+  /** The client's keys that the new key replaces. */
   replaces: listOf(
     matching<OperatorKeyId>((value) => isOperatorKeyId(value), "neither a cli_ nor a rot_ id"),
     64,
   ),
-  /** Until then the replaced keys open the API and their decisions count. */
+  /** Until this instant, the replaced keys still authenticate to the API and their decisions count. */
   replaced_until: instant,
   rotated_at: instant,
   consent: signature,

@@ -69,10 +69,10 @@ const serviceShape = /* @__PURE__ */ createServiceShape();
 /** The body of a service record: where traffic leaves, how it is carried, and which flows it takes. */
 export type ServiceBody = Shaped<typeof serviceShape>;
 
-/** True for a body that a service record may have. Unknown fields are no fault. */
+/** True for a body that a service record may have. Unknown fields are allowed. */
 export function isServiceBody(body: unknown): body is ServiceBody {
   return hasShape(serviceShape, body);
 }
 
-/** Owner = the source peer, whose host captures the traffic. */
+/** The owner of a service record is the source peer, whose host captures the traffic. */
 export const serviceKind = /* @__PURE__ */ (() => kindOf({ ...opaqueServiceKind, shape: serviceShape }))();

@@ -12,12 +12,14 @@ const STATES: readonly LicenseState[] = ["valid", "warning", "grace", "read_only
 
 /** How long a peer must run before its state advances one step. */
 const STEP_AFTER_MS = HOUR_MS;
-/** How often to check. More than this never counts as running time, because a clock can jump. */
+/**
+ * How often to check the license. A longer interval counts only as this much running time, because a clock can jump.
+ */
 export const LICENSE_TICK_MS = 10 * MINUTE_MS;
-/** A clock that is further from its neighbours' median does not change the state. */
+/** The state does not change while this peer's clock differs from its neighbours' median by more than this. */
 const CLOCK_TRUST_MS = 10 * MINUTE_MS;
 
-/** The state that the license's dates name at an instant. */
+/** Returns the state that follows from the license's dates at an instant. */
 export function licenseStateAt(license: License, now: Millis): LicenseState {
   const expiresAt = msFromRfc3339(license.expires_at) ?? 0;
   if (now < expiresAt - WARNING_MS) return "valid";
@@ -33,7 +35,7 @@ export function licenseStateAt(license: License, now: Millis): LicenseState {
  */
 export interface LicenseProgress {
   readonly state: LicenseState;
-  /** Running time since the dates named a later state, in milliseconds; 0 while they do not. */
+  /** Running time in milliseconds since the dates began to call for a later state. 0 if they do not. */
   readonly behindMs: number;
 }
 
@@ -58,7 +60,10 @@ export function advanceLicense(
     : { state: progress.state, behindMs };
 }
 
-/** The progress under another license. The state goes back if the new dates allow more, and never forward. */
+/**
+ * Returns the progress after the license was replaced. The state goes back if the new dates allow more, and never
+ * advances.
+ */
 export function renewedLicense(progress: LicenseProgress, byDates: LicenseState): LicenseProgress {
   return STATES.indexOf(byDates) < STATES.indexOf(progress.state) ? { state: byDates, behindMs: 0 } : progress;
 }

@@ -22,7 +22,7 @@ export interface LicenseRoot {
 export interface License {
   readonly customer_id: CustomerId;
   readonly license_id: LicenseId;
-  /** Ids of the licenses that this one replaces; at most 64. */
+  /** Ids of the licenses that this license replaces; at most 64. */
   readonly replaces: readonly LicenseId[];
   /** RFC 3339, UTC. */
   readonly issued_at: string;
@@ -32,7 +32,7 @@ export interface License {
   readonly features: readonly string[];
   /**
    * Peers (`peer_`) and clients (`cli_`) that this license ends, whatever operators decided. A client's decisions up to
-   * `decisions_until` still count, and none if that is absent. At most 256.
+   * `decisions_until` still count, and none count if that field is absent. At most 256.
    */
   readonly ends?:
     | readonly { readonly id: PeerId | ClientId; readonly decisions_until?: string | undefined }[]

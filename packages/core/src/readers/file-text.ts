@@ -1,8 +1,8 @@
-/** The text of files that people save with any editor. */
+/** Decodes text files that people save with any editor. */
 
 import { accepted, type Reading, refused } from "./reader.ts";
 
-// It is in every JavaScript runtime; declared here because core compiles without ambient types.
+// Every JavaScript runtime has this class. It is declared here because core compiles without ambient types.
 declare const TextDecoder: new (label: string) => { decode(bytes: Uint8Array): string };
 
 /**
@@ -17,8 +17,9 @@ export function textFromFile(bytes: Uint8Array): Reading<string> {
 }
 
 /**
- * Makes the spaces that web pages and word processors put into YAML ordinary ones. A no-break space between two words stays,
- * because it may belong to a name. Invisible characters at the start and the end of a line go.
+ * Replaces the special spaces that web pages and word processors put into YAML with ordinary spaces. Keeps a no-break
+ * space between two words, because it may belong to a name. Removes invisible characters at the start and the end of a
+ * line.
  */
 export function withPlainSpaces(text: string): string {
   return text.replace(/[\p{Zs}\u200b\u2060\ufeff]+/gu, (spaces: string, at: number) => {

@@ -11,9 +11,12 @@ import { readTime } from "./words.ts";
 export type MomentUse = "since" | "until" | "expiry" | "instant";
 
 export interface MomentContext {
-  /** The present. If it is absent, as in a file that is read many times, relative moments are refused. */
+  /** The current time. If it is absent, as in a file that is read many times, relative moments are refused. */
   readonly now?: Millis | undefined;
-  /** The time zone's minutes east of UTC at an instant. If it is absent, days are in UTC and a time needs an offset. */
+  /**
+   * Returns the time zone's offset in minutes east of UTC at an instant. If absent, days are in UTC and a time needs an
+   * offset.
+   */
   readonly offsetMinutesAt?: ((at: Millis) => number) | undefined;
 }
 
@@ -145,7 +148,10 @@ function startOfDay(day: Millis, context: MomentContext): Millis {
   return instantsShowing(day, context)[0] ?? day - (context.offsetMinutesAt?.(day - DAY_MS) ?? 0) * MINUTE_MS;
 }
 
-/** The instants at which local clocks show this time, in order. Around a change of the offset there are none, or two. */
+/**
+ * Returns the instants at which local clocks show this time, in order. Around a change of the UTC offset there may be
+ * none, or two.
+ */
 function instantsShowing(clockTime: Millis, { offsetMinutesAt = () => 0 }: MomentContext): Millis[] {
   const offsets = new Set([offsetMinutesAt(clockTime - DAY_MS), offsetMinutesAt(clockTime + DAY_MS)]);
   return [...offsets].flatMap((offset) => {

@@ -1,4 +1,4 @@
-/** Addresses, networks and hosts. The canonical forms are those of `encoding/cidr.ts`. */
+/** Reads addresses, networks and hosts. `encoding/cidr.ts` defines the canonical forms. */
 
 import {
   formatAddress,
@@ -49,7 +49,7 @@ export function readHost(given: unknown): Reading<string> {
 
 function hostFrom(given: unknown, problem: string): Reading<string> {
   const text = plainText(given).toLowerCase();
-  // Resolvers take `127.1`, `0x7f.0.0.1` and `2130706433` for addresses, so these are no names.
+  // Resolvers treat `127.1`, `0x7f.0.0.1` and `2130706433` as addresses, so do not accept them as names.
   if (!/:|(^|\.)(\d+|0x[0-9a-f]*)\.?$/.test(text))
     return text.length <= 254 && /^([a-z0-9-]+\.)*[a-z0-9-]+\.?$/.test(text) ? accepted(text) : refused(problem);
   const address = addressFrom(text, problem);
@@ -106,7 +106,7 @@ function addressFrom(text: string, problem: string): Reading<IpAddress> {
   return refused(`is the IPv4 address ${ipv4} inside an IPv6 address: write it as IPv4`);
 }
 
-/** The length that a number or a netmask gives. */
+/** Returns the prefix length that a number or a netmask stands for. */
 function prefixFrom(text: string, family: 4 | 6): number | undefined {
   const bits = bitsOf(family);
   if (/^\d{1,3}$/.test(text)) return Number(text) <= bits ? Number(text) : undefined;

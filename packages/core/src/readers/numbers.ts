@@ -1,4 +1,4 @@
-/** Whole numbers and rates. */
+/** Reads whole numbers and rates. */
 
 import { accepted, ambiguous, plainText, type Reader, type Reading, refused } from "./reader.ts";
 
@@ -24,7 +24,8 @@ export function readRate(given: unknown): Reading<number> {
   const exponent = 3 * ["", "k", "m", "g", "t"].indexOf(prefix.toLowerCase()) - 6;
   const bits = wholeNumber(digits, exponent, bounds);
   if (/^byte/i.test(unit)) return wholeNumber(digits, exponent, bounds, 8);
-  // B is the symbol of the byte, but people also write it for the bit. In MBPS all letters are capitals, so it says nothing.
+  // B is the symbol for bytes, but people also write it for bits, so it is ambiguous. In an all-capital MBPS the B
+  // implies nothing, and is read as bits.
   if (unit !== "B" || per === "PS" || !bits.ok || bits.value === 0) return bits;
   return ambiguous(`${bits.value} Mbit/s`, `${bits.value * 8} Mbit/s`);
 }
@@ -47,7 +48,7 @@ function wholeNumber(text: string, exponent: number, { least, most, problem }: B
   return Number.isInteger(value) && value >= least && value <= most ? accepted(value || 0) : refused(problem);
 }
 
-/** The number as JavaScript writes it, or `NaN`. */
+/** Rewrites the number as a JavaScript literal, or returns the text `NaN`. */
 function literalOf(text: string): string {
   if (/^0(x[0-9a-f]+|o[0-7]+)$/i.test(text)) return text;
   const [, grouped, separator = "", decimals = ""] = GROUPED.exec(text) ?? [];

@@ -1,4 +1,7 @@
-/** What all readers share: their result, and the removal of what copying and pasting adds to a value. */
+/**
+ * The parts that all readers share: the result type, and the cleanup of characters that copying and pasting adds to a
+ * value.
+ */
 
 /** The canonical value, or the problem. A problem completes a sentence about the value: "is not a whole number". */
 export type Reading<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: string };
@@ -6,7 +9,7 @@ export type Reading<T> = { readonly ok: true; readonly value: T } | { readonly o
 /** Reads a text, or a number or boolean of JSON. It refuses every other value and never throws. */
 export type Reader<T> = (given: unknown) => Reading<T>;
 
-/** No value is longer. The limit keeps the time of each reader short. */
+/** The maximum length of a value. It bounds the time that a reader takes. */
 const VALUE_CHARS = 512;
 
 export function accepted<T>(value: T): Reading<T> {
@@ -22,8 +25,9 @@ export function ambiguous(one: string, other: string): Reading<never> {
 }
 
 /**
- * The value as text, without invisible characters, outer spaces and outer quotes. Full-width characters, dashes and all
- * kinds of space become those of ASCII. Returns an empty text unless it is a single value.
+ * Returns the value as text, without invisible characters, surrounding spaces or surrounding quotes. Converts
+ * full-width characters, dashes and all kinds of space to ASCII. Returns an empty text unless it is given a single
+ * value.
  */
 export function plainText(given: unknown): string {
   const text = ["string", "number", "boolean"].includes(typeof given) ? String(given) : "";
@@ -37,7 +41,7 @@ export function plainText(given: unknown): string {
     .replace(/^["'\u2018\u201c\u201e] ?(.*?) ?["'\u2019\u201c\u201d]$/, "$1");
 }
 
-/** The form in which two spellings of a keyword or a field's name are equal: lower case, with `_` for `-`. */
+/** Normalizes a keyword or a field's name for comparison: lower case, with `_` for `-`. */
 export function foldedWord(given: unknown): string {
   return plainText(given).toLowerCase().replaceAll("-", "_");
 }

@@ -1,4 +1,4 @@
-/** Keywords, switches, lists, fingerprints and times. */
+/** Reads keywords, booleans, lists, fingerprints and times. */
 
 import { msFromRfc3339, rfc3339FromMs } from "../base/time.ts";
 import { accepted, foldedWord, plainText, type Reader, type Reading, refused } from "./reader.ts";
@@ -26,7 +26,9 @@ export function readBoolean(given: unknown): Reading<boolean> {
   return ["false", "no", "n", "off", "0"].includes(word) ? accepted(false) : refused("is not true or false");
 }
 
-/** Reads values between commas, semicolons or line ends. A space separates nothing, because a netmask may follow it. */
+/**
+ * Reads values between commas, semicolons or line ends. A space is not a separator, because a netmask may follow it.
+ */
 export function listReader<T>(readItem: Reader<T>): (text: string) => Reading<T[]> {
   return (text) => {
     const items = text.split(/[,;\r\n]/).filter((item) => item.trim() !== "");

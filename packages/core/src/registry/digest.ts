@@ -13,7 +13,7 @@ interface Member {
 
 /**
  * SHA-256 over 256 bucket hashes. A record's bucket is the first byte of SHA-256 of its registry key. A bucket hashes
- * `lp(key) lp(version) content-hash` of its records, in the order of their keys. A change costs one bucket.
+ * `lp(key) lp(version) content-hash` of its records, in the order of their keys. A change rehashes only one bucket.
  */
 export class Digest {
   readonly #crypto: Pick<Crypto, "sha256">;
@@ -64,7 +64,10 @@ export class Digest {
   }
 }
 
-/** What a bucket hashes. Keys and versions are ASCII, of fewer than 256 characters. So their order is that of their bytes. */
+/**
+ * Returns the bytes that a bucket hashes. Keys and versions are ASCII and shorter than 256 characters, so their string
+ * order equals their byte order.
+ */
 function bytesOf(members: [RecordKey, Member][]): Uint8Array {
   let length = 0;
   for (const [key, { version, contentHash }] of members) length += 8 + key.length + version.length + contentHash.length;

@@ -3,7 +3,7 @@ import type { JsonObject } from "../encoding/json.ts";
 import type { OwnerId } from "../identity/id.ts";
 import type { LiveRecord } from "./record.ts";
 
-/** Which of the three registry hashes a kind counts into. */
+/** Which of the three registry hashes a kind contributes to. */
 export type DigestGroup = "peers" | "services" | "others";
 /** `others` comes first, because it contains the decisions, on which the rest depends. */
 export const DIGEST_GROUPS: readonly DigestGroup[] = ["others", "peers", "services"];
@@ -11,7 +11,9 @@ export const DIGEST_GROUPS: readonly DigestGroup[] = ["others", "peers", "servic
 /** The definition of a kind. */
 export interface KindDefinition {
   readonly name: string;
-  /** Absent: peers own records of this kind. `operator`: operators do, and each record is a decision. */
+  /**
+   * If absent, peers own the records of this kind. If `operator`, operators own them, and each record is a decision.
+   */
   readonly writer?: "operator";
   readonly group: DigestGroup;
   /**
@@ -22,20 +24,24 @@ export interface KindDefinition {
   readonly retention: "window" | "durable" | "durable_tombstone" | "ephemeral";
   readonly isDeletable: boolean;
   readonly limitPerOwner: number;
-  /** The most signed bytes of a record: at most 512 KiB, and 8 KiB without it. Peers that do not know the kind keep 8 KiB. */
+  /**
+   * The maximum size of a record's signed bytes: at most 512 KiB, and 8 KiB by default. Peers that do not know the kind
+   * keep records of up to 8 KiB.
+   */
   readonly recordBytes?: number;
   /** The reason why an owner may not write a record of this kind under the id, or `undefined`. */
   checkId(id: string, owner: OwnerId): string | undefined;
   /** The reason why the body does not have the kind's shape, or `undefined`. */
   checkBody(body: JsonObject, owner: OwnerId): string | undefined;
   /**
-   * Decides between two live records of one owner and id before their versions do: positive keeps `a`, negative `b`. It has to be the same
-   * total order on all peers, for any bodies. With it, a restored disk cannot replace what it has forgotten by something lower.
+   * Orders two live records with the same owner and id, and takes precedence over their versions: positive keeps `a`,
+   * negative keeps `b`. It must be the same total order on all peers, for any bodies. With this order, a peer with a
+   * restored disk cannot overwrite a record that it has forgotten with a record that ranks lower.
    */
   compare?(a: LiveRecord, b: LiveRecord): number;
 }
 
-/** What a peer applies to records of kinds that it does not know. */
+/** The rules that a peer applies to records of kinds that it does not know. */
 export type UnknownKinds = Required<Pick<KindDefinition, "limitPerOwner" | "recordBytes">> &
   Pick<KindDefinition, "compare">;
 

@@ -13,9 +13,10 @@ export interface Hashed {
 }
 
 /**
- * Returns the record that every peer keeps of two with the same kind, owner and id, in whichever order they arrive. A tombstone
- * beats every live record. Then the kind's own order decides, then the version, then the hash of the content. Returns `held` if
- * both are equal. Checks no signature: see `verifyRecord`. Throws a TypeError if the records have different keys.
+ * Merges two records with the same kind, owner and id. Every peer keeps the same record, in whichever order they
+ * arrive. A tombstone beats every live record. Then the kind's own order decides, then the version, then the hash of
+ * the content. Returns `held` if both are equal. Checks no signature: see `verifyRecord`. Throws a TypeError if the
+ * records have different keys.
  *
  * @example
  * ```ts
@@ -39,8 +40,8 @@ export function mergeRecords(
 
 /**
  * Decides which of two records of one key is kept: 1 if `a` beats `b`, -1 if `b` beats `a`, 0 for equal contents. A
- * tombstone beats every live record. Otherwise the higher version wins, and the lower one for an operator's decisions.
- * With equal versions the larger content hash wins.
+ * tombstone beats every live record. Otherwise the higher version wins, except that the lower version wins for an
+ * operator's decisions. With equal versions the larger content hash wins.
  */
 export function compareRecords(a: Hashed, b: Hashed): number {
   return compareWithoutHash({}, a.record, b.record) || compareBytes(a.hash, b.hash);
@@ -52,7 +53,10 @@ export function compareWithoutHash(kind: Pick<KindDefinition, "compare">, a: Sig
   return compareByKind(kind, a, b) || compareVersions(a, b);
 }
 
-/** As `compareRecords`, for the kind's own order of live records, which decides first. 0 if it has none. */
+/**
+ * Like `compareRecords`, for the kind's own order of live records, which takes precedence. Returns 0 if the kind has no
+ * order.
+ */
 export function compareByKind({ compare }: Pick<KindDefinition, "compare">, a: SignedRecord, b: SignedRecord): number {
   return isTombstone(a) || isTombstone(b) ? 0 : (compare?.(a, b) ?? 0);
 }
@@ -63,7 +67,10 @@ export function isRestriction(record: SignedRecord): boolean {
   return record.kind === "policy" && record.body.deleted === true;
 }
 
-/** True if an owner signed two contents under one version: a clone, a restored disk, or a lie. */
+/**
+ * True if an owner signed two different records with the same version. The cause is a clone, a restored disk, or a
+ * dishonest owner.
+ */
 export function isEquivocation(a: Hashed, b: Hashed): boolean {
   return a.record.version === b.record.version && compareBytes(a.hash, b.hash) !== 0;
 }

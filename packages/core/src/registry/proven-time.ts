@@ -5,13 +5,16 @@ import type { Millis } from "../base/time.ts";
 export interface ProvenTime {
   /** Advances with the running time. */
   readonly at: Millis;
-  /** A clock that differs from `at`: what it shows, and for how long it has kept pace with the running time or has run ahead of it. */
+  /**
+   * A clock that differs from `at`: its time, and for how long it has kept pace with the running time or has run ahead
+   * of it.
+   */
   readonly candidate?: { readonly at: Millis; readonly ranMs: number };
 }
 
 /**
- * The proven time after `elapsedMs` of running. It takes the value of a differing clock after `patienceMs` of running, without the
- * leaps that the clock has made meanwhile. A clock that falls back begins again.
+ * Returns the proven time after `elapsedMs` of running. Adopts the value of a differing clock after `patienceMs` of
+ * running, without the jumps that the clock has made in the meantime. If the clock goes back, the wait starts again.
  */
 export function follow(time: ProvenTime, clock: Millis, elapsedMs: number, patienceMs: number): ProvenTime {
   const at = time.at + elapsedMs;

@@ -15,7 +15,7 @@ interface RecordHead {
   readonly owner: OwnerId;
   /** The owner's public key, base64url; the owner's id commits to it. */
   readonly key: string;
-  /** Higher wins. Unix milliseconds times 1024, at least one above the version before. */
+  /** The higher version wins. Unix milliseconds times 1024, and at least one more than the previous version. */
   readonly version: number;
   readonly customer_id: CustomerId;
   readonly signature: string;
@@ -28,7 +28,7 @@ export interface LiveRecord extends RecordHead {
 export interface Tombstone extends RecordHead {
   readonly deleted: true;
 }
-/** A signed record. Only its owner may write it, and it proves its owner by itself. */
+/** A signed record. Only its owner may write it, and the record alone proves who that owner is. */
 export type SignedRecord = LiveRecord | Tombstone;
 
 /** (kind, owner, id) as one text. No part can contain the separator. */
@@ -46,7 +46,7 @@ export function isTombstone(record: SignedRecord): record is Tombstone {
   return (record as { readonly deleted?: boolean }).deleted === true;
 }
 
-/** The instant that a version names. */
+/** Returns the timestamp in a version. */
 export function versionAt(version: number): Millis {
   return Math.floor(version / VERSION_PER_MS);
 }
@@ -104,7 +104,7 @@ const ID = /^[A-Za-z0-9._:-]{1,128}$/;
 const KEY = /^[A-Za-z0-9_-]{43}$/;
 const SIGNATURE = /^[A-Za-z0-9_-]{86}$/;
 
-/** The value as a record, if it has the shape of one. Does not check the signature. */
+/** Returns the value as a record, if it has a record's shape. Does not check the signature. */
 export function checkRecordShape(value: unknown): Result<SignedRecord> {
   if (!isJsonObject(value)) return err("record_malformed", "not an object");
   const { kind, id, owner, key, version, customer_id, signature } = value;
@@ -123,7 +123,7 @@ export function checkRecordShape(value: unknown): Result<SignedRecord> {
   return ok(value as unknown as SignedRecord);
 }
 
-/** The signed bytes of a record, if it has canonical JSON and at most `limit` of them. */
+/** Returns a record's signed bytes, if the record has canonical JSON of at most `limit` bytes. */
 export function checkSignedBytes(record: SignedRecord, limit: number = LIMITS.recordBytes): Result<Uint8Array> {
   let bytes: Uint8Array;
   try {

@@ -8,12 +8,12 @@ import type { DigestGroup, KindTable } from "./kind.ts";
 import type { Hashed } from "./merge.ts";
 import { isTombstone, type LiveRecord, type RecordKey, recordKey, type SignedRecord } from "./record.ts";
 
-/** A record in the registry, with what follows from it. */
+/** A record in the registry, with the data that is derived from it. */
 export interface RegistryEntry extends Hashed {
   readonly key: RecordKey;
   readonly group: DigestGroup;
   readonly bucket: number;
-  /** The record as it travels. */
+  /** The record in its serialized form. */
   readonly text: string;
   /**
    * False for a live record whose body does not have the shape of its kind. It may come from a newer version, so it is
@@ -33,11 +33,11 @@ export class Registry {
   readonly #kinds: KindTable;
   readonly #onDrop: (entry: RegistryEntry) => void;
   readonly #entryByKey = new Map<RecordKey, RegistryEntry>();
-  /** Expired records that are still on disk. They count nowhere. */
+  /** Expired records that are still on disk. Lookups, digests and quotas ignore them. */
   readonly #expiredByKey = new Map<RecordKey, RegistryEntry>();
   readonly #keysByOwner = new Map<OwnerId, Set<RecordKey>>();
   readonly #entriesByKind = new Map<string, Map<RecordKey, RegistryEntry>>();
-  /** The results of `live`, each until its kind changes. */
+  /** Caches the result of `live` for each kind, until a record of that kind changes. */
   readonly #liveByKind = new Map<string, readonly LiveRecord[]>();
   readonly #countByQuota = new Map<string, number>();
   readonly #digests: Readonly<Record<DigestGroup, Digest>>;
@@ -78,7 +78,7 @@ export class Registry {
     return this.#entryByKey.get(recordKey({ kind, owner, id }))?.record;
   }
 
-  /** Holds a frozen copy of a record in place of the one under its key. `hash`: its content hash. */
+  /** Stores a frozen copy of a record, replacing any record under the same key. `hash` is its content hash. */
   put(given: SignedRecord, hash: Uint8Array, isLocal = false): RegistryEntry {
     const record = frozenCopy(given);
     const key = recordKey(record);
@@ -111,7 +111,7 @@ export class Registry {
     if (entry !== undefined) this.#onDrop(entry);
   }
 
-  /** Moves a record to the expired ones. */
+  /** Moves a record to the set of expired records. */
   expire(key: RecordKey): void {
     const entry = this.#remove(key);
     if (entry !== undefined) this.#expiredByKey.set(key, entry);
@@ -163,7 +163,10 @@ export class Registry {
     return this.#countByQuota.get(`${owner}|${this.quotaOf(kind)}|${isDead}`) ?? 0;
   }
 
-  /** The quota that a kind counts into. Unknown kinds share one, because a peer can invent any number of names. */
+  /**
+   * Returns the name of the quota for a kind. Unknown kinds share a quota, because a peer can invent any number of
+   * names.
+   */
   quotaOf(kind: string): string {
     if (this.#kinds.has(kind)) return kind;
     return kind.endsWith("!") ? "unknown!" : "unknown";

@@ -3,16 +3,16 @@ import { DAY_MS, type Millis } from "../base/time.ts";
 import type { KindDefinition } from "./kind.ts";
 import { isTombstone, type SignedRecord, versionAt } from "./record.ts";
 
-/** True if a record stays after the retention window and after its owner's end. */
+/** True if a record is kept beyond the retention window, and after its owner's membership ends. */
 export function isDurable(kind: KindDefinition | undefined, record: SignedRecord): boolean {
-  // A kind that is unknown here says by its name whether it lasts.
+  // The name of an unknown kind says whether it is durable.
   if (kind === undefined) return record.kind.endsWith("!");
   return kind.retention === "durable" || (kind.retention === "durable_tombstone" && isTombstone(record));
 }
 
 /**
- * True if the record is older than 30 days. Such records are neither accepted nor kept, except durable ones and the
- * owner's own.
+ * True if the record is older than 30 days. Such records are neither accepted nor kept, except durable records and a
+ * peer's own records.
  */
 export function isExpired({ version }: Pick<SignedRecord, "version">, now: Millis): boolean {
   return versionAt(version) < now - LIMITS.retentionMs;
@@ -27,8 +27,8 @@ export function isAhead(
 }
 
 /**
- * When an owner signs its live record again: at 8 to 14 days of age. `spread` (0 to 1, from a hash of the id) picks the
- * day, so that the records of one owner do not come all at once.
+ * Returns when an owner renews a live record: at an age of 8 to 14 days. `spread` (0 to 1, from a hash of the id) picks
+ * the day, so that an owner's records are not all due at once.
  */
 export function renewAt(record: SignedRecord, spread: number): Millis {
   const days = LIMITS.renewFromDays + spread * (LIMITS.renewUntilDays - LIMITS.renewFromDays);

@@ -13,7 +13,7 @@ import {
 } from "./clients.ts";
 import type { OwnAdmission, Revocation } from "./decision.ts";
 
-/** How a peer stands in the cluster. */
+/** A peer's membership status. */
 export type Standing = "member" | "left" | "revoked";
 
 /** The signed records from which a peer computes its members and operators. Their order does not matter. */
@@ -23,8 +23,8 @@ export interface AuthorityInput extends ClientsInput {
 }
 
 /**
- * The members of a cluster, and the operators that decide over them. The license stands above operators, and operators
- * above peers. A peer has no say over others.
+ * The members of a cluster, and the operators that manage them. The license overrides operators, and operators override
+ * peers. A peer has no authority over other peers.
  */
 export class Authority {
   readonly clients: Clients;
@@ -72,7 +72,7 @@ export class Authority {
     return ending === "left" ? undefined : ending;
   }
 
-  /** Every peer that was ever admitted, also those that have ended. */
+  /** Every peer that was ever admitted, including peers that have left or were revoked. */
   admitted(): ReadonlySet<PeerId> {
     return this.#admitted;
   }
@@ -84,8 +84,9 @@ export class Authority {
   }
 
   /**
-   * Whether a peer holds a record, given its owner's standing. `undefined` if the owner is unknown. Of an operator's
-   * key it holds the decisions made before the key's end. Of a former member it holds the durable records.
+   * Whether a peer should hold a record, given its owner's standing. Returns `undefined` if the owner is unknown. A
+   * peer holds the decisions that an operator's key made before the key ended, and the durable records of former
+   * members.
    */
   isHeld({ kind, id, owner, version }: SignedRecord, isDurable: boolean): boolean | undefined {
     // This record grants nothing. Without it no peer could tell which decisions are the founder's.
@@ -103,7 +104,7 @@ export class Authority {
     return this.clients.key(owner)?.decidesUntil === Number.POSITIVE_INFINITY;
   }
 
-  /** The client that a peer belongs to, if it agreed to belong to one. It still does after its end. */
+  /** Returns the client that a peer has agreed to belong to, if any, even after the peer's membership has ended. */
   ownerOf(peer: PeerId): ClientId | undefined {
     return this.#ownAdmissionByPeer.get(peer)?.body.client_id;
   }
@@ -129,7 +130,10 @@ export class Authority {
     this.#members = undefined;
   }
 
-  /** The client that revoked a peer, if it may revoke every peer, or this one is its own. */
+  /**
+   * Returns the client that signed a revocation, if that client may revoke any peer, or owns this peer and may revoke
+   * its own peers.
+   */
   #revokerOf(revocation: Revocation<PeerId>): Client | undefined {
     const owner = this.clients.deciderOf(revocation, "peers.own");
     if (owner !== undefined && owner.clientId === this.ownerOf(revocation.id)) return owner;

@@ -9,7 +9,7 @@ import { includesScope, parseScopes, type Scope } from "./scope.ts";
 export interface Client {
   readonly clientId: ClientId;
   readonly scopes: readonly Scope[];
-  /** The client that created this one. For the founder it is the license's operator, if there is one. */
+  /** The client that created this client. For the founder it is the license's operator, if there is one. */
   readonly madeBy: ClientId | undefined;
   readonly createdAt: Millis;
   readonly ended: Ending | undefined;
@@ -23,7 +23,7 @@ export interface ClientKey {
   readonly clientId: ClientId;
   /** Ed25519, base64url. */
   readonly publicKey: string;
-  /** When the key stops opening the API, because another one replaced it or its client ended. */
+  /** When the key stops authenticating to the API, because another key replaced it or its client was revoked. */
   readonly opensUntil: Millis;
   /** Decisions of a higher version do not count. */
   readonly decidesUntil: number;
@@ -40,7 +40,7 @@ export interface ClientsInput {
   readonly cluster: ClusterId;
   readonly license: Pick<License, "ends" | "operator">;
   readonly decisions: Decisions;
-  /** Replaced keys that no longer open the API, whatever the clock shows. */
+  /** Replaced keys that no longer authenticate to the API, whatever the clock shows. */
   readonly closedKeys?: ReadonlySet<OperatorKeyId>;
   /** True if the key that the decision names consents to it. */
   isConsented(record: Credential | Rotation | OwnAdmission): boolean;
@@ -50,8 +50,8 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type OpenClient = Mutable<Omit<Client, "keys">> & { readonly keys: Mutable<ClientKey>[] };
 
 /**
- * All clients that follow from the decisions. They form a tree with the founder at its root, and each client stands
- * below the one that created it. A client can only be ended from above, so operators never end each other.
+ * All clients that follow from the decisions. They form a tree with the founder at its root, in which each client is
+ * below the client that created it. Only an ancestor can revoke a client, so two operators cannot revoke each other.
  */
 export class Clients {
   readonly #clients = new Map<ClientId, OpenClient>();
@@ -66,7 +66,7 @@ export class Clients {
       const createdAt = msFromRfc3339(founding.body.created_at);
       this.#add(founder, founding.key, { scopes: ["admin"], madeBy: operator?.client_id, createdAt });
     }
-    // The map contains a client after all clients above it. So their decisions about it are known by now.
+    // The map lists each client after its ancestors, so their decisions about the client are known by now.
     for (const client of this.#clients.values()) {
       const revocations = decisions.revocationsByClient.get(client.clientId) ?? [];
       const decidesUntil = this.#end(client, license, revocations);
@@ -134,8 +134,8 @@ export class Clients {
   }
 
   /**
-   * Ends a client if the license or a client above it says so. Returns the highest version of its decisions that
-   * counts.
+   * Ends a client if the license or an ancestor has revoked it. Returns the highest version at which its decisions
+   * count.
    */
   #end(client: OpenClient, license: ClientsInput["license"], revocations: readonly Revocation[]): number {
     let decidesUntil = Number.POSITIVE_INFINITY;
@@ -164,7 +164,7 @@ export class Clients {
     const isByItself = key.clientId === client.clientId;
     if (!isByItself && (decider === undefined || !this.isAbove(decider.clientId, client))) return;
     const until = msFromRfc3339(body.replaced_until) ?? 0;
-    // A key that is replaced at once ends on a host with a slow clock, too.
+    // If a key is replaced without a grace period, use 0, so that it is also invalid on a host with a slow clock.
     const opensUntil = until > (msFromRfc3339(body.rotated_at) ?? 0) ? until : 0;
     for (const replaced of client.keys) {
       if (!body.replaces.includes(replaced.keyId)) continue;
@@ -188,7 +188,7 @@ export function endingOf({ body }: Revocation, by: ClientId): Ending {
   return Object.freeze({ by, at: msFromRfc3339(body.revoked_at) ?? 0, reason: body.reason });
 }
 
-/** The earlier of two endings. Of two at the same time the one by the smaller id. */
+/** Returns the earlier of two endings. On a tie, returns the ending whose signer has the smaller id. */
 export function earlierEnding(a: Ending | undefined, b: Ending): Ending {
   if (a === undefined) return b;
   return a.at < b.at || (a.at === b.at && a.by <= b.by) ? a : b;

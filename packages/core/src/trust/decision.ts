@@ -23,7 +23,7 @@ type Decision<Id extends string, Body> = Omit<LiveRecord, "id" | "owner" | "body
 };
 export type Credential = Decision<ClientId, Shaped<typeof credentialShape>>;
 export type Rotation = Decision<RotationId, Shaped<typeof rotationShape>>;
-/** Its body is checked when it is used, because a cluster has many. */
+/** An admission. Its body is checked only when it is used, because a cluster has many admissions. */
 export type Admission = Decision<PeerId, unknown>;
 /** An admission in which the peer agrees to belong to the client that signs. */
 export type OwnAdmission = Decision<PeerId, Shaped<typeof ownAdmissionShape>>;

@@ -36,7 +36,10 @@ export interface HandshakeOptions {
   readonly isKeyKnown?: (peer: PeerId, publicKey: string) => boolean;
 }
 
-/** The other side of a handshake. It holds this key, and its id commits to the key. The caller decides whether it is welcome. */
+/**
+ * The authenticated peer at the other end of a handshake. It holds this key, and its id commits to the key. The caller
+ * decides whether to accept the peer.
+ */
 export interface ProvenPeer {
   readonly peerId: PeerId;
   readonly publicKey: Uint8Array;
@@ -199,7 +202,7 @@ export function isTranscriptSignedBy(
   );
 }
 
-/** Checks the other side's greeting, but not whether that peer is welcome. A known key is not checked again. */
+/** Checks the other side's greeting, but not whether to accept that peer. A known key is not checked again. */
 export function checkGreeting(
   crypto: Crypto,
   own: Greeting,

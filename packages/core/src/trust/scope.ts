@@ -1,6 +1,6 @@
 /**
- * A client's rights. `admin` includes all others. `peers.own` lets a client admit peers that agree to belong to the client, and
- * revoke these.
+ * A client's rights. `admin` includes all others. `peers.own` lets a client admit peers that agree to belong to the
+ * client, and revoke those peers.
  */
 export const SCOPES = [
   "admin",

@@ -23,11 +23,12 @@ export interface Decider {
   readonly customerId: CustomerId;
   readonly now: Millis;
   /**
-   * For a rotation or the revocation of a client: `ClusterView.decidedUntil` of that client. Its decisions up to then keep counting, even
-   * if `now` is earlier. A peer refuses a rotation or revocation that would void one of them unasked.
+   * For a rotation or the revocation of a client: `ClusterView.decidedUntil` of that client. Its decisions up to then
+   * keep counting, even if `now` is earlier. A peer refuses a rotation or revocation that would void one of them,
+   * unless the operator asked for that.
    */
   readonly after?: Millis | undefined;
-  /** Names the command that the decision is a step of. It is signed as the record's field `batch`. */
+  /** Identifies the command that the decision is a step of. It is signed as the record's field `batch`. */
   readonly batch?: string | undefined;
 }
 
@@ -66,7 +67,7 @@ export function createClient(by: Decider, key: OperatorKey, scopes: readonly Sco
   });
 }
 
-/** Gives a client a new key. The replaced ones work for `graceMs` more. */
+/** Gives a client a new key. The replaced keys stay valid for another `graceMs`. */
 export function rotateKey(
   by: Decider,
   key: OperatorKey,
@@ -89,7 +90,8 @@ export function rotateKey(
 export function revoke(by: Decider, id: PeerId | ClientId, reason: string, decisionsUntil?: Millis): SignedRecord {
   const body = { reason, revoked_at: rfc3339FromMs(endOf(by)) };
   if (decisionsUntil === undefined) return signDecision(by, "revocation", id, body);
-  // Each instant has a record of its own. If a theft turns out to be older, the same key can choose an earlier instant.
+  // Put the instant into the id, so that each instant has its own record. If a theft turns out to be older, the same
+  // key can then revoke from an earlier instant.
   const from = `${id}:${decisionsUntil}`;
   return signDecision(by, "revocation", from, { ...body, decisions_until: rfc3339FromMs(decisionsUntil) });
 }
