@@ -1,10 +1,10 @@
-/** A client's name is a field of the record that created it, which core does not know. */
+/** A client's name is a field of its credential record. Core does not know this field. */
 
 import { type ClientId, type ClusterNode, founderOf, type LiveRecord } from "@arctic/core";
 
 const MAX_NAME_CHARS = 128;
 
-/** The names of the clients that have one, by their ids. The client that founded the cluster is called `founder`. */
+/** Returns the names of all named clients, by id. The client that founded the cluster is called `founder`. */
 export function clientNames(node: ClusterNode): Map<string, string> {
   const named = [...credentialsOf(node)].flatMap(([id, { body }]): [string, string][] =>
     typeof body.name === "string" ? [[id, body.name.slice(0, MAX_NAME_CHARS)]] : [],
@@ -12,7 +12,7 @@ export function clientNames(node: ClusterNode): Map<string, string> {
   return new Map([[founderOf(node.cluster.id), "founder"], ...named]);
 }
 
-/** The record that created each client. Others with its id do not count. */
+/** Returns the record that created each client. Other records with the same id are ignored. */
 export function credentialsOf({ registry, cluster: { clients } }: ClusterNode): Map<string, LiveRecord> {
   const counting = registry.live("credential").filter(({ id, owner }) => {
     const client = clients.get(id as ClientId);

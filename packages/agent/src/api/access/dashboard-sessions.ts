@@ -16,7 +16,7 @@ const MAX_ENTRIES = 100;
 /** The sign-in links and sessions of this agent. They are in memory only, so they end when it stops. */
 export class DashboardSessions {
   readonly #crypto: Pick<Crypto, "randomBytes">;
-  /** By the SHA-256 of a link's code or of a session's key, so that no comparison reveals either. */
+  /** Keyed by the SHA-256 of a link's code or a session's key, so that lookups do not leak the secret. */
   readonly #linkByHash = new Map<string, DashboardSession>();
   readonly #sessionByHash = new Map<string, DashboardSession>();
 
@@ -32,7 +32,7 @@ export class DashboardSessions {
     return { code, expiresAt };
   }
 
-  /** Uses a link up. Returns the key of the new session, or `undefined` if the code is wrong, old or used. */
+  /** Redeems a link. Returns the new session's key, or `undefined` if the code is wrong, expired or used. */
   signIn(code: string, now: Millis): { readonly key: string; readonly maxAgeSeconds: number } | undefined {
     const link = find(this.#linkByHash, code, now);
     if (link === undefined) return undefined;

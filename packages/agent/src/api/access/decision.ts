@@ -24,11 +24,11 @@ export interface WantedDecision {
   readonly kind: "admission" | "revocation" | "credential" | "rotation" | "policy";
   /** The id of the subject. Absent if the operator chooses it. */
   readonly id?: string;
-  /** Its place in the header, if the request needs several decisions. */
+  /** The decision's index in the header, if the request needs several decisions. */
   readonly position?: number;
   /** The details that a caller needs to sign the decision itself. */
   readonly details?: Readonly<Record<string, unknown>>;
-  /** Signs the decision on this peer, for a caller that gave it its secret. */
+  /** Signs the decision on this peer, for a caller that has given this peer its secret. */
   readonly sign: (by: Decider) => SignedRecord;
 }
 

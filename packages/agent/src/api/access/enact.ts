@@ -14,24 +14,27 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
 
-/** All records of a request have to fit into its headers. The key in force comes first, and the keys of discarded versions follow. */
+/**
+ * Limits the revoked keys per request, because all its records must fit into the headers. The key in force comes first,
+ * followed by the keys of discarded versions.
+ */
 const MAX_ENDED_KEYS = 8;
 
-/** The parts of a request that its caller's signature needs. */
+/** The parts of a request that are needed to obtain the caller's signature. */
 export interface Signing {
   readonly peer: () => LocalPeer;
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
 
 /**
- * Puts a subject's new value into force, or its deletion if there is no value. Throws Problem if the caller has to sign it first:
- * the details then say what.
+ * Puts a subject's new value into force, or deletes the subject if `value` is undefined. Throws Problem if the caller
+ * must sign first; the Problem's details describe the statement to sign.
  */
 export function enact(call: Signing, subject: Subject, value: object | undefined): void {
   enactAll(call, [{ subject, value }]);
 }
 
-/** As {@link enact}, for records that come into force together. Returns those that are signed for later. */
+/** Like {@link enact}, for records that come into force together. Returns the records that are signed for later use. */
 export function enactAll(call: Signing, statements: readonly Statement[], facts: SigningFacts = {}): SignedRecord[] {
   if (statements.length === 0) return [];
   const records = signedAll(call, statements, facts);
@@ -40,7 +43,7 @@ export function enactAll(call: Signing, statements: readonly Statement[], facts:
   return records.filter(isForLater);
 }
 
-/** Whether a write has to be signed. Writing the present value again ends a conflict. */
+/** Whether a write has to be signed. Writing the current value again resolves a conflict. */
 export function needsWrite(
   { policy }: LocalPeer,
   subject: Subject,
@@ -119,7 +122,7 @@ function says(record: SignedRecord, { subject, value, notes, basis }: Statement)
   );
 }
 
-/** True if two values would be signed alike. */
+/** Whether two values produce the same signed body. */
 export function isSameValue(one: object | undefined, other: object | undefined): boolean {
   return canonicalJson(policyBody(one)) === canonicalJson(policyBody(other));
 }

@@ -1,7 +1,7 @@
 /**
- * Clients from version 0.1. Only the hashes of their secrets are known, so no operator can sign for their keys. Instead the
- * founder gives each a stand-in: an ordinary client whose record names the old id and the hash. A caller that shows the
- * secret gets the stand-in's scopes until the stand-in is revoked. It cannot sign decisions.
+ * Supports clients from version 0.1. Only the hashes of their secrets are known, so no operator can sign for their
+ * keys. Instead the founder gives each a stand-in: an ordinary client whose record names the old id and the hash. A
+ * caller that presents the secret gets the stand-in's scopes until the stand-in is revoked, but cannot sign decisions.
  */
 
 import { clientId } from "@arctic/client/schema";
@@ -29,7 +29,7 @@ export interface OldClient extends StandsFor {
   readonly standIn: Client;
 }
 
-/** The old clients, those that are not revoked first. */
+/** Returns the 0.1 clients. Revoked clients come last. */
 export function oldClientsOf({ registry, cluster }: ClusterNode): OldClient[] {
   const founder = founderOf(cluster.id);
   const all = registry.live("credential").flatMap(({ id, owner, body }) => {
@@ -40,7 +40,7 @@ export function oldClientsOf({ registry, cluster }: ClusterNode): OldClient[] {
   return all.sort((a, b) => Number(a.standIn.ended !== undefined) - Number(b.standIn.ended !== undefined));
 }
 
-/** What a client id and a secret open. */
+/** The keys that a client id and its secret unlock. */
 export interface SignIn {
   /** Signs the caller's tokens. */
   readonly operator: OperatorKey;
@@ -48,7 +48,7 @@ export interface SignIn {
   readonly key: ClientKey;
 }
 
-/** Finds the key for a client id of any version and its secret. The key may have ended: see `opensUntil`. */
+/** Finds the key for a client id of any version and its secret. The key may no longer be valid: see `opensUntil`. */
 export function signIn(crypto: Crypto, node: ClusterNode, id: ClientId, secret: string): SignIn | undefined {
   const { clients } = node.cluster;
   const founder = founderOf(node.cluster.id);

@@ -3,7 +3,7 @@ import type { Log } from "../../host/log.ts";
 
 const LINE_EVERY_MS = 1_000;
 
-/** Logs refused secrets, at most one line a second. Anyone can send wrong secrets, and must not fill the disk that way. */
+/** Logs refused secrets, at most one line per second, so that an unauthenticated caller cannot fill the disk. */
 export class RefusalLog {
   readonly #clock: Clock;
   readonly #log: Log;

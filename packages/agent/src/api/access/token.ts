@@ -40,15 +40,15 @@ export interface Caller {
   readonly requestId: string | undefined;
   /** The only peer that the token is valid for. Absent if it is valid for every peer. */
   readonly peer: PeerId | undefined;
-  /** The client's key, if it gave its secret to this peer. This peer then signs the client's decisions. */
+  /** The client's key, if the client gave its secret to this peer. This peer then signs the client's decisions. */
   readonly operator: OperatorKey | undefined;
-  /** The command that the request is a step of. */
+  /** The id of the CLI command that this request is part of. */
   readonly batch?: string | undefined;
-  /** True for a client from 0.1, which has no key for decisions. `clientId` is then its stand-in. */
+  /** True for a 0.1 client, which has no key for decisions. `clientId` is then its stand-in. */
   readonly isOld?: boolean;
 }
 
-/** Clocks that NTP keeps may differ by this much when a token expires. */
+/** The clock skew that is tolerated when a token expires, assuming NTP. */
 const EXPIRY_TOLERANCE_SECONDS = 30;
 /** An operator's clock may be this far ahead. This does not extend the token's life. */
 const AHEAD_TOLERANCE_SECONDS = LIMITS.clockToleranceMs / 1000;
@@ -56,7 +56,7 @@ const AHEAD_TOLERANCE_SECONDS = LIMITS.clockToleranceMs / 1000;
 interface KeptOperator {
   readonly operator: OperatorKey;
   readonly until: Millis;
-  /** The secret of a client from 0.1, which is checked again at each request. */
+  /** The secret of a 0.1 client, which is checked again on each request. */
   readonly oldSecret: string | undefined;
 }
 
@@ -65,7 +65,7 @@ export class TokenVerifier {
   readonly #operatorByToken = new Map<string, KeptOperator>();
 
   /**
-   * Returns the caller that a token stands for at this moment. Tokens of a revoked client or a replaced key fail at once.
+   * Returns the caller that a token currently represents. Tokens of a revoked client or a replaced key fail at once.
    * Throws Problem.
    */
   async verify({ node }: LocalPeer, token: string, now: Millis): Promise<Caller> {
@@ -91,14 +91,14 @@ export class TokenVerifier {
       request: typeof request === "string" ? request : undefined,
       requestId: typeof request === "string" ? jti : undefined,
       peer: isId("peer", peer) ? peer : undefined,
-      // Callers choose the ids of their tokens, so another client's token may have the same one.
+      // Compare the keys too: callers choose their token ids, so another client's token may have the same id.
       operator: known !== undefined && operator?.keyId === key.keyId ? operator : undefined,
       ...(batchFrom(batch) && { batch: batch as string }),
       ...(old === undefined ? {} : { isOld: true }),
     };
   }
 
-  /** Finds the key of a client from 0.1 by its secret. Throws Problem with details that tell such a client what to send. */
+  /** Finds a 0.1 client's key by its secret. Throws Problem with details that tell the client what to send. */
   #oldSignIn(node: ClusterNode, token: string, keyId: OperatorKeyId | undefined): SignIn | undefined {
     const { iss, jti, old_secret } = unverifiedClaimsOf(token);
     if (keyId === undefined || !isId("cli", iss)) return undefined;
@@ -114,7 +114,7 @@ export class TokenVerifier {
     });
   }
 
-  /** Keeps a client's key until the token expires that this peer issued for it. */
+  /** Keeps a client's key until the token that this peer issued for it expires. */
   keepOperator(tokenId: string, operator: OperatorKey, now: Millis, oldSecret?: string): void {
     for (const [id, { until }] of this.#operatorByToken) if (until <= now) this.#operatorByToken.delete(id);
     this.#operatorByToken.set(tokenId, { operator, oldSecret, until: now + TOKEN_TTL_SECONDS * 1000 });
@@ -181,7 +181,7 @@ async function claimsOf(token: string, key: ClientKey, issuer: ClientId, now: Mi
   }
 }
 
-/** A token is valid for an hour at most and must not come from the future, whatever its signer wrote. */
+/** Throws Problem if the token is valid for more than an hour or was issued in the future. */
 function checkLifetime(payload: JWTPayload, now: Millis): void {
   const { iat = 0, exp = 0 } = payload;
   if (exp - iat > TOKEN_TTL_SECONDS) throw unauthorized("it is valid for more than an hour");

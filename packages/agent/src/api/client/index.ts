@@ -1,2 +1,2 @@
-/** `@arctic/agent/client` is another name of `@arctic/client`. */
+/** `@arctic/agent/client` is an alias of `@arctic/client`. */
 export * from "@arctic/client";

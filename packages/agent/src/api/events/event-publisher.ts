@@ -15,7 +15,7 @@ export class EventPublisher {
   readonly #lastSentById = new Map<string, string>();
   #stopWatching: (() => void) | undefined;
 
-  /** The first event of a stream. */
+  /** Returns the first event of a stream. */
   opening(peer: LocalPeer, now: Millis): ClusterEvent {
     const { identity, node } = peer;
     return {
@@ -115,7 +115,7 @@ const PEER_KINDS: ReadonlySet<string> = new Set([
   STATE_REPORT,
 ]);
 
-/** The states of one other peer, or of all. */
+/** Returns the state event of the peer `only`, or of all other peers. */
 function peerEvents(peer: LocalPeer, only?: PeerId): ClusterEvent[] {
   const views = only === undefined ? peer.node.peers.list() : [peer.node.peers.get(only)];
   return views.flatMap((view) =>
@@ -133,7 +133,7 @@ function peerEvents(peer: LocalPeer, only?: PeerId): ClusterEvent[] {
   );
 }
 
-/** The states of the services with these ids, or of all. */
+/** Returns the state events of the services in `only`, or of all services. */
 function serviceEvents(peer: LocalPeer, only?: ReadonlySet<string>): ClusterEvent[] {
   const records = liveServices(peer).filter(({ id }) => only === undefined || only.has(id));
   const stateOf = serviceStates(peer);

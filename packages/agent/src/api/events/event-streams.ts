@@ -19,7 +19,7 @@ export interface EventReader {
 
 const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
 const MAX_STREAMS = 32;
-/** A reader that leaves more than this unread is cut off. */
+/** A reader with more unread bytes than this is disconnected. */
 const QUEUE_BYTES = 1024 * 1024;
 const HEARTBEAT_EVERY_MS = 15_000;
 const HEARTBEAT = Buffer.from(": heartbeat\n\n");
@@ -87,7 +87,7 @@ export class EventStreams {
   }
 }
 
-/** The reason why a reader's token is no longer accepted, if it is not. */
+/** Returns the reason why a reader's token is no longer accepted, or `undefined` if it is still valid. */
 async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promise<Problem | undefined> {
   if (bearer === undefined) return undefined;
   try {
@@ -100,7 +100,7 @@ async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promis
   }
 }
 
-/** Records that can end a client, or replace its key. */
+/** The kinds of records that can revoke a client or replace its key. */
 const CAN_END_TOKENS: ReadonlySet<string> = new Set(["revocation", "rotation"]);
 
 const SCOPE_BY_KIND: Readonly<Record<string, Scope>> = {

@@ -15,10 +15,10 @@ import { liveServices, liveState } from "../resources/service-records.ts";
 import { endLapsedTickets, ticketReport } from "../tickets/open-tickets.ts";
 
 const DEBOUNCE_MS = 200;
-/** A token bucket, because every peer stores every report, and a flapping line must not wear out their disks. */
+/** A token bucket limits reports: every peer stores every report, and a flapping uplink must not wear out the disks. */
 const BURST = 12;
 const REFILL_MS = 5_000;
-/** A data plane that answers this long after its agent was last seen has outlived it. */
+/** A data plane that answers this long after its agent was last seen is running without the agent. */
 const OUTLIVED_MS = 2_000;
 
 /** Keeps this peer's reports up to date until the peer stops. Returns a function to call if a fault changes without a notice. */
@@ -38,11 +38,11 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     );
     return held === undefined && isEmpty ? undefined : report;
   });
-  // Also before the host is a gateway: its twin must know its addresses from the first packet on.
+  // Report even before the host is a gateway: its twin must know its addresses from the first packet on.
   keepRecord(peer, clock, GATEWAY_REPORT, (held) => {
     const { gateway } = peer.dataplane;
     if (gateway === undefined) return held;
-    // A deleted record could never be written again, so an empty one stands for none.
+    // A deleted record could never be written again, so write an empty record instead.
     return gateway === "unsupported" ? held && {} : fittedReport(gateway);
   });
   keepRecord(peer, clock, SESSION_CLAIMS, (held) => {
@@ -54,8 +54,8 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
 }
 
 /**
- * Returns a function that schedules an update.
- * @param wanted returns the body that the record should have, or `undefined` while none is needed
+ * Keeps one of this peer's records up to date. Returns a function that schedules an update.
+ * @param wanted returns the body that the record should have, or `undefined` while no record is needed
  */
 function keepRecord(
   peer: LocalPeer,
@@ -77,7 +77,7 @@ function keepRecord(
     if (canonicalJson(held ?? null) === canonicalJson(body)) return;
     if (peer.storageError !== undefined) return;
     try {
-      // A write that is refused, for example just after the start, is tried again after the next observation.
+      // A refused write, for example just after startup, is retried after the next observation.
       const rejection = peer.feed({ type: "write", kind, id, body });
       if (rejection === undefined) fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
     } catch (error) {
@@ -93,7 +93,7 @@ function keepRecord(
       unsubscribe();
       return cancel?.();
     }
-    // With a data plane, an observation follows each change.
+    // With a data plane, an observation follows each change and triggers the update.
     const isChange = notice.type === "applied" && peer.dataplane.status.type === "absent";
     if (notice.type === "services_observed" || isChange) schedule();
   });
@@ -112,8 +112,8 @@ function currentReport(peer: LocalPeer, withoutAgent: readonly PeerId[]): StateR
 }
 
 /**
- * The peers that are down, although their data planes still answer.
- * @param downSinceByPeer since when each metered peer is down, by the wall clock. This function updates it.
+ * Returns the peers that are down although their data planes still answer.
+ * @param downSinceByPeer the wall-clock time at which each metered peer went down. This function updates the map.
  */
 function peersWithoutAgent(peer: LocalPeer, downSinceByPeer: Map<PeerId, number>, now: number): PeerId[] {
   const probedAtByPeer = new Map<PeerId, string>();

@@ -16,11 +16,11 @@ export interface Difference {
 
 export interface Cause {
   readonly record: SignedRecord | undefined;
-  /** The peer or client whose revocation it is, or `license`. */
+  /** The peer or client that was revoked, or `license`. */
   readonly revoked?: string | undefined;
 }
 
-/** @param arrived the records that led to the difference; `undefined` if it was found after a start */
+/** @param arrived the records that led to the difference; `undefined` if it was found at startup */
 export function causeOf(difference: Difference, peer: LocalPeer, arrived: readonly SignedRecord[] | undefined): Cause {
   const record = recordBehind(difference, peer, arrived);
   if (record !== undefined) return { record, revoked: record.kind === "revocation" ? subjectOf(record.id) : undefined };

@@ -7,7 +7,7 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { SCOPE_BY_TYPE } from "./subjects.ts";
 
 const DEFAULT_PAGE = 100;
-/** A page has to fit into a relayed answer. */
+/** A page has to fit into a relayed response. */
 const MAX_PAGE_CHARS = 300_000;
 
 export const historyHandlers: Pick<Handlers, "getHistory"> = {
@@ -43,7 +43,7 @@ function pageBefore({ context, caller, query }: Call<"getHistory">, before: Posi
 }
 
 function gapsOf(store: HistoryStore): History["gaps"] {
-  // Without the latest changes, a rollback to any point would leave some of them in force.
+  // Report an unbounded gap: with the latest changes missing, any rollback would leave some of them in force.
   if (store.failingSince !== undefined) return [{}];
   const since = store.since() ?? 0;
   return store

@@ -1,4 +1,4 @@
-/** Writes the history: compares the cluster's configuration with the last one whenever records arrive. */
+/** Writes the history. Whenever records arrive, it compares the cluster's configuration with the previous one. */
 
 import { createHash } from "node:crypto";
 import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
@@ -29,12 +29,15 @@ import { gapsRevealedBy } from "./missed.ts";
 import { type Subject, serviceSubjectsOf, subjectsOf } from "./subjects.ts";
 
 const RETRY_MS = 10_000;
-/** Smaller differences between clocks are noise of the measurement. */
+/** Smaller clock differences are measurement noise. */
 const SKEW_NOTABLE_MS = 1_000;
 /** A client approves its own write within this time. */
 const APPROVED_WITHIN_MS = 5_000;
 
-/** Records the changes that the peer sees, until it stops. Those from while it was off are recorded when it learns of them. */
+/**
+ * Records the changes that the peer sees, until it stops. Changes made while the peer was down are recorded when it
+ * learns of them.
+ */
 export function recordHistory(
   peer: LocalPeer,
   store: HistoryStore,
@@ -43,9 +46,12 @@ export function recordHistory(
   let known: { cluster: string; settingsByKey: Map<string, string>; since: Millis } | undefined;
   let cancelRetry: (() => void) | undefined;
 
-  /** @param services if only records of services have arrived. They change no other subject, and may come by the thousand. */
+  /**
+   * @param services set if only service records have arrived. They affect no other subject and may arrive by the
+   * thousand, so only those services are compared.
+   */
   const compare = (arrived: Scene["arrived"], services: readonly SignedRecord[] | undefined) => {
-    // The space that is left on a full disk belongs to the records.
+    // Leave the remaining space on a full disk to the records.
     if (peer.storageError !== undefined) throw peer.storageError;
     const now = clock.now();
     const cluster = peer.node.cluster.id;
@@ -69,7 +75,7 @@ export function recordHistory(
     if (settingsByKey.size === 0 && !hasPolicy && failingSince === undefined) return;
     const scene = { peer, arrived, now, since, before, clientNames: clientNames(peer.node) };
     const changes = [...settingsByKey.keys()].flatMap((key) => changeOf(key, subjectByKey.get(key), scene) ?? []);
-    // Peers give changes of the same instant the same order.
+    // Sort so that all peers list simultaneous changes in the same order.
     changes.sort((a, b) => (`${b.type}${b.subject_id}` < `${a.type}${a.subject_id}` ? -1 : 1));
     changes.push(...approvalsIn(scene));
     const gaps = hasPolicy ? gapsRevealedBy(arrived, peer.policy, now) : [];
@@ -77,7 +83,7 @@ export function recordHistory(
       const from = changes.reduce((first, { at }) => Math.min(first, Date.parse(at)), failingSince) - 1;
       gaps.push({ from, until: now });
     } else if (arrived === undefined && changes.some(({ type }) => type !== "license")) {
-      // At a start, the history does not match the records. Either file may be the older one.
+      // The history does not match the records at startup. Either file may be older, so the gap has no start.
       gaps.push({ from: 0, until: now });
     }
     if (settingsByKey.size + changes.length + gaps.length > 0) store.add({ settingsByKey, changes, gaps });
@@ -116,14 +122,14 @@ export function recordHistory(
   record(undefined);
 }
 
-/** Two peers may use the same id for a service. */
+/** A service's key includes its owner, because two peers may use the same service id. */
 function keyOf({ type, id, record }: Pick<Subject, "type" | "id"> & { record: SignedRecord | undefined }): string {
   return `${type} ${id} ${type === "service" ? record?.owner : ""}`;
 }
 
 interface Scene {
   readonly peer: LocalPeer;
-  /** `undefined` after a start, or after a failure. */
+  /** `undefined` at startup, and after a failure. */
   readonly arrived: readonly SignedRecord[] | undefined;
   readonly now: Millis;
   readonly since: Millis;
@@ -131,7 +137,10 @@ interface Scene {
   readonly clientNames: ReadonlyMap<string, string>;
 }
 
-/** `undefined` for a difference that nobody made: a peer has a new address, or this peer learns what existed before it joined. */
+/**
+ * Returns the change of one subject, or `undefined` if no operator caused the difference: a peer has a new address, or
+ * this peer learns of something that existed before it joined.
+ */
 function changeOf(key: string, subject: Subject | undefined, scene: Scene): Change | undefined {
   const [type = "", id = "", owner = ""] = key.split(" ");
   const [before, after] = [scene.before.get(key), subject?.settings].map(settingsFrom);
@@ -162,7 +171,10 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
   };
 }
 
-/** An approval is a change of its own only if no operator has just written the service. */
+/**
+ * Returns the approvals that count as separate changes. An approval that accompanies an operator's write of the service
+ * does not.
+ */
 function approvalsIn(scene: Scene): Change[] {
   const { peer, arrived = [], since } = scene;
   return arrived.flatMap((approval): Change[] => {
@@ -180,7 +192,7 @@ function approvalsIn(scene: Scene): Change[] {
   });
 }
 
-/** `identity` is a text that only this change has, and that is the same on every peer. */
+/** `identity` is a string that is unique to this change, and the same on every peer. */
 function headOf(
   identity: string,
   cause: SignedRecord | undefined,
@@ -201,13 +213,13 @@ function settingsFrom(text: string | undefined): Settings | undefined {
   return text === undefined ? undefined : JSON.parse(text);
 }
 
-/** The record's time by this peer's clock. */
+/** Converts the record's time to this peer's clock. */
 function timeOf({ owner, version }: SignedRecord, { peer, now }: Scene): Millis {
   const skewMs = (isId("peer", owner) ? peer.node.peers.get(owner)?.skewMs : undefined) ?? 0;
   return Math.min(now, versionAt(version) - (Math.abs(skewMs) > SKEW_NOTABLE_MS ? Math.round(skewMs) : 0));
 }
 
-/** An operator's signature proves the author. A peer's record only has the peer's word for it. */
+/** Returns a change's author. An operator's signature proves the author; in a peer's record it is only a claim. */
 function authorOf(cause: SignedRecord | undefined, scene: Scene): Pick<Change, "by" | "by_name"> {
   if (cause === undefined) return { by_name: "unknown" };
   const { owner, by: claimed } = cause as SignedRecord & { readonly by?: unknown };
@@ -217,7 +229,7 @@ function authorOf(cause: SignedRecord | undefined, scene: Scene): Pick<Change, "
   return by === "root" ? { by, by_name: `root on ${host}` } : { by_name: `unknown on ${host}` };
 }
 
-/** The client's name, with its id if another client could be meant. */
+/** Returns the client's name, with its id if the name is ambiguous. */
 function clientLabel(id: string, { clientNames }: Scene): string {
   const name = clientNames.get(id);
   if (name === undefined) return id;

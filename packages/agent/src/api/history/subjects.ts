@@ -1,4 +1,4 @@
-/** Everything that the history follows, with the settings that an operator can change. */
+/** An item that the history tracks, with the settings that an operator can change. */
 
 import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
@@ -51,14 +51,14 @@ export function subjectsOf(peer: LocalPeer): Subject[] {
   ];
 }
 
-/** Those of {@link subjectsOf} that these records of services are about. */
+/** Like {@link subjectsOf}, but returns only the subjects affected by these service records. */
 export function serviceSubjectsOf(peer: LocalPeer, services: readonly SignedRecord[]): Subject[] {
   return services
     .flatMap(({ owner, id }) => liveService(peer, owner, id) ?? [])
     .map((record) => subjectOf("service", record, serviceSettings));
 }
 
-/** Most changes are compared with all subjects, and most of their records are the same as before. */
+/** Caches subjects by record: most changes compare all subjects, and most records are unchanged. */
 const subjectByRecord = new WeakMap<LiveRecord, Subject>();
 
 function subjectOf(type: string, record: LiveRecord, settingsOf: (record: LiveRecord) => Settings): Subject {

@@ -7,13 +7,13 @@ const CLIENT_HELLO = 1;
 const FIXED_BYTES = 4 + 2 + 32;
 const ALPN = 16;
 
-/** How many bytes {@link offeredProtocols} needs, as far as these first bytes tell. */
+/** Returns how many bytes {@link offeredProtocols} needs, judging by the bytes received so far. */
 export function firstRecordBytes(bytes: Buffer): number {
   const length = bytes.length < RECORD_HEAD_BYTES ? 0 : bytes.readUInt16BE(3);
   return RECORD_HEAD_BYTES + (length > MAX_RECORD_BYTES ? 0 : length);
 }
 
-/** Empty if the record offers none, or if it is not a whole ClientHello. */
+/** Returns the offered protocols. The list is empty if there are none, or if the ClientHello is incomplete. */
 export function offeredProtocols(bytes: Buffer): string[] {
   const record = bytes.subarray(RECORD_HEAD_BYTES, firstRecordBytes(bytes));
   if (record[0] !== CLIENT_HELLO) return [];
@@ -32,7 +32,7 @@ export function offeredProtocols(bytes: Buffer): string[] {
   return names;
 }
 
-/** Splits off a vector whose length is in its first bytes. Both parts are empty if it is cut short. */
+/** Splits off a length-prefixed vector. Both parts are empty if the vector is truncated. */
 function splitVector(bytes: Buffer, width: number): [content: Buffer, rest: Buffer] {
   const end = bytes.length < width ? Number.POSITIVE_INFINITY : width + bytes.readUIntBE(0, width);
   return end > bytes.length ? [Buffer.alloc(0), Buffer.alloc(0)] : [bytes.subarray(width, end), bytes.subarray(end)];

@@ -14,7 +14,10 @@ export function conditionsFrom(headers: RequestHeaders): Conditions {
   return { if_match: headers.get("if-match") ?? undefined, if_none_match: headers.get("if-none-match") ?? undefined };
 }
 
-/** An entity tag of a record's body. It is the same on every peer, and stays when the owner signs the body again. */
+/**
+ * Returns the entity tag of a record's body. It is the same on every peer, and does not change if the owner signs the
+ * body again.
+ */
 export function etagOf(canonicalBody: string): string {
   return `"${createHash("sha256").update(canonicalBody).digest("hex").slice(0, 20)}"`;
 }
@@ -25,7 +28,7 @@ export function etagOf(canonicalBody: string): string {
  * @param what names the resource, such as "the service web"
  */
 export function checkConditions({ if_match, if_none_match }: Conditions, etag: string | undefined, what: string): void {
-  // A shell removes the quotes, and a proxy that compresses adds `W/`.
+  // Ignore quotes and `W/`: a shell removes the quotes, and a compressing proxy adds `W/`.
   const matches = (header: string) =>
     etag !== undefined &&
     header.split(",").some((tag) => ["*", etag.slice(1, -1)].includes(tag.trim().replace(/^W\/|"/g, "")));
@@ -35,7 +38,7 @@ export function checkConditions({ if_match, if_none_match }: Conditions, etag: s
     throw new Problem("PRECONDITION_FAILED", `${what} exists already, so this change was not made`);
 }
 
-/** Repeats the field `etag` of a JSON reply as a header. Relayed answers arrive without headers. */
+/** Copies the field `etag` of a JSON reply into a header, because relayed responses arrive without headers. */
 export function withEtagHeader(answer: Answer): Answer {
   const tag = /"etag":"\\"(\w+)\\""/.exec(answer.body)?.[1];
   return tag === undefined ? answer : { ...answer, headers: { ...answer.headers, etag: `"${tag}"` } };

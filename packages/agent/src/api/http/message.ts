@@ -6,11 +6,11 @@ export interface RequestHeaders {
   get(name: string): string | null;
 }
 
-/** The way by which a request arrived. */
+/** How a request arrived. */
 export type RequestOrigin =
-  /** `isLoopback`: a program on this host sent it, and not as a proxy for somebody else. */
+  /** `isLoopback`: a program on this host sent the request, and was not acting as a proxy. */
   | { readonly type: "http"; readonly remoteAddress: string; readonly isLoopback: boolean }
-  /** A member relayed it. `hops` counts the links that it has travelled. */
+  /** A member relayed the request. `hops` counts the links that it has crossed. */
   | { readonly type: "relay"; readonly from: PeerId; readonly hops: number };
 
 /** The answer to a request, from this peer or from another one. */

@@ -24,7 +24,7 @@ export class Problem extends Error {
       code: this.code,
       ...(this.details === undefined ? {} : { details: this.details }),
     };
-    // A refusal may quote the request, and callers sometimes put a secret in the wrong place.
+    // Hide secrets: a refusal may quote the request, and callers sometimes put a secret in the wrong place.
     return JSON.parse(hideSecrets(JSON.stringify(body))) as ProblemBody;
   }
 }
@@ -69,7 +69,7 @@ const CODE_BY_REJECTION: Partial<Record<RejectionCode, ProblemCode>> = {
   record_quota: "CONFLICT",
 };
 
-/** The refusal of a malformed request. Its message starts with the wrong field. */
+/** Returns the refusal of a malformed request. Its message starts with the invalid field. */
 export function problemFromIssues(where: string, error: z.ZodError): Problem {
   const issues = error.issues.map(({ path, message, code }) => ({ path: [where, ...path].join("."), message, code }));
   const [first] = error.issues;

@@ -23,7 +23,7 @@ export interface ServerOptions {
   readonly allowPlain: boolean;
   readonly onRequest: RequestListener;
   readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
-  /** The port at which this host's data plane takes links. Undefined while it is not known. */
+  /** The port on which this host's data plane accepts links, or `undefined` while it is unknown. */
   readonly linkPort?: () => number | undefined;
 }
 
@@ -39,7 +39,7 @@ const REQUEST_TIMEOUT_MS = 8_000;
 /** RFC 8446: the first byte of a TLS connection is a handshake record's type. */
 const TLS_HANDSHAKE = 0x16;
 const LINK_PROTOCOL_PREFIX = "arctic-pegasus";
-/** The data plane closes a stranger's connection within half this time. */
+/** The data plane closes an unauthenticated connection within half this time. */
 const LINK_PROVEN_AFTER_MS = 10_000;
 
 /** Serves TLS 1.3, plain HTTP and the data plane's links on one port. The first bytes of a connection tell them apart. */
@@ -89,7 +89,7 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
   };
 }
 
-/** Marks a connection whose caller sent a valid token, so that a full port keeps it. */
+/** Marks a connection whose caller sent a valid token, so that it is kept at the connection limit. */
 export function markProven(socket: Socket): void {
   const connection = connectionByTuple.get(fourTuple(socket));
   if (connection !== undefined) connection.isProven = true;
@@ -143,7 +143,10 @@ function admit(socket: Socket, open: Set<OpenConnection>): OpenConnection {
   return connection;
 }
 
-/** Calls `decide` with the first bytes, and for TLS with the whole first record. The socket is paused then, and still has them. */
+/**
+ * Calls `decide` with the first bytes, or for TLS with the whole first record. The socket is then paused, and the bytes
+ * can be read again.
+ */
 function peek(socket: Socket, clock: Clock, decide: (first: Buffer) => void): void {
   const cancel = clock.after(FIRST_BYTE_TIMEOUT_MS, () => socket.destroy());
   socket.once("close", cancel);
@@ -178,7 +181,7 @@ function passLink(connection: OpenConnection, { clock, linkPort }: ServerOptions
     return;
   }
   connection.isLink = true;
-  // The data plane limits handshakes by their source. So each source gets a loopback address of its own.
+  // The data plane limits handshakes per source address, so map each source to its own loopback address.
   const [high = 0, middle, low = 0] = createHash("sha256").update(source).digest();
   const localAddress = `127.${high | 0x80}.${middle}.${low & 0xfe}`;
   const inner = connect({ host: "127.0.0.1", port, localAddress, noDelay: true });
@@ -198,7 +201,7 @@ function passLink(connection: OpenConnection, { clock, linkPort }: ServerOptions
 const REFUSAL = JSON.stringify({ error: "plain HTTP works only from this host: use https://", code: "FORBIDDEN" });
 const PLAIN_REFUSED = `HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${REFUSAL.length}\r\n\r\n${REFUSAL}`;
 
-/** The addresses and ports of a connection. A TLS socket has the same ones as the TCP socket below it. */
+/** Identifies a connection by its addresses and ports, which a TLS socket shares with its TCP socket. */
 function fourTuple({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }

@@ -15,7 +15,7 @@ const TYPES: Readonly<Record<string, string>> = {
   svg: "image/svg+xml",
 };
 
-/** The page runs and loads nothing that does not come from this agent, and no other page can embed it. */
+/** These headers let the page load and run only this agent's files, and keep other pages from embedding it. */
 const SECURITY = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'",
@@ -25,10 +25,10 @@ const SECURITY = {
   "x-content-type-options": "nosniff",
 };
 
-/** The names of the built files contain their hashes, so browsers may keep them. The page itself names the current ones. */
+/** Built files have a hash in their names, so browsers may cache them. The page refers to the current names. */
 const IMMUTABLE = "public, max-age=31536000, immutable";
 
-/** Reads files from the folder of the built dashboard, each once. */
+/** Reads and caches the files of the built dashboard. */
 export class StaticFiles {
   readonly #folder: string;
   readonly #fileByName = new Map<string, StaticFile | undefined>();
@@ -37,13 +37,13 @@ export class StaticFiles {
     this.#folder = folder;
   }
 
-  /** The file that a path of the dashboard names, or `undefined`. */
+  /** Returns the dashboard's file at a URL path, or `undefined`. */
   at(path: string): StaticFile | undefined {
     const name = path === "/" ? "index.html" : /^\/dashboard\/([a-z]+-[A-Za-z0-9]+\.[a-z]+)$/.exec(path)?.[1];
     if (name === undefined) return undefined;
     if (!this.#fileByName.has(name)) {
       const file = this.#read(name);
-      // Names that do not exist must not use up memory.
+      // Do not cache misses: requests for arbitrary names would use up memory.
       if (file === undefined) return undefined;
       this.#fileByName.set(name, file);
     }

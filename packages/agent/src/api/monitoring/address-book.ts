@@ -22,7 +22,7 @@ export interface MachineSelection {
   includes(machine: Machine): boolean;
 }
 
-/** The operator's clock dates a device's record, and may be ahead of this host's clock. */
+/** A device's record is dated by the operator's clock, which may be ahead of this host's clock. */
 const CLOCK_TOLERANCE_MS = 120_000;
 
 export class AddressBook {
@@ -99,7 +99,7 @@ export class AddressBook {
   }
 }
 
-/** The book knows former devices for as long as peers keep replaced records. */
+/** Builds the address book. It includes former devices for as long as peers keep replaced records. */
 export function addressBookOf({ node, policy, identity }: LocalPeer): AddressBook {
   const deviceAddresses = node.registry.live("policy").flatMap((record) =>
     deviceVersionsIn([record])

@@ -8,7 +8,10 @@ import { allPeers } from "../resources/peers.ts";
 import { liveServices, serviceStates } from "../resources/service-records.ts";
 import { serviceFrom } from "../resources/services.ts";
 
-/** The lists that the API would return to an administrator now. Every list of problems that the agent reports starts here. */
+/**
+ * Returns the lists that the API would return to an administrator now. The agent computes its lists of problems from
+ * this view.
+ */
 export function clusterViewOf(peer: LocalPeer, context: Pick<ApiContext, "tickets" | "clock">): ClusterView {
   const scene = sceneOf(peer, context);
   const stateOf = serviceStates(peer);

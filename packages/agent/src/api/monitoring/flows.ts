@@ -53,7 +53,10 @@ function selectionOf(book: AddressBook, field: string, text: string | undefined)
   };
 }
 
-/** If the list is too long for the data plane, it returns the flows of all addresses, and the selection filters them. */
+/**
+ * Returns the CIDRs to search for. If there are too many for the data plane, returns `undefined`: the data plane then
+ * searches all addresses, and the agent filters the result.
+ */
 function searchedAddresses(selection: MachineSelection | undefined): string[] | undefined {
   const cidrs = [...new Set(selection?.addresses.map(formatCidr))];
   return cidrs.length === 0 || cidrs.length > MOST_ITEMS ? undefined : cidrs;

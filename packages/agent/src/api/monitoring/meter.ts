@@ -1,4 +1,4 @@
-/** Asks the data plane's traffic meter, and reads the terms of its answers. */
+/** Queries the data plane's traffic meter, and interprets the fields of its replies. */
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
 import { ControlError, type DataplaneClient, type FlowSide } from "@arctic/dataplane";
 import { Problem } from "../http/problem.ts";
@@ -20,7 +20,7 @@ export async function askMeter<T>(context: ApiContext, ask: (dataplane: Dataplan
 export const hasLocalClient = (side: FlowSide): boolean => side === "entry" || side === "both";
 export const hasLocalServer = (side: FlowSide): boolean => side === "exit" || side === "both";
 
-/** The text that a rule would have for a protocol and a server's port. */
+/** Formats a protocol and a server's port in the notation of rules. */
 export function portText(protocol: number, port: number | undefined): string {
   if (port !== undefined && hasPorts(protocol)) return formatPorts({ protocol, first: port, last: port });
   return formatPorts({ protocol: protocol === ICMPV6 ? PROTOCOLS.icmp : protocol, first: 0, last: 65_535 });

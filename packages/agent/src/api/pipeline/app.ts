@@ -28,7 +28,7 @@ import { answerTokenRequest } from "./token-endpoint.ts";
 export interface Api {
   /** Answers an HTTP request. */
   answer(message: IncomingMessage, response: ServerResponse): Promise<void>;
-  /** Answers a request that a member relays over its link, or its question about handshakes. */
+  /** Answers a request that a member relays over its link, or the member's query about device handshakes. */
   answerRelayed(from: PeerId, body: string): Promise<string>;
 }
 
@@ -79,10 +79,10 @@ export function createApi(context: ApiContext): Api {
   };
 }
 
-/** RFC 8414 has this path for the discovery document, and OpenID Connect another one. */
+/** RFC 8414's path for the discovery document. OpenID Connect uses a different path. */
 const OAUTH_METADATA_PATH = "/.well-known/oauth-authorization-server";
 
-/** Turns an error into what the caller may see. The log gets the details of a bug. */
+/** Turns an error into a Problem that the caller may see. The details of a bug go to the log. */
 function problemOf(context: ApiContext, error: unknown, method: string, route: Route | undefined): Problem {
   const problem = problemFromError(error);
   if (problem !== undefined) return problem;
@@ -90,7 +90,7 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
   return new Problem("INTERNAL", "the request failed because of a bug in the agent; its log says more");
 }
 
-/** Operations that answer with one service, network or rule. */
+/** Operations that return a single service, network, rule or device. */
 const WITH_ETAG: ReadonlySet<string> = new Set([
   "getService",
   "createService",
@@ -116,7 +116,7 @@ function withShortBody(incoming: IncomingRequest): IncomingRequest {
   return { ...incoming, readBody };
 }
 
-/** The dashboard is off if the peer's record says so, and at peers that answer no operators. */
+/** The dashboard is off if the peer's record disables it, or if the peer's API is internal. */
 function hasDashboard(context: ApiContext): boolean {
   const body = context.peer()?.ownBody();
   return servesDashboard(body) && body?.api_access !== "internal";
@@ -142,7 +142,7 @@ function extraPages(state: ApiState): ReadonlyMap<string, Page> {
     [
       "GET /openapi.json",
       async () => {
-        // Anyone may request it, and building it blocks the event loop.
+        // Cache the document: anyone may request it, and building it blocks the event loop.
         openApiText ??= JSON.stringify(openApiDocument(AGENT_VERSION));
         return textAnswer(openApiText, JSON_TYPE);
       },

@@ -11,7 +11,7 @@ export interface AuditedWrite {
   readonly requestId?: string;
 }
 
-/** Logs one line for a write, named `audit.` and the operation. `details` name what the write created. */
+/** Logs one line for a write, as the event `audit.<operation>`. `details` name what the write created. */
 export function logWrite(log: Log, write: AuditedWrite, status: number, details: object): void {
   const { route, caller, origin, requestId } = write;
   const event = `audit.${route.name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`;

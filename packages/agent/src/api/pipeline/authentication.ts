@@ -17,7 +17,7 @@ export interface Credentials {
   readonly recovery: string | undefined;
 }
 
-/** State for authenticating callers that lasts longer than a request. */
+/** Authentication state that outlives a request. */
 export interface AuthState {
   readonly refusals: RefusalLog;
   readonly tokens: TokenVerifier;
@@ -57,20 +57,20 @@ export function requireAccess(access: Access, caller: Caller | undefined): void 
 /** The parts of a request that its caller signed. */
 export interface SignedParts {
   readonly method: string;
-  /** With its query. */
+  /** Includes the query. */
   readonly path: string;
   readonly body: Uint8Array;
 }
 
-/** The peer that a request reached, and the way it came. */
+/** The peer that a request reached, and how the request arrived. */
 export interface PlaceOfRequest {
   readonly self: PeerId | undefined;
   readonly origin: RequestOrigin;
 }
 
 /**
- * Checks that a token is valid for this request and this peer. A relayed request needs a token for it alone, so that the
- * relaying member can neither change the request nor make up another one. Throws Problem.
+ * Checks that a token is valid for this request and this peer. A relayed request needs a token that was signed for that
+ * request alone, so that the relaying member can neither change it nor forge another. Throws Problem.
  */
 export function checkBinding(
   caller: Caller | undefined,
@@ -91,7 +91,7 @@ export function checkBinding(
 }
 
 /**
- * Whether this peer may answer a request whose token names a peer. The named peer may relay the request to this one,
+ * Whether this peer may answer a request whose token names a peer. The named peer may relay the request to this peer,
  * unless the request is about the peer that answers it.
  */
 function isForPeer(named: PeerId | undefined, isAboutItself: boolean, { self, origin }: PlaceOfRequest): boolean {
@@ -102,7 +102,7 @@ function isForPeer(named: PeerId | undefined, isAboutItself: boolean, { self, or
 /** The recovery token proves that the caller can read the host's files. It is valid on this host only and never relayed. */
 function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigin, refusals: RefusalLog): Caller {
   checkRecoveryToken(context, token, origin, refusals);
-  // Root uses it for everyday commands on the host itself.
+  // Local use is not a warning: root uses the token for everyday commands on the host.
   const level = origin.isLoopback ? "info" : "warn";
   context.log[level]("api.recovery_used", { remote_address: origin.remoteAddress });
   const nothing = {
@@ -142,7 +142,7 @@ const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set([
   "upgradeCluster",
 ]);
 
-/** Only the peer itself can answer these, so other members may relay them. */
+/** Operations that only the peer itself can answer. An internal peer accepts them if another member relays them. */
 const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"]);
 
 /**

@@ -19,9 +19,9 @@ import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts
 import type { Route } from "./router.ts";
 
 /**
- * Browsers at the dashboard. A one-time link gives a browser a session, whose key is in a cookie that no script can read. The
- * agent signs each request of the browser with the operator's key. So the request passes the same checks as any other, and
- * can be relayed to other peers.
+ * Authenticates browsers for the dashboard. A one-time link gives a browser a session, whose key is in a cookie that
+ * scripts cannot read. The agent signs each of the browser's requests with the operator's key, so the request passes
+ * the same checks as any other, and can be relayed to other peers.
  */
 
 /** Only a script of the dashboard itself can send this header. Another site's page would need a CORS preflight, which fails. */
@@ -120,7 +120,9 @@ function sessionReply({ peer }: ApiContext, { operator, scopes, expiresAt }: Das
   };
 }
 
-/** Cookies belong to a host and not to a port, so agents that share a host need different names. */
+/**
+ * The name is unique per agent, because cookies are scoped to a host and not to a port, and agents may share a host.
+ */
 function cookieName({ tlsFingerprint }: ApiContext): string {
   return `arctic-${tlsFingerprint.slice(0, 16)}`;
 }

@@ -86,16 +86,16 @@ export interface ApiState extends AuthState {
   readonly streams: EventStreams;
 }
 
-/** A request whose caller may make it, with its body. */
+/** An authorized request, with its body. */
 interface Request {
   readonly incoming: IncomingRequest;
   readonly route: Route;
   readonly caller: Caller | undefined;
   readonly id: string;
-  /** True if the caller chose the id, and so may send the request again under it. */
+  /** True if the caller chose the id, and so may retry the request with the same id. */
   readonly isRepeatable: boolean;
   readonly bytes: Uint8Array;
-  /** The peer that should answer instead of this one. */
+  /** The peer that should answer instead of this peer. */
   readonly wanted: PeerId | undefined;
 }
 
@@ -166,7 +166,7 @@ export function requirePeer(context: ApiContext): LocalPeer {
   return peer;
 }
 
-/** Throws Problem if the license's present state does not allow the operation. */
+/** Throws Problem if the license's current state does not allow the operation. */
 function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], caller: Caller | undefined): void {
   if (license === "exempt" || caller?.type === "recovery") return;
   const state = peer.licenseState;
@@ -193,14 +193,17 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
 }
 
 /**
- * Whether the answer only asks a client that signs its requests for a decision. The client sends the request again with
- * it, so this is no refusal for the log.
+ * Whether the response only asks a signing client for a decision. The client then repeats the request with the
+ * decision, so the response is not logged as a refusal.
  */
 function asksForDecision({ caller }: Request, { status, body }: Answer): boolean {
   return caller?.request !== undefined && status === 422 && /"code":"(SIGNATURE|ADMISSION)_NEEDED"/.test(body);
 }
 
-/** If this peer has the caller's key, it signs the approval of a changed service. The source peer may be another one. */
+/**
+ * Performs a write. If this peer has the caller's key, it also signs the approval of a changed service, even if another
+ * peer is the service's source.
+ */
 async function performAndApprove(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
   const answer = await perform(state, request, notes);
   const { route, incoming, caller, bytes } = request;
@@ -228,7 +231,7 @@ async function perform(state: ApiState, request: Request, notes: Notes): Promise
     try {
       return await relayRequest(peer, request, to);
     } catch (error) {
-      // A peer that leaves closes its links before it can answer. The record that says so arrives first.
+      // A peer that leaves closes its links before it can answer. Its record of leaving arrives first.
       if (name === "removeSelf" && peer.node.peers.get(to)?.standing === "left")
         return jsonAnswer(operation.status, undefined);
       throw error;
@@ -315,7 +318,7 @@ export function relayRequest(
   });
 }
 
-/** With its query. */
+/** Returns the path, including the query. */
 function pathOf({ path, search }: IncomingRequest): string {
   return path + search;
 }

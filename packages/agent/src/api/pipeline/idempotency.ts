@@ -14,19 +14,19 @@ export interface RequestName {
   readonly caller: string;
   readonly id: string;
   readonly method: string;
-  /** With its query. */
+  /** Includes the query. */
   readonly path: string;
   readonly body: Uint8Array;
 }
 
 export interface OutcomeOnce {
   readonly answer: Answer;
-  /** True if the request was carried out before, or still is. */
+  /** True if the request was carried out before, or is still in progress. */
   readonly isRepeat: boolean;
 }
 
 interface CachedOutcome {
-  /** Of method, path and body. */
+  /** The digest of the method, path and body. */
   readonly digest: string;
   readonly outcome: Promise<Answer>;
   /** Milliseconds since the epoch. */
@@ -53,7 +53,7 @@ export class Outcomes {
     for (const stored of storedOutcomes) this.#cachedByName.set(stored.key, cachedFrom(stored));
   }
 
-  /** Does the work at most once for each name. Throws Problem if the id belongs to another request. */
+  /** Runs `work` at most once for each name. Throws Problem if the id belongs to another request. */
   async once(name: RequestName, work: () => Promise<Answer>): Promise<OutcomeOnce> {
     const key = `${name.caller} ${name.id}`;
     const digest = requestDigest(name.method, name.path, name.body);
@@ -77,7 +77,7 @@ export class Outcomes {
     }
   }
 
-  /** Does not store an answer that contains a secret. */
+  /** Stores the answer, unless it is too long or contains a secret. */
   #storeAnswer(outcome: StoredOutcome, { status, body, contentType }: Answer): void {
     const answer = JSON.stringify({ status, body, contentType });
     if (answer.length <= STORED_CHARS && hideSecrets(answer) === answer)
@@ -89,7 +89,10 @@ export class Outcomes {
     if (isStored) this.#tryToStore({ forget: [outcome.key] });
   }
 
-  /** The write itself is stored by now. It must not fail only because a repetition would get a shorter answer. */
+  /**
+   * Ignores storage errors. The write itself is already stored, and must not fail only because a retry would get a less
+   * complete answer.
+   */
   #tryToStore(change: Pick<Change, "outcomes" | "forget">): void {
     try {
       this.#store.commit(change);

@@ -13,9 +13,9 @@ import type { Route } from "./router.ts";
 /** A request that arrived over HTTP, or over a member's link. */
 export interface IncomingRequest {
   readonly method: string;
-  /** Without its query. */
+  /** Excludes the query. */
   readonly path: string;
-  /** The query with its question mark, or an empty text. */
+  /** The query with its question mark, or an empty string. */
   readonly search: string;
   readonly headers: RequestHeaders;
   readonly origin: RequestOrigin;
@@ -24,9 +24,9 @@ export interface IncomingRequest {
   readonly baseUrl: string;
   /** Call it at most once. Throws Problem if the body is too long or incomplete. */
   readBody(): Promise<Uint8Array>;
-  /** Marks the connection as one whose caller sent a valid token. */
+  /** Marks the connection as authenticated by a valid token. */
   markProven(): void;
-  /** For event streams, which write it themselves. Absent if the request was relayed. */
+  /** Event streams write to the response directly. Absent if the request was relayed. */
   readonly response: ServerResponse | undefined;
 }
 
@@ -100,7 +100,7 @@ function textOf(value: string | string[] | undefined): string | null {
   return value === undefined ? null : String(value);
 }
 
-/** Headers by which a proxy shows itself (RFC 9110 section 7.6.3, RFC 7239, and the usual others). */
+/** Headers that reveal a proxy (RFC 9110 section 7.6.3, RFC 7239, and common non-standard headers). */
 const PROXY_HEADER = /^(via|forwarded|x-forwarded-.*|x-(real|client)-ip|(cf-connecting|true-client)-ip)$/;
 
 function originOf({ socket, headers }: IncomingMessage): RequestOrigin {
@@ -147,7 +147,7 @@ function tooLarge(): Problem {
   return new Problem("TOO_LARGE", "the body is larger than 1 MiB");
 }
 
-/** Parses a request by the schemas of its operation. Throws Problem that names the wrong field. */
+/** Parses a request with its operation's schemas. Throws a Problem that names the invalid field. */
 export function parseParts(route: Route, incoming: IncomingRequest, bytes: Uint8Array) {
   const { operation } = route;
   const params = checked("path", operation.params, route.params);
@@ -172,7 +172,10 @@ function checked(where: string, schema: z.ZodType, value: unknown): unknown {
   return parsed.data;
 }
 
-/** A string, or the `.0` with which Python and others end a whole number. `1.000` may have been meant as 1000. */
+/**
+ * Matches a string, or the `.0` that Python and others append to a whole number. Does not match `1.000`, which may mean
+ * 1000.
+ */
 const STRING_OR_POINT_ZERO = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0(?![\deE])/gs;
 
 /** Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. Throws Problem. */

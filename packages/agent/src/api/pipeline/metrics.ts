@@ -26,7 +26,7 @@ export async function metricsText(context: ApiContext): Promise<string> {
   return `${await meters.registry.metrics()}\n${await read.registry.metrics()}`;
 }
 
-/** The values that are read for one answer. */
+/** The values that are read for one scrape. */
 interface Readings {
   readonly registry: Registry;
   gauge(name: MetricName): Gauge;
@@ -177,7 +177,7 @@ function measureUplinks(peer: LocalPeer, { gauge, counter }: Readings): void {
   }
 }
 
-/** The data plane's counters for each service that has an end on this host. */
+/** Reads the data plane's counters for each service that has an end on this host. */
 function measureServices(peer: LocalPeer, { gauge, counter }: Readings): void {
   const names = gauge("service_info");
   const active = gauge("service_active");

@@ -143,7 +143,10 @@ function jsonContent(schema: object): object {
   return { "application/json": { schema } };
 }
 
-/** JSON Schema cannot express custom checks, such as those of ids. They appear as strings unless `meta` names another type. */
+/**
+ * JSON Schema cannot express custom checks, such as those for ids. Such fields appear as strings unless `meta` names
+ * another type.
+ */
 function jsonSchema(schema: z.ZodType, io: "input" | "output"): object {
   const { $schema: _, ...document } = z.toJSONSchema(schema, {
     io,

@@ -9,7 +9,10 @@ import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts
 import type { ApiContext } from "../resources/context.ts";
 import { jsonFrom } from "./incoming-request.ts";
 
-/** RFC 6749 sections 4.4 and 5: the client credentials grant, by form or Basic. JSON may stand for the form. */
+/**
+ * Implements the client credentials grant (RFC 6749 sections 4.4 and 5), with credentials in the form or in Basic
+ * authentication. JSON is accepted in place of a form.
+ */
 export async function answerTokenRequest(
   context: ApiContext,
   peer: LocalPeer,
@@ -41,7 +44,7 @@ export async function answerTokenRequest(
   const { operator, key } = (isId("cli", given.id) && signIn(context.crypto, peer.node, given.id, given.secret)) || {};
   const client = key !== undefined && context.clock.now() < key.opensUntil ? clients.get(key.clientId) : undefined;
   if (client === undefined || operator === undefined) {
-    // Secrets have 256 random bits. A limit on attempts would not protect them, and could lock out the right client.
+    // Attempts are not rate-limited. Secrets have 256 random bits, and a limit could lock out the real client.
     refusals.write("api.token_refused", request.remoteAddress);
     return refusal(
       401,
@@ -107,7 +110,7 @@ function grantedScopes(client: Client, text: string | null): readonly Scope[] | 
   return scopes.length === asked.length ? scopes : undefined;
 }
 
-/** RFC 6749 section 2.3.1. A request must not use both ways at once. */
+/** Reads the client's credentials (RFC 6749 section 2.3.1). A request must not use both methods at once. */
 function clientCredentials(headers: RequestHeaders, form: URLSearchParams) {
   const basic = /^Basic ([A-Za-z0-9+/=]{1,1024})$/i.exec(headers.get("authorization") ?? "")?.[1];
   const id = form.get("client_id");

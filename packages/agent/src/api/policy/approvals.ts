@@ -34,7 +34,9 @@ export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | 
   },
 };
 
-/** Signs the approval of a write that was carried out, for a caller whose key this peer has. Other callers send their own. */
+/**
+ * Signs the approval of a completed write, if this peer has the caller's key. Other callers send their own approval.
+ */
 export function approveWrite(call: Signing, request: Omit<ServiceWrite, "reply">, answer: Answer): Answer {
   const write = { ...request, reply: answer.body === "" ? undefined : JSON.parse(answer.body) };
   const { serviceId, grant } = grantOf(write) ?? {};
@@ -56,7 +58,7 @@ function approve(call: Signing, id: ServiceId, grant: Grant): void {
     enact(call, `approval:${id}`, after);
 }
 
-/** `undefined` if the service has no approval, and the grant names only a part of it. */
+/** Applies a grant to an approval. Returns `undefined` if the service has no approval and the grant is only partial. */
 function granted(before: Approval | undefined, grant: Grant): Approval | undefined {
   const { routes = before?.routes ?? [], changed_routes = [], ...settings } = grant;
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);

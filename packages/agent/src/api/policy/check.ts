@@ -1,4 +1,7 @@
-/** Answers `access check`. It computes the plans of a connection's ends, and asks the data plane's own decision at each. */
+/**
+ * Answers `access check`. It computes the plan at each end of a connection, and applies the data plane's `decide` to
+ * each plan.
+ */
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import {
@@ -33,7 +36,10 @@ export const checkHandlers: Pick<Handlers, "checkAccess"> = {
   },
 };
 
-/** A device that is locked out overrules the rules. An absent device does not, but the reason mentions it. */
+/**
+ * Adds the devices' states to a verdict. A locked-out device overrides the rules. An absent device does not, but the
+ * reason mentions it.
+ */
 function withDevices(verdict: Followed, devices: DeviceEnds | undefined): AccessVerdict {
   const states = [...new Set([devices?.source ?? [], devices?.destination ?? []].flat())];
   const lockOuts = states.filter(isLockedOut).map(({ text }) => text);
@@ -96,14 +102,14 @@ function withoutFailovers({ policy }: LocalPeer): PlanSource["policy"] {
   return { access, devices, deviceRange, requiresApproval, approvalOf: (id) => policy.approvalOf(id) };
 }
 
-/** A peer decides by its plan, which follows from the records, and by what it has reported. */
+/** Models how a peer decides, from its plan, which is computed from the records, and from its report. */
 function hopAt(peer: LocalPeer, id: PeerId): Hop {
   const own = peer.planSource();
   const report = gatewayReportOf(peer, id);
   const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
   const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
   const { links, needsProxy: isOld } = gatewaysIn(own)(id);
-  // A gateway of 0.3 does not know the addresses of other gateways.
+  // A 0.3 gateway does not know the addresses of other gateways.
   const reportOf = isOld ? () => ({ links: [], faults: [] }) : own.reportOf;
   const isMember = peerView(id)?.standing === "member";
   const policy = hasFeature(peer.bodyOf(id), "revocations") ? own.policy : withoutFailovers(peer);

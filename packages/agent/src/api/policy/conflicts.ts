@@ -13,7 +13,7 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
 
-/** The status has to fit into a relayed answer. */
+/** The status has to fit into a relayed response. */
 const MAX_FAULTS = 20;
 
 export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict"> = {

@@ -26,7 +26,7 @@ export function endOf(peer: LocalPeer, text: string): End {
   }
   const site = policy.access.networks.find(({ isInternet, addresses }) => !isInternet && isInCidr(addresses, address));
   if (site !== undefined) return { address: text, device: policy.devices.find(({ name }) => name === site.device) };
-  // A service may have taken over the LAN of a device that is no longer in force.
+  // Ignore a device's LAN if a service routes the address: it may have replaced a device that is no longer in force.
   const isServed = liveServices(peer)
     .flatMap((record) => bodyOf(record).routes)
     .some(({ source_cidr, dest_cidr }) => isInside(text, source_cidr) || isInside(text, dest_cidr));
@@ -62,7 +62,7 @@ function isInside(address: string, cidr = ""): boolean {
   return parsed !== undefined && network !== undefined && isInCidr(network, parsed);
 }
 
-/** Whether its gateway refuses the device, whatever the rules say. */
+/** Whether the gateway refuses the device regardless of the rules. */
 export const isLockedOut = ({ code }: DeviceState): boolean => code === "expired" || code === "in_conflict";
 
 /** Whether the device is admitted, but has no session with its gateway. */

@@ -28,7 +28,7 @@ export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDe
   getDeviceDefaults: (call) => reply(defaultsOf(call.peer())),
   putDeviceDefaults: (call) => {
     const { etag, ...before } = defaultsOf(call.peer());
-    // Empty defaults have a tag, but they do not exist for `If-None-Match`.
+    // Empty defaults have an entity tag, but `If-None-Match` treats them as absent.
     const isEmpty = Object.keys(before).length === 0;
     checkConditions(
       isEmpty ? { ...call.conditions, if_none_match: undefined } : call.conditions,
@@ -45,7 +45,7 @@ function defaultsOf({ policy: { deviceDefaults } }: LocalPeer): DeviceDefaults {
   return { ...deviceDefaults, etag: etagOf(canonicalJson(jsonFromBody(deviceDefaults))) } as DeviceDefaults;
 }
 
-/** Answers for one request. Both methods return `undefined` if the device's gateway serves no devices. */
+/** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */
 export interface DeviceFiles {
   tunnelOf(device: Device): DeviceTunnel | undefined;
   /** An expired device has no status either, because no rule applies to it. */
@@ -108,7 +108,8 @@ function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: File
   return {
     gateway_key: file.gateway.publicKey,
     endpoint: file.endpoint,
-    // IPv6 is not carried, and must not go round a full tunnel. Without an IPv6 address, some systems ignore the route.
+    // A full tunnel also routes IPv6, which Arctic does not carry, so that IPv6 cannot bypass the tunnel. Some systems
+    // ignore that route unless the interface has an IPv6 address.
     routes: [...file.routes.map(formatCidr), ...(file.isFullTunnel ? ["::/0"] : [])],
     ipv6_address: file.isFullTunnel ? deviceIpv6Address(address) : undefined,
     dns: [...file.dns],

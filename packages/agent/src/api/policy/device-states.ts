@@ -16,7 +16,7 @@ export const deviceStateHandlers: Pick<Handlers, "listDeviceStates"> = {
   },
 };
 
-/** The states of up to 1,000 devices, in their order. Asks each of their gateways once. */
+/** Returns the states of up to 1,000 devices, in the given order. Queries each of their gateways once. */
 export async function statesOfDevices(
   context: ApiContext,
   peer: LocalPeer,
@@ -43,7 +43,10 @@ export async function statesOfDevices(
   });
 }
 
-/** The gateway that has the device's session comes first. The others of its failover may have had the session before. */
+/**
+ * Returns the gateway that has the device's session, and then the other gateways of its failover, which may have had
+ * the session before.
+ */
 function gatewaysOf({ policy }: LocalPeer, device: Device): PeerId[] {
   const failover = policy.failovers.find(({ peer_ids }) => peer_ids.includes(device.peer_id));
   return [...new Set([policy.sessions.gatewayOf(device), ...(failover?.peer_ids ?? [])])];
@@ -51,7 +54,10 @@ function gatewaysOf({ policy }: LocalPeer, device: Device): PeerId[] {
 
 type PolicyRecord = ReturnType<LocalPeer["node"]["registry"]["live"]>[number];
 
-/** When the device got its key. `undefined` if that record is gone, or if the key may have been used before or elsewhere. */
+/**
+ * Returns when the device got its key, or `undefined` if that record is gone, or if the key may have been used before
+ * or elsewhere.
+ */
 function keySetAt({ public_key, peer_id }: Device, records: readonly PolicyRecord[]): number | undefined {
   const deviceIn = ({ body }: PolicyRecord) => body.value as Partial<Device> | undefined;
   const withKey = records.filter((record) => deviceIn(record)?.public_key === public_key);
@@ -74,7 +80,7 @@ interface GatewayAnswer {
   readonly answer: HandshakeAnswer;
 }
 
-/** @param answers the answer of the device's present gateway first */
+/** @param answers the gateways' answers, starting with the device's current gateway */
 function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[], keySetAt = -Infinity): Finding {
   const [latest] = answers
     .flatMap(({ gateway, answer }) => {
@@ -94,7 +100,7 @@ function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[],
   return { code: "not_seen", facts: { gateway, since: answer.complete_since } };
 }
 
-/** The state of a device that its gateway does not admit. */
+/** Returns the state of a device that its gateway does not admit, or `undefined` if the device is admitted. */
 function lockOutOf(device: Device, { facts }: Finding, { policy }: LocalPeer, now: number): Finding | undefined {
   const last = "handshake_at" in facts ? { handshake_at: facts.handshake_at } : {};
   if (device.expires_at !== undefined && endOfDevice(device) <= now)

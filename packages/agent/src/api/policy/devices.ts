@@ -93,7 +93,7 @@ export const deviceHandlers: Pick<
       ...next,
     });
   },
-  // Rules may still name it: a lost device must be locked out at once.
+  // Delete the device even if rules still name it: a lost device must be locked out at once.
   deleteDevice: (call) => {
     const { devices } = call.peer().policy;
     current(call, "device", devices);
@@ -164,7 +164,7 @@ function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">
   return { ...deviceFrom(peer, device, now), file_status: files.statusOf(device), tunnel: files.tunnelOf(device) };
 }
 
-/** A page has to fit into a relayed answer. */
+/** A page has to fit into a relayed response. */
 const MAX_PAGE_CHARS = 350_000;
 
 function fitting(devices: readonly Device[]): Device[] {
@@ -175,7 +175,9 @@ function fitting(devices: readonly Device[]): Device[] {
   });
 }
 
-/** Only its gateway knows a device's handshakes and traffic. */
+/**
+ * Returns a lookup of handshakes and traffic. Only a device's own gateway knows them, so other devices have no status.
+ */
 async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue[]) {
   const isOwn = (device: DeviceValue) => call.peer().policy.sessions.gatewayOf(device) === call.peer().identity.peerId;
   const ask = () => askDataplane(call, (dataplane) => dataplane.devices({})).catch(() => undefined);
@@ -188,7 +190,7 @@ async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue
 /** A gateway adds its data plane to its record some seconds after it has joined. */
 const ANNOUNCEMENT = { limitMs: 5_000, pollMs: 100 } as const;
 
-/** Waits while a member has said nothing of its data plane. */
+/** Waits, for a limited time, until a member has announced its data plane. */
 export async function announcementOf(
   { peer, context: { clock } }: Pick<Call<"putDevice">, "peer" | "context">,
   id: PeerId,
@@ -207,7 +209,7 @@ function gatewayProblem(peer: LocalPeer, id: PeerId): string | undefined {
   return `the gateway ${body.name} serves no devices: it needs Arctic 0.4, and a running data plane with WireGuard and CAP_SYS_ADMIN. If it has just joined, try again`;
 }
 
-/** The networks that a range must stay clear of, by both their addresses. */
+/** Returns the networks that a device range must not overlap, under both their real and their mapped addresses. */
 function lansOf({ policy }: LocalPeer): { name: string; addresses: Cidr }[] {
   const lans = policy.access.networks.filter(({ isInternet, device, name }) => !isInternet && device !== name);
   return lans.flatMap(({ name, cidr, addresses }) =>

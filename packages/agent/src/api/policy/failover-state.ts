@@ -1,4 +1,4 @@
-/** Which gateways of a failover have its key, as their records say. */
+/** Finds out from the gateways' records which gateways of a failover have its key. */
 import type { Failover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import type { Failover as FailoverValue } from "@arctic/core/access";

@@ -49,7 +49,7 @@ function failoverFrom(peer: LocalPeer, failover: FailoverValue & Authored): Fail
   };
 }
 
-/** The first gateway's own key. Throws Problem if that gateway announces none. */
+/** Returns the first gateway's own key. Throws Problem if that gateway has not announced a key. */
 function ownKeyOf(peer: LocalPeer, peerIds: readonly PeerId[]): string {
   const first = peerIds[0] as PeerId;
   const keys = announcedKeysOf(peer.bodyOf(first));
@@ -80,7 +80,7 @@ function checkFilesSurvive(peer: LocalPeer, id: PeerId, publicKey: string): void
   );
 }
 
-/** A rollback may name a key that all listed gateways have given up. */
+/** Throws Problem unless a listed gateway has the key. A rollback may name a key that all of them have discarded. */
 function checkKeyIsHeld(peer: LocalPeer, { public_key, peer_ids }: Omit<FailoverValue, "name">): void {
   const hasKey = (id: PeerId) =>
     servesWith(peer, id, public_key) || announcedKeysOf(peer.bodyOf(id))?.own_key === public_key;

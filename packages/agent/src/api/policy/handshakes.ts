@@ -1,6 +1,6 @@
 /**
- * Asks a gateway about its devices' handshakes, over the link between two members. The question needs no operator's token, so
- * any peer can answer for any device. The answer holds times only: no endpoints and no traffic.
+ * Asks a gateway about its devices' handshakes, over the link between two members. The query needs no operator's token,
+ * so any peer can report on any device. The answer holds only times, not endpoints or traffic.
  */
 import { type PeerId, parseJson, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
@@ -16,7 +16,7 @@ const questionSchema = z.object({ question: z.literal("handshakes"), keys: z.arr
 const answerSchema = z.discriminatedUnion("type", [
   z.object({
     type: z.literal("seen"),
-    /** Every asked key that has had a handshake since then is listed. */
+    /** Each requested key that has had a handshake since this time is listed. */
     complete_since: instant,
     /** `is_live`: the handshake's session is still valid. */
     handshakes: z.array(z.object({ key: z.string(), at: instant, is_live: z.boolean() })),
@@ -24,7 +24,7 @@ const answerSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("unknown"), cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
 ]);
 
-/** What a gateway has seen of some keys, or why that is unknown. */
+/** The handshakes that a gateway has seen for some keys, or why they are unknown. */
 export type HandshakeAnswer = z.infer<typeof answerSchema>;
 
 /** WireGuard's Reject-After-Time. A connected device renews its session every two minutes. */
@@ -46,7 +46,7 @@ export async function askHandshakes(
   return Promise.race([answer, timeout]).finally(cancel);
 }
 
-/** Answers another agent's question. Returns `undefined` if the text is not such a question. */
+/** Answers another agent's handshake query. Returns `undefined` if the text is not such a query. */
 export async function answerHandshakes(context: ApiContext, from: PeerId, text: string): Promise<string | undefined> {
   const question = parsed(questionSchema, text);
   if (question === undefined || context.peer()?.isFollower(from) !== false) return undefined;
@@ -59,7 +59,7 @@ async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string
     return { type: "unknown", cause: "gateway_down" };
   const outcome = await peer.call(gateway, JSON.stringify({ question: "handshakes", keys }));
   if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
-  // A 0.4 agent takes the question for a malformed relayed request.
+  // A 0.4 agent treats the query as a malformed relayed request.
   return parsed(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
 }
 

@@ -69,7 +69,7 @@ export const networkHandlers: Pick<
     const { networks, rules } = call.peer().policy;
     current(call, "network", networks);
     const { name } = existing("network", call.params.name, networks);
-    // Otherwise a later network of this name would inherit their access.
+    // Refuse while rules name the network: a later network with this name would inherit their access.
     const naming = rules.filter(({ from, to }) => [...from, ...to].includes(name)).map((rule) => rule.name);
     if (naming.length > 0)
       throw new Problem(
@@ -111,7 +111,7 @@ export const networkHandlers: Pick<
 
 type Named = Authored & { readonly name: string; readonly first_name?: string | undefined };
 
-/** The network or rule that a write is about. Throws Problem if the write's conditions do not hold. */
+/** Returns the item that a write targets, if it exists. Throws Problem if the write's conditions do not hold. */
 export function current<T extends Named>(
   { params: { name }, conditions, peer }: Pick<Call<"deleteRule">, "params" | "conditions" | "peer">,
   what: string,
@@ -133,12 +133,15 @@ export function existing<T extends Named>(what: string, name: string, all: reado
   );
 }
 
-/** The first names of the renamed networks among these. */
+/** Maps each of these names that belongs to a renamed network to that network's first name. */
 function typedIn({ policy }: LocalPeer, names: readonly string[]): Record<string, string> {
   return Object.fromEntries([...firstNames(policy.networks)].filter(([name]) => names.includes(name)));
 }
 
-/** Present if the network needs a record of its names. Throws Problem if it cannot have this name. */
+/**
+ * Returns the network's names if they need a record, or else `undefined`. Throws Problem if the network cannot have
+ * this name.
+ */
 function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefined): SigningFacts["naming"] {
   const { policy } = peer;
   if (name === before?.name) return undefined;
@@ -157,7 +160,7 @@ function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefin
   throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
 }
 
-/** Throws Problem if no exit would carry traffic there. */
+/** Throws Problem if no exit would carry traffic to the CIDR. */
 export function checkAddresses(text: string | undefined): void {
   const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
   const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
@@ -200,11 +203,11 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
   if (problem !== undefined) throw new Problem("CONFLICT", `the network ${name} ${problem}`);
 }
 
-/** What all items of a list share. */
+/** The context that all items of a list share. */
 interface Scene {
   readonly peer: LocalPeer;
   readonly gateways: Gateways;
-  /** The hosts that open tickets invite. */
+  /** The hosts that have an open ticket. */
   readonly invited: ReadonlySet<string>;
   readonly planFaults: (gateway: PeerId) => string | undefined;
 }
@@ -237,7 +240,10 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
   };
 }
 
-/** A fault of one gateway only degrades a network that has another. A host with an open ticket is no fault. */
+/**
+ * Returns the faults of a network's gateways. A network with another working gateway is only degraded. Hosts with an
+ * open ticket are ignored.
+ */
 function gatewayFaults({ gateways, invited, planFaults }: Scene, network: NetworkValue): Fault[] {
   const expected = network.peer_ids.filter((id) => !invited.has(id));
   const found = expected.flatMap((peer_id) => {
@@ -284,14 +290,14 @@ export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & A
   return { ...(rule as Rule), etag: etagFor(peer, rule), ...(problem && { problem }), faults };
 }
 
-/** A list of rules has to fit into a relayed answer. */
+/** A list of rules has to fit into a relayed response. */
 const MAX_FAULTS = 8;
 
 export function signedPartOf({ name: _, first_name: __, changed_at: ___, changed_by: ____, ...value }: Named): object {
   return value;
 }
 
-/** A rule keeps its tag if one of its networks is renamed. */
+/** Returns the entity tag of a named item. A rule keeps its tag if one of its networks is renamed. */
 export function etagFor({ policy }: LocalPeer, named: Named): string {
   const value = signedPartOf(named);
   const signed = "from" in value ? withNames(value as RuleValue, firstNames(policy.networks)) : value;

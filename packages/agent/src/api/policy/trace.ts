@@ -1,4 +1,6 @@
-/** Answers `trace`. The data plane tries the connection, and the records explain why nothing takes it. */
+/**
+ * Answers `trace`. The data plane tests the connection. If no route matches, the agent explains why from the records.
+ */
 
 import type { DeviceEnds, DeviceState, Hop, Trace, TraceRequest } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
@@ -47,7 +49,10 @@ async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boo
   return withAdvice(peer, request, withExitFault(peer, { ...trace, exit } as Trace));
 }
 
-/** The data plane does not know a device that is locked out, so it would only give misleading advice. */
+/**
+ * Returns the trace for a locked-out device. The data plane does not know such a device, and would give misleading
+ * advice.
+ */
 function lockedOutTrace({ source, destination }: DeviceEnds = {}): Trace | undefined {
   if (source !== undefined && isLockedOut(source)) return { hops: [failing("entry", source.text)] };
   if (destination !== undefined && isLockedOut(destination))
@@ -55,7 +60,10 @@ function lockedOutTrace({ source, destination }: DeviceEnds = {}): Trace | undef
   return undefined;
 }
 
-/** The gateway sends its probes in the client's name, so they pass even if the client has no tunnel. */
+/**
+ * Adds the devices' states to a trace. The gateway sends probes on the client's behalf, so they pass even if the client
+ * has no tunnel.
+ */
 function withDevices(trace: Trace, { source, destination, file_warning }: DeviceEnds = {}): Trace {
   let { hops } = trace;
   if (source !== undefined && isAbsent(source)) hops = failAt(hops, "entry", source.text);
@@ -85,7 +93,7 @@ function failAt(hops: readonly Hop[], name: "entry" | "destination", text: strin
 
 const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
 
-/** An exit that does not follow its plan explains whatever happens behind the entry. */
+/** If the exit does not follow its plan, reports that fault in place of all hops after the entry. */
 function withExitFault(peer: LocalPeer, trace: Trace): Trace {
   const way = peer.dataplane.planned.find(
     ({ service_id, role }) => service_id === trace.service_id && role === "entry",
@@ -99,7 +107,10 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
     : { ...trace, hops: [...here, failing("exit", stopped)] };
 }
 
-/** A host knows only its own networks, so it cannot tell that the client is in none. */
+/**
+ * Explains a failure if the client is in no network. The data plane cannot tell, because it knows only its own
+ * networks.
+ */
 function withAdvice(peer: LocalPeer, { protocol, port, ...request }: TraceRequest, trace: Trace): Trace {
   const [first] = trace.hops;
   const [source, destination] = [trace.source ?? "", request.destination].map(parseAddress);

@@ -1,4 +1,4 @@
-/** What is wrong on this host. The peer gossips it, and its readiness checks say the same. */
+/** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
 import type { Fault } from "@arctic/client/schema";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
@@ -7,9 +7,12 @@ import { isDown } from "../../peer/state-report.ts";
 import { fault, type ProblemKind } from "../../problems/catalog.ts";
 
 const SKEW_NOTABLE_MS = 60_000;
-/** A report names the highest of these that a line's loss exceeds, so that it seldom changes. TCP slows down beyond the last. */
+/**
+ * A report names the highest of these thresholds that a path's loss exceeds, so that the report seldom changes. TCP
+ * slows down above the lowest threshold.
+ */
 const LOSS_PERCENTS = [20, 10, 5, 2];
-/** A few segments say nothing about a line. */
+/** The minimum sample size for a path's loss rate. */
 const LEAST_SEGMENTS = 200;
 
 /** The faults behind each readiness check. */
@@ -36,7 +39,7 @@ export function faultsByCheck(
   };
 }
 
-/** All faults of this host, and those of its paths to peers that are up. */
+/** Returns all faults of this host, and of its paths to peers that are up. */
 export function ownFaults(peer: LocalPeer): Fault[] {
   return [
     ...Object.values(faultsByCheck(peer)).flat(),
@@ -71,7 +74,7 @@ function identity({ node, duplicateSeenAt, isCloned }: LocalPeer): Fault[] {
     : [];
 }
 
-/** The neighbours whose clocks differ from this host's, as a text, and whether they are the majority. */
+/** Describes the neighbours whose clocks differ from this host's, and says whether they are the majority. */
 export function skewedClocks(peer: LocalPeer): { readonly peers: string; readonly areMost: boolean } | undefined {
   const skews = peer.node.peers
     .list()
@@ -81,7 +84,10 @@ export function skewedClocks(peer: LocalPeer): { readonly peers: string; readonl
   return off.length === 0 ? undefined : { peers, areMost: off.length * 2 > skews.length };
 }
 
-/** If this host's clock differs from most neighbours, it is wrong. If it differs from a few, those report theirs. */
+/**
+ * Reports this host's clock as wrong if it differs from most neighbours' clocks. If only a few differ, those neighbours
+ * report their own clocks.
+ */
 function clock(peer: LocalPeer): Fault[] {
   const skewed = skewedClocks(peer);
   const { clockSkewMs } = peer.node.cluster;
@@ -93,15 +99,15 @@ function minutes(skewMs: number): string {
   return `${skewMs < 0 ? "-" : "+"}${Math.round(Math.abs(skewMs) / 60_000)} min`;
 }
 
-/** Several faults of one kind count as one, because a hub may have hundreds. Each path keeps its own. */
+/** Returns the data plane's faults. Faults with the same code and peer are merged, because a hub may have hundreds. */
 export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const { status, faults } = peer.dataplane;
-  // The record of a host that never had a data plane says so already.
+  // If the host never had a data plane, its record already says so, and no fault is needed.
   if (status.type === "absent")
     return peer.ownBody()?.pegasus ? [fault("dataplane_down", { detail: status.reason })] : [];
   if (status.refusal !== undefined) return [fault("plan_refused", { detail: status.refusal })];
   const current = faults.filter(({ peer_id }) => peer_id === undefined || isUp(peer, peer_id as PeerId));
-  // A closed port stops nothing while this host's own dials succeed.
+  // A closed port does no harm while this host's own dials succeed.
   const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
   return [...Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`).values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
@@ -116,7 +122,7 @@ function isUp({ node }: LocalPeer, id: PeerId): boolean {
   return view?.standing === "member" && !isDown(view);
 }
 
-/** Peers that do not know the code show only `detail`, so it is a whole sentence. */
+/** `detail` is a whole sentence, because peers that do not know the code show only `detail`. */
 function webhook({ webhookFailure }: LocalPeer): Fault[] {
   return webhookFailure === undefined
     ? []
@@ -131,7 +137,10 @@ function uplinks({ dataplane }: LocalPeer): Fault[] {
     );
 }
 
-/** The line's own loss towards a peer, from 0 to 1. While copies hide it from TCP, the probes tell it. */
+/**
+ * Returns the path's loss rate towards a peer, from 0 to 1. Duplication masks TCP retransmissions, so the probes' loss
+ * rate is used if duplicates were sent.
+ */
 export function lossTo({ dataplane }: LocalPeer, id: PeerId): number | undefined {
   const path = dataplane.linkTo(id)?.path;
   const repair = dataplane.repairTo(id);

@@ -18,13 +18,16 @@ export interface RoleClaim {
   readonly entry: PeerBody["entry"];
 }
 
-/** The latest claim wins each role. The smaller id breaks a tie. Claims from the future do not count. */
+/**
+ * Gives each role to the member with the latest claim. The smaller id breaks a tie. Claims dated in the future are
+ * ignored.
+ */
 export function electPrimary(claims: readonly RoleClaim[], now: Millis): Election {
   const primary = latest(claims, "server", now);
   return { primary, fallback: primary === undefined ? undefined : latest(claims, "fallback", now) };
 }
 
-/** The election among the members that this peer knows, including itself. */
+/** Runs the election among the members that this peer knows, including itself. */
 function currentElection(peer: LocalPeer, now: Millis): Election {
   const others = peer.otherMembers();
   const claims = [peer.identity.peerId, ...others.map(({ peerId }) => peerId)].map((id) => ({
@@ -49,9 +52,8 @@ export interface CentralOperation {
 }
 
 /**
- * Has the primary carry out a central operation, or the fallback if the primary cannot be reached. In a
- * cluster without a primary, this peer does it itself. If the primary's outcome is unknown, the fallback does not try.
- * Throws Problem.
+ * Runs a central operation on the primary, or on the fallback if the primary cannot be reached. If the cluster has no
+ * primary, this peer runs it. If the outcome on the primary is unknown, the fallback is not tried. Throws Problem.
  */
 export async function atPrimary(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
@@ -63,7 +65,7 @@ export async function atPrimary(
   const { primary, fallback } = currentElection(peer, clock.now());
   if (primary === undefined || primary === self) return here();
   const isLastHop = origin.type === "relay" && origin.hops >= MAX_HOPS;
-  // If no hop is left, the state of the link says whether the primary can be reached.
+  // With no hop left, use the link's state to decide whether the primary is reachable.
   if (isLastHop && peer.node.peers.get(primary)?.reachability === "connected")
     throw new Problem("PEER_UNREACHABLE", `the primary ${primary} has to do this: call it directly, or one hop nearer`);
   try {

@@ -11,7 +11,7 @@ export interface RelayedRequest extends Conditions {
   /** Chosen by the operator, or else by the first peer. A request that repeats an id is answered but not carried out again. */
   readonly id: string;
   readonly method: string;
-  /** With its query. */
+  /** Includes the query. */
   readonly path: string;
   /** The operator's token for this request. The receiving peer verifies it. */
   readonly token: string;
@@ -19,14 +19,14 @@ export interface RelayedRequest extends Conditions {
   readonly decision: string | undefined;
   /** JSON text. */
   readonly body: string | undefined;
-  /** The number of links that the request has travelled, including this one. */
+  /** The number of links that the request has crossed, including the current link. */
   readonly hops: number;
 }
 
 /** One link to the primary, and one from there to the owner. */
 export const MAX_HOPS = 2;
 
-/** Accepts only what an HTTP request could carry, too. */
+/** Accepts only values that an HTTP request could also carry. */
 const requestSchema = z
   .object({
     format: z.literal(1),
@@ -71,8 +71,9 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
 const LINK_WAIT_MS = 700;
 
 /**
- * Gives a peer that should be linked, or that was not reached before, a short time to answer a dial. An empty call starts
- * the dial: the request itself would stay in the queue, and could be carried out after its caller was told otherwise.
+ * Dials a peer that should be linked, or that was unreachable, and returns true if it is still not connected after a
+ * short wait. An empty call starts the dial, because the real request would stay queued and could be carried out after
+ * its caller was told that it failed.
  */
 async function staysUnlinked(peer: LocalPeer, to: PeerId): Promise<boolean> {
   const reachability = peer.node.peers.get(to)?.reachability;
@@ -107,7 +108,7 @@ function answerFrom(to: PeerId, request: RelayedRequest, text: string): Answer {
   throw unknownOutcome(request, `this peer does not understand the answer of ${to}`);
 }
 
-/** The details hold the request's id, so that the caller can ask for the same outcome again. */
+/** The details hold the request's id, so that the caller can retry the request and learn its outcome. */
 function unknownOutcome({ id, method }: RelayedRequest, what: string): Problem {
   const next =
     method === "GET"
@@ -148,7 +149,7 @@ function fitting(answer: Answer): Answer {
 
 const MALFORMED = answerFromProblem(new Problem("INVALID_REQUEST", "the relayed request is malformed"));
 
-/** The peer that should answer, from the header `X-Arctic-Peer`. Throws Problem. */
+/** Returns the peer that should answer, from the header `X-Arctic-Peer`. Throws Problem. */
 export function wantedPeer(headers: RequestHeaders): PeerId | undefined {
   const header = headers.get("x-arctic-peer");
   if (header === null) return undefined;

@@ -21,7 +21,8 @@ export const clusterHandlers: Pick<
   },
   join: async ({ peer, context, body }) => {
     context.join(body);
-    // Otherwise each of the two may wait for the other one to dial. If this fails, the peer tries again by itself.
+    // Dial the inviting peer now, or each side may wait for the other to dial. If the dial fails, this peer retries
+    // later.
     await peer().join(body.address, undefined, undefined);
     return reply(identityOf(peer(), context));
   },
@@ -101,7 +102,10 @@ function statusOf(peer: LocalPeer): ClusterStatus {
   };
 }
 
-/** With up to `fullMeshPeers` members, each pair should be linked. In larger clusters, only linked peers can be compared. */
+/**
+ * Lists the members that are not in sync with this peer. Up to `fullMeshPeers` members, each pair should be linked. In
+ * larger clusters, only linked peers can be compared.
+ */
 function differencesOf(peer: LocalPeer, members: readonly PeerView[]): ClusterStatus["differences"] {
   const isFullMesh = members.length + 1 <= LIMITS.fullMeshPeers;
   return members.flatMap((view) => {

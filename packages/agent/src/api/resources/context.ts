@@ -48,19 +48,19 @@ export interface ApiContext {
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;
-  /** Resolves a host to the addresses that this peer may dial. Throws an Error with a message for a person. */
+  /** Resolves a host to the addresses that this peer may dial. Throws an Error with a human-readable message. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   /** The host names that plain HTTP accepts besides IP addresses and localhost. */
   readonly hostNames: () => readonly string[];
   readonly dashboard: DashboardSessions;
   /** The files of the dashboard. */
   readonly files: StaticFiles;
-  /** Connects to the host's data plane, for one request. If none runs, the error says what to do. */
+  /** Connects to the host's data plane for one request. If it is not running, the error says what to do. */
   readonly openDataplane: () => Promise<DataplaneClient>;
   /** The agent's latest log lines. */
   readonly recentLog: () => string;
   readonly store: JournalingStore;
-  /** Outcomes of requests from before this start, the oldest first. */
+  /** Outcomes of requests from before the agent started, oldest first. */
   readonly storedOutcomes: readonly StoredOutcome[];
   /** The sources of `/metrics` besides the peer itself. */
   readonly gauges: {
@@ -83,25 +83,25 @@ export interface Call<N extends OperationName> {
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
   readonly conditions: Conditions;
-  /** The command and the typed client of 0.2 send no `User-Agent`. Their services get no approval. */
+  /** True for the 0.2 CLI and typed client, which send no `User-Agent`. Their services get no approval. */
   readonly isOldClient: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** The caller's signed decision in the request, if any. Throws Problem if it is another one. */
+  /** Returns the caller's signed decision in the request, if any. Throws Problem if it is of another kind. */
   readonly attachedDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
-  /** The caller's signed decision. Throws Problem if there is none. */
+  /** Returns the caller's signed decision. Throws Problem if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
 
 export type HandlerResult<R> =
-  /** `status` defaults to that of the operation. */
+  /** `status` defaults to the operation's status. */
   | {
       readonly type: "reply";
       readonly body: R;
       readonly status?: 503;
       readonly notes?: Readonly<Record<string, unknown>>;
     }
-  /** The request goes on to the peer that owns the record. */
+  /** The request is relayed to the peer that owns the record. */
   | { readonly type: "relay"; readonly to: PeerId };
 
 export type Handler<N extends OperationName> = (
@@ -115,7 +115,7 @@ export function reply<R>(body: R, notes: Readonly<Record<string, unknown>> = {})
   return { type: "reply", body, notes };
 }
 
-/** The caller as records name it: a client's id, or `root` for the recovery token. */
+/** Returns the author that records name for the caller: a client's id, or `root` for the recovery token. */
 export function authorOf({ caller }: Pick<Call<OperationName>, "caller">): { by: string; batch: string | undefined } {
   return { by: caller?.clientId ?? "root", batch: caller?.batch };
 }

@@ -67,7 +67,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
 };
 
-/** A client under the id that its users know. For a client from 0.1, `clientId` names its stand-in. */
+/** A client under the id that its users know. For a 0.1 client, `clientId` is the id of its stand-in. */
 type ShownClient = Client & { readonly shownId: ClientId; readonly name?: string | undefined };
 
 function clientsOf({ node }: LocalPeer): ShownClient[] {
@@ -75,7 +75,7 @@ function clientsOf({ node }: LocalPeer): ShownClient[] {
   const names = clientNames(node);
   const standIns = new Set(old.map(({ standIn }) => standIn.clientId));
   const present = [...node.cluster.clients.all()].filter(({ clientId }) => !standIns.has(clientId));
-  // Peers that knew different secrets of one client have signed a stand-in for each. All but the first are revoked.
+  // Peers that knew different secrets of one client each signed a stand-in. All but the first are revoked.
   const firsts = new Map(old.toReversed().map((one) => [one.client_id, one]));
   return [
     ...present.map((client) => ({ ...client, shownId: client.clientId, name: names.get(client.clientId) })),
@@ -92,7 +92,10 @@ function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
   return client;
 }
 
-/** The refusal for a caller that is not above the client. It names the clients that are. */
+/**
+ * Returns the refusal for a caller that is not above the client in the chain of creators. It names the clients that
+ * are.
+ */
 function notAboveProblem(peer: LocalPeer, client: ShownClient): Problem {
   const { clients } = peer.node.cluster;
   const above = clientsOf(peer).filter(
@@ -107,7 +110,7 @@ function notAboveProblem(peer: LocalPeer, client: ShownClient): Problem {
   );
 }
 
-/** The named scopes, or by default the caller's own. Throws Problem if the caller does not have one of them. */
+/** Returns the named scopes, or by default the caller's own. Throws Problem if the caller lacks a named scope. */
 export function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
   if (named.length === 0) return granted;
   const scopes = parseScopes(named);

@@ -3,7 +3,7 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "./context.ts";
 import { servesDashboard } from "./peer-state.ts";
 
-/** With these scopes a browser can read everything but the clients of the API. */
+/** With these scopes a browser can read everything except the API's credentials. */
 const READING = SCOPES.filter((scope) => ["peers.read", "services.read", "access.read"].includes(scope));
 
 export const dashboardHandlers: Pick<Handlers, "createDashboardLink"> = {

@@ -1,4 +1,4 @@
-/** The values of the fields of version 0.1, which `deprecated/fields.ts` declares. */
+/** Computes the values of the 0.1 fields that `deprecated/fields.ts` declares. */
 
 import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "@arctic/client/signing";
 import { type Client, type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, versionAt } from "@arctic/core";
@@ -35,8 +35,8 @@ export function oldClusterCredentialsFields({ node }: LocalPeer) {
 }
 
 /**
- * Asks a peer that was just added to take the name in the request. That needs the caller's signature, so it works only
- * with a token that this peer issued. If it fails, the add still stands. Returns true if the peer has the name.
+ * Asks a newly added peer to take the name given in the request. This needs the caller's signature, so it works only
+ * with a token that this peer issued. A failure does not undo the addition. Returns true if the peer took the name.
  */
 export async function nameAddedPeer(call: Call<"addPeer">, id: PeerId): Promise<boolean> {
   const { context, caller, body } = call;

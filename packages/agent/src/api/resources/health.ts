@@ -28,7 +28,9 @@ const NOT_BOOTSTRAPPED: Check = {
   reason: NOT_IN_A_CLUSTER,
 };
 
-/** The readiness checks of a peer. Beyond its faults, they tell what only concerns this peer's own work. */
+/**
+ * Returns a peer's readiness checks. Besides its faults, they report conditions that affect only this peer's own work.
+ */
 export function checksOf(peer: LocalPeer, context: ApiContext): Check[] {
   const { status } = peer.dataplane;
   const faults = faultsByCheck(peer);
@@ -64,7 +66,7 @@ function unreached(peer: LocalPeer): string | undefined {
   return away.length === 0 ? undefined : `not reachable from here: ${away.join(", ")}`;
 }
 
-/** After a start, a peer first gets its own records back from its neighbours. */
+/** Returns a warning while writes wait: after a start, a peer first fetches its own records from its neighbours. */
 function waitingWrites({ node }: LocalPeer, now: Millis): string | undefined {
   const { writesFrom } = node.cluster;
   if (now >= writesFrom) return undefined;

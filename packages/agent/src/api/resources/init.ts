@@ -26,7 +26,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgr
     peer().open(until, body.accept_key);
     return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until) });
   },
-  // The secrets have 256 random bits and are hashed, so the time of a comparison reveals nothing useful.
+  // The secrets have 256 random bits and are hashed, so the timing of a comparison reveals nothing useful.
   surveyUpgrade: ({ peer, context, body }) => {
     const { metadata, node } = peer();
     const isUpgraded = metadata.old_secrets === undefined;
@@ -49,7 +49,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgr
     );
     const ownKeys = new Set(own.map(recordKey));
     const given = (body.records as unknown as readonly SignedRecord[]).filter((one) => !ownKeys.has(recordKey(one)));
-    // A peer that is admitted and revoked must not be a member in between.
+    // Apply admissions last, so that a peer that is both admitted and revoked is never briefly a member.
     const records = [...given, ...own].sort((a, b) => Number(a.kind === "admission") - Number(b.kind === "admission"));
     throwIfRejected(peer().upgrade(body.cluster_id, records));
     return reply(undefined);

@@ -10,14 +10,17 @@ export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
     const { node } = call.peer();
     const { crypto } = call.context;
     const notes = { license_id: document.license_id, license_hash: licenseHash(crypto, document) };
-    // Installing the present license again is harmless, but core would refuse it: no license succeeds itself.
+    // Reinstalling the current license is harmless, but core would refuse it: a license cannot succeed itself.
     if (licenseHash(crypto, node.cluster.license) === notes.license_hash) return reply(licenseReply(call), notes);
     throwIfRejected(call.peer().feed({ type: "license", document }));
     return reply(licenseReply(call), notes);
   },
 };
 
-/** The license document in a request: the whole body, or its field `license`. Throws Problem that names the wrong field. */
+/**
+ * Returns the license document in a request: the whole body, or its field `license`. Throws a Problem that names the
+ * invalid field.
+ */
 function documentIn(body: Call<"putLicense">["body"]): License {
   const isWrapped = Object.keys(body).length === 1 && isJsonObject(body.license);
   const document = isWrapped ? body.license : body;

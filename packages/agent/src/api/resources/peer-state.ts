@@ -21,10 +21,10 @@ export function servesDashboard(body: (PeerBody & { readonly dashboard?: unknown
   return body?.dashboard !== false;
 }
 
-/** The faults of this site as texts, which peers and programs of 0.3 read. */
+/** Returns this site's faults as plain sentences, for 0.3 peers and programs. */
 export function ownProblems(peer: LocalPeer): string[] {
   const { status, uplinks = [] } = peer.dataplane;
-  // The record of a host that never had a data plane says so already.
+  // If the host never had a data plane, its record already says so, and no fault is needed.
   const lost = status.type === "absent" && peer.ownBody()?.pegasus !== undefined ? status.reason : undefined;
   const lines = uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")
@@ -35,13 +35,13 @@ export function ownProblems(peer: LocalPeer): string[] {
   return [status.type === "connected" ? status.refusal : lost, ...lines].filter((text) => text !== undefined);
 }
 
-/** What another site has last reported. */
+/** Returns a peer's latest state report. */
 export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
   const record = node.registry.get(STATE_REPORT, id, id);
   return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
 }
 
-/** What a peer has reported if its kernel does not follow its plan. */
+/** Returns a peer's reported fault if its kernel does not follow its plan. */
 export function planFaultOf(peer: LocalPeer, id: PeerId): string | undefined {
   const faults = id === peer.identity.peerId ? dataplaneFaults(peer) : stateReportOfPeer(peer, id)?.faults;
   const { code, facts } = faults?.find((one) => one.code === "plan_refused" || one.code === "dataplane_down") ?? {};
@@ -49,13 +49,16 @@ export function planFaultOf(peer: LocalPeer, id: PeerId): string | undefined {
   return facts && `${peer.nameOf(id) || id} ${what}: ${facts.detail}`;
 }
 
-/** The peers whose data plane answers a peer that is up, although their agent is down. */
+/** Returns the peers whose agent is down, but whose data plane still answers some peer that is up. */
 export function peersWithoutAgent(peer: LocalPeer): Set<string> {
   const up = [peer.identity.peerId, ...peer.otherMembers().flatMap((view) => (isDown(view) ? [] : view.peerId))];
   return new Set(up.flatMap((id) => stateReportOfPeer(peer, id)?.without_agent ?? []));
 }
 
-/** The best state of the ways into each network of this host, by the network's first name. Sites that are down do not count. */
+/**
+ * Returns the best state of the paths into each of this host's networks, keyed by the network's first name. Paths from
+ * sites that are down are ignored.
+ */
 export function ownNetworkStates(peer: LocalPeer): NonNullable<StateReport["networks"]> {
   const { identity, dataplane, node, policy } = peer;
   const ways = dataplane.planned.filter(({ is_filtered, role, peer_id }) => {

@@ -79,8 +79,8 @@ const RECORD_LIMIT_MS = 3_000;
 const RECORD_POLL_MS = 25;
 
 /**
- * Dials the address and adds the peer that answers there. The caller's decision must name that peer. A caller without a
- * decision gets the found peer's id and key (`ADMISSION_NEEDED`), so that it can sign one.
+ * Dials the address and adds the peer that answers there. The caller's decision must name that peer. Without a
+ * decision, the caller gets that peer's id and key (`ADMISSION_NEEDED`), so that it can sign an admission.
  */
 async function addPeer(call: Call<"addPeer">) {
   const peer = call.peer();
@@ -219,7 +219,8 @@ function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutA
     state: stateOfPeer(view),
     ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
     problems,
-    // A peer that was downgraded may have left a report behind. One that has never had a fault has written none.
+    // Go by the feature: a downgraded peer may have left a stale report, and a peer that never had a fault has no
+    // report.
     ...(hasFeature(peer.bodyOf(view.peerId), "names") && { faults: faults ?? [] }),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),

@@ -41,7 +41,10 @@ function stateReport(call: Call<"getReport">): Report {
   };
 }
 
-/** A host without a data plane has nothing to add, and its checks say so. */
+/**
+ * Adds the data plane's findings and, if requested, the texts. A host without a data plane has no findings, and its
+ * checks say why.
+ */
 async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<Partial<Report>> {
   const log = { name: "agent log", text: call.context.recentLog() };
   try {
@@ -80,7 +83,7 @@ export function linksOf(peer: LocalPeer): Report["links"] {
   }));
 }
 
-/** Traffic proves that a path works, even if the agents have no link or one of them is down. */
+/** Rates a path. Received traffic proves that it works, even if the agents have no link or one agent is down. */
 function conditionOf({ dataplane }: LocalPeer, view: PeerView, isLossy: boolean): Report["links"][number]["condition"] {
   const { rate_sent_bps, rate_received_bps } = dataplane.trafficTo(view.peerId);
   const isUnreached = view.reachability === "unreachable" && dataplane.pathTo(view.peerId).path === undefined;
@@ -89,7 +92,7 @@ function conditionOf({ dataplane }: LocalPeer, view: PeerView, isLossy: boolean)
   return rate_sent_bps + rate_received_bps > 0 ? "busy" : "idle";
 }
 
-/** Prefers the kernel's measurement of the data plane's links to the round trip of gossip. */
+/** Returns a path's measurements. The kernel's RTT for the data plane's links is preferred to the gossip RTT. */
 function pathTo(
   peer: LocalPeer,
   { peerId, rttMs }: PeerView,

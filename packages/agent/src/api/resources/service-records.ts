@@ -16,18 +16,21 @@ import { Problem } from "../http/problem.ts";
 /** A service's record. Its owner is the source peer. */
 export type ServiceRecord = LiveRecord & { readonly owner: PeerId };
 
-/** The services of members that no operator has ended. */
+/** Returns the members' services, except those that an operator has ended. */
 export function liveServices(peer: LocalPeer): ServiceRecord[] {
   const { policy } = peer;
   return heldServices(peer).filter(({ id }) => policy.approvalOf(id) !== "ended");
 }
 
-/** The services of members, until their sources delete them. Records of strangers do not count. */
+/**
+ * Returns the members' services, including ended services that their source has not deleted yet. Records of non-members
+ * are ignored.
+ */
 export function heldServices(peer: LocalPeer): ServiceRecord[] {
   return peer.node.registry.live("service").filter((record) => isHeld(peer, record));
 }
 
-/** One of {@link liveServices}, found without reading the others. */
+/** Looks up a single service of {@link liveServices} without scanning the others. */
 export function liveService(peer: LocalPeer, owner: OwnerId, id: string): ServiceRecord | undefined {
   const record = peer.node.registry.get("service", owner, id);
   if (record === undefined || isTombstone(record) || !isHeld(peer, record)) return undefined;
@@ -38,7 +41,10 @@ function isHeld(peer: LocalPeer, record: LiveRecord): record is ServiceRecord {
   return record.owner === peer.identity.peerId || peer.node.peers.isMember(record.owner);
 }
 
-/** If several owners use one id, this peer's own service wins, or else the smaller owner, as in the network plan. */
+/**
+ * Finds a service by id. If several owners use the id, this peer's own service wins, or else the smaller owner id, as
+ * in the network plan.
+ */
 export function serviceRecord(peer: LocalPeer, id: ServiceId, among = liveServices(peer)): ServiceRecord {
   const records = among.filter((record) => record.id === id);
   const record = records.find(({ owner }) => owner === peer.identity.peerId) ?? records[0];
@@ -57,7 +63,10 @@ export function serviceEtag(record: LiveRecord): string {
 
 type StateFields = Pick<Service, "local_role" | "state" | "local_state" | "reason" | "probed_at" | "traffic">;
 
-/** Returns a function for the state of a whole service, which is the same on every peer. It looks at each peer once. */
+/**
+ * Returns a function that computes a service's overall state, which is the same on every peer. The function reads each
+ * peer's report only once.
+ */
 export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => StateFields {
   const self = peer.identity.peerId;
   const hosts = new Map<PeerId, Host>();

@@ -63,7 +63,7 @@ export const serviceHandlers: Pick<
       enact(call, `approval:${id}`, undefined);
       isEnded = true;
     }
-    // The source of an ended service deletes it when it is back.
+    // If the source cannot be asked now, it deletes the ended service when it is back.
     const canAsk = call.caller?.request !== undefined && peer.node.peers.get(record.owner)?.link !== undefined;
     if (!isOwn) return isEnded && !canAsk ? reply(undefined) : relayTo(record.owner);
     throwIfRejected(peer.feed({ type: "delete", kind: "service", id, ...authorOf(call) }));
@@ -106,7 +106,7 @@ export const serviceHandlers: Pick<
     }),
 };
 
-/** Changes the service if this peer owns it. Otherwise the request goes on to its owner. */
+/** Changes the service if this peer owns it. Otherwise relays the request to the owner. */
 function onOwner<N extends "updateService" | "addRoutes" | "updateRoute" | "deleteRoute", R>(
   call: Call<N>,
   act: (peer: LocalPeer, body: ServiceBody) => R,
@@ -138,7 +138,9 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   return serviceFrom(peer, writeService(call, id, newBody(call.body, id, rfc3339FromMs(now))));
 }
 
-/** Applies a change. Absent and unknown fields stay as they are, and `null` removes an address or the parent link. */
+/**
+ * Applies a change. Absent and unknown fields stay as they are, and `null` removes an address or the parent interface.
+ */
 function merged(current: ServiceBody, change: UpdateService): ServiceBody {
   const ipv4 = change.desired_ipv4_cidr;
   const ipv6 = change.desired_ipv6_cidr;

@@ -40,7 +40,7 @@ function sharedClient(peer: LocalPeer): Client {
   return client;
 }
 
-/** The secrets that are accepted now, the one that is valid longest first. */
+/** Returns the secrets that are accepted now, ordered by expiry, latest first. */
 function secretsOf(peer: LocalPeer, client: Client, now: Millis): ClusterCredentials["secrets"] {
   return client.keys
     .filter(({ opensUntil }) => now < opensUntil)
@@ -53,7 +53,7 @@ function secretsOf(peer: LocalPeer, client: Client, now: Millis): ClusterCredent
     }));
 }
 
-/** Gives the shared client a new secret. All older ones end, after 24 hours or at once. */
+/** Gives the shared client a new secret. All older secrets expire, either after 24 hours or at once. */
 function rotate(call: Call<"rotateClusterCredentials">) {
   const peer = call.peer();
   const { clientId, keys } = sharedClient(peer);
@@ -67,7 +67,7 @@ function rotate(call: Call<"rotateClusterCredentials">) {
   const key = operatorKeyFrom(crypto, secret, { clientId });
   const isAtOnce = call.body.now === true;
   const graceMs = isAtOnce ? 0 : LIMITS.secretGraceMs;
-  // Secrets that end soon anyway are left out, because the record can name only a few keys.
+  // Leave out secrets that expire soon anyway, because the record can name only a few keys.
   const isToEnd = ({ opensUntil }: ClientKey) => opensUntil > (isAtOnce ? clock.now() : clock.now() + graceMs);
   const replaced = keys.filter(isToEnd).map(({ keyId }) => keyId);
   const record = call.decide({

@@ -27,7 +27,7 @@ export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> 
     const isCutOff = !isOwn && listed.type === "peer" && issuer !== undefined && isDown(issuer);
     if (!isOwn && !isCutOff) return relayTo(listed.issued_by);
     const ticket = tickets.ofHosts.find(({ peer_id }) => peer_id === id);
-    // Revoke the invited peer if a host has its admission already, or can still get it from an issuer that is out of reach.
+    // Revoke the invited peer if a host already has its admission, or can still get it from an unreachable issuer.
     if (ticket?.host !== undefined || isCutOff) {
       const sign = (by: Decider) => revoke(by, id as PeerId, "its ticket was withdrawn");
       applyDecisions(peer, call.decide({ kind: "revocation", id, sign }));

@@ -15,8 +15,9 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { isInviterValid } from "./open-tickets.ts";
 
 /**
- * An operator admits a peer that does not exist yet. The host that redeems the ticket becomes that peer: its key needs
- * the half that is kept here, and the secret that only the ticket contains. So this peer cannot admit anybody itself.
+ * Handles tickets for hosts. An operator admits a peer that does not exist yet, and the host that redeems the ticket
+ * becomes that peer. Its key is derived from a half that this peer keeps and a secret that only the ticket contains, so
+ * this peer cannot admit a host by itself.
  */
 export const ticketHandlers: Pick<Handlers, "createTicket" | "redeemTicket"> = {
   createTicket: (call) => {
@@ -78,7 +79,7 @@ function openTicketFor({ context, body, peer }: Call<"redeemTicket">): OpenTicke
   throw new Problem("CONFLICT", "another host has used this ticket", { peer_id: ticket.peer_id });
 }
 
-/** Refuses a newcomer whose clock is wrong before it uses its ticket. */
+/** Refuses a joining host whose clock is wrong, before its ticket is used up. */
 function checkClock({ context, body }: Call<"redeemTicket">): void {
   const aheadMs = (msFromRfc3339(body.time) ?? 0) - context.clock.now();
   if (Math.abs(aheadMs) <= LIMITS.clockToleranceMs) return;
@@ -89,14 +90,14 @@ function checkClock({ context, body }: Call<"redeemTicket">): void {
   );
 }
 
-/** The records that make the admitted peer a member. Throws Problem if it cannot become one now. */
+/** Returns the records that make the admitted peer a member. Throws Problem if it cannot join now. */
 function recordsFor(peer: LocalPeer, admission: SignedRecord): readonly SignedRecord[] {
   const records = peer.node.cluster.recordsFor(admission);
   if (records.ok) return records.value;
   throw problemFromRejection(records.rejection);
 }
 
-/** The root that signed this peer's license. For a newcomer it counts for this customer only. */
+/** Returns the root that signed this peer's license, limited to this customer for use by a joining host. */
 function licenseRootOf({ roots, node }: LocalPeer): TicketTerms["license_root"] {
   const { key_id, customer_id } = node.cluster.license;
   const named = roots.filter((root) => root.key_id === key_id);

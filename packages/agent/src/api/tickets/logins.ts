@@ -1,6 +1,7 @@
 /**
- * An operator signs a client that does not count yet. Its secret needs the half that is kept here, and the secret that only
- * the ticket contains. So a ticket is worth nothing once it is used, and this peer cannot log in by itself.
+ * Handles login tickets. An operator signs a credential that is not in force yet. Its secret is derived from a half
+ * that this peer keeps and a secret that only the ticket contains. So a used ticket is worthless, and this peer cannot
+ * log in by itself.
  */
 
 import { base64urlFromBytes, bytesFromBase64url, type ClientId } from "@arctic/core";

@@ -1,4 +1,4 @@
-/** Lists and ends open tickets. Each is kept by the peer that issued it, and that peer gossips its list. */
+/** Lists and ends open tickets. The peer that issued a ticket keeps it, and gossips its list of tickets. */
 
 import { type ListedTicket, listedTicketSchema } from "@arctic/client/schema";
 import { type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, type SignedRecord } from "@arctic/core";
@@ -11,12 +11,15 @@ import type { OpenTicket, Tickets } from "../../state/tickets.ts";
 
 const ticketReportSchema = z.object({ tickets: z.array(listedTicketSchema), is_partial: z.boolean().optional() });
 
-/** The earlier decisions of a revoked operator still count, so its open tickets have to end here. */
+/**
+ * Whether the key that signed a ticket is still valid. A revoked operator's earlier decisions still count, so only this
+ * check ends its open tickets.
+ */
 export function isInviterValid({ node }: LocalPeer, { owner }: SignedRecord, now: Millis): boolean {
   return now < (node.cluster.clients.key(owner as OperatorKeyId)?.opensUntil ?? 0);
 }
 
-/** An invited peer is not among the node's peers yet, so this reads the revocations themselves. */
+/** Reads the revocation records directly, because an invited peer is not among the node's peers yet. */
 function isRevoked({ node }: LocalPeer, invited: string): boolean {
   const revocations = node.registry.live("revocation").filter(({ id }) => id === invited);
   return revocations.some((record) => node.cluster.clients.deciderOf(record, "peers.write") !== undefined);
@@ -33,7 +36,7 @@ function ownTickets(peer: LocalPeer, tickets: Tickets, now: Millis): ListedTicke
   });
 }
 
-/** The body of this peer's record of its tickets. */
+/** Returns the body of the record that lists this peer's tickets. */
 export function ticketReport(peer: LocalPeer, tickets: Tickets, now: Millis): z.infer<typeof ticketReportSchema> {
   const all = ownTickets(peer, tickets, now);
   let bytes = 0;
@@ -44,7 +47,9 @@ export function ticketReport(peer: LocalPeer, tickets: Tickets, now: Millis): z.
   return { tickets: fitting, ...(fitting.length < all.length && { is_partial: true }) };
 }
 
-/** The open tickets of the cluster. `partial_at`: these peers have more than their records can hold. */
+/**
+ * Returns the cluster's open tickets. `partial_at` lists the peers that have more tickets than their record can hold.
+ */
 export function openTickets(
   peer: LocalPeer,
   own: Tickets,
@@ -70,13 +75,16 @@ export function openTickets(
 
 /** Ends a host's ticket, and deletes the network that was prepared for it. Throws StoreError. */
 export function endTicket(peer: LocalPeer, tickets: Tickets, { peer_id, endings = [] }: OpenTicket): void {
-  // A deletion loses against any later change of its network, and is then refused or has no effect.
+  // If the network was changed later, that change wins, and the deletion is refused or has no effect.
   if (!peer.node.peers.isMember(peer_id))
     for (const record of endings) peer.feed({ type: "decide", records: [record] });
   tickets.forget(peer_id);
 }
 
-/** Ends the tickets that have expired, or whose operator or invited peer was revoked. The next call retries what the disk has refused. */
+/**
+ * Ends the tickets that have expired, or whose operator or invited peer was revoked. After a storage error, the next
+ * call tries again.
+ */
 export function endLapsedTickets(peer: LocalPeer, tickets: Tickets, now: Millis): void {
   const lapsed = tickets.ofHosts.filter(
     ({ peer_id, expires_at, admission }) =>

@@ -1,4 +1,4 @@
-/** Reads what version 0.1 had decided, and signs it again with the key of the operator who upgrades the cluster. */
+/** Reads the decisions of version 0.1, and signs them again with the key of the operator who upgrades the cluster. */
 
 import type { OldPeer } from "@arctic/client/schema";
 import { oldHashOf } from "@arctic/client/signing";
@@ -25,7 +25,7 @@ import {
 import type { LocalMetadata } from "../../store/store.ts";
 import type { StandsFor } from "../access/old-clients.ts";
 
-/** The peers that 0.1 knew, with the reason of each end. */
+/** Returns the peers that 0.1 knew, with a reason for each peer that left or was revoked. */
 export function oldPeersOf({ before_0_2 }: LocalMetadata): OldPeer[] {
   const records = before_0_2?.records ?? [];
   const ids = new Set(records.flatMap(({ id, owner }) => [id, owner]).filter((id) => isId("peer", id)));
@@ -39,17 +39,17 @@ export function oldPeersOf({ before_0_2 }: LocalMetadata): OldPeer[] {
   });
 }
 
-/** The hashes of the admins' secrets that 0.1 would accept now. */
+/** Returns the hashes of the admin secrets that 0.1 would accept now. */
 export function oldAdminHashes(metadata: LocalMetadata, now: Millis): readonly string[] {
-  // Version 0.2.0 has migrated this database, and has kept nothing else.
+  // Version 0.2.0 migrated this database, and kept only the hashes.
   if (metadata.before_0_2 === undefined) return metadata.old_secrets ?? [];
   const open = oldSecretsOf(metadata).filter((one) => one.ended === undefined && !hasExpired(one, now));
   return open.filter(({ scopes }) => includesScope(scopes, "admin")).map(({ secret_hash }) => secret_hash);
 }
 
 /**
- * The decisions that carry over this peer's knowledge, revocations first. Every peer signs for the same ids, so gossip
- * unites their knowledge, and an end that one of them knows holds on all.
+ * Returns the decisions that carry over this peer's 0.1 state, revocations first. Every peer signs for the same ids, so
+ * gossip merges the results, and a revocation that one peer knows takes effect on all.
  * @param founderSecret the secret from which `by.operator` is derived
  */
 export function confirmedDecisions(by: Decider, founderSecret: string, metadata: LocalMetadata): SignedRecord[] {
@@ -80,7 +80,7 @@ interface OldSecret extends StandsFor {
   readonly scopes: readonly Scope[];
   readonly created_at: string;
   readonly isLatest: boolean;
-  /** The reason why it opens nothing. */
+  /** Why the secret is no longer accepted. */
   readonly ended: string | undefined;
 }
 
@@ -92,7 +92,8 @@ function oldSecretsOf({ before_0_2 }: LocalMetadata): OldSecret[] {
   const revocations = new Map(ofKind("revocation").map((record) => [record.id, record]));
   const rotations = Map.groupBy(ofKind("rotation"), ({ body }) => body?.client_id);
   return [...Map.groupBy(ofKind("credential"), ({ id }) => id as ClientId)].flatMap(([client_id, rivals]) => {
-    // A revoked peer may have dated a record back to take over a client.
+    // Prefer the record of an owner that is not revoked: a revoked peer may have backdated a record to take over a
+    // client.
     const credential = rivals.find(({ owner }) => !revocations.has(owner)) ?? rivals[0];
     const hashes = [credential, ...(rotations.get(client_id) ?? [])].map((one) => String(one?.body?.secret_hash));
     const outlivedAt = outlived[`clu_${ulidOf(client_id)}`];

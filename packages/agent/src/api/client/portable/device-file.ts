@@ -2,7 +2,7 @@ import type { DeviceWithTunnel } from "@arctic/client/schema";
 import { bytesFromBase64url, nobleCrypto } from "@arctic/core";
 import { DEFAULT_DEVICE_MTU, wireguardPublicKey } from "@arctic/core/access";
 
-/** A NAT forgets a silent device, and servers could then no longer reach it. */
+/** Keepalives hold an idle device's NAT mapping open, so that servers can still reach the device. */
 const KEEPALIVE_S = 25;
 
 /** wg-quick and NetworkManager name the interface after the file, and Linux allows 15 characters. */
@@ -10,16 +10,18 @@ const INTERFACE_NAME = /^[\w=+.-]{1,15}$/;
 
 const base64 = (bytes: Uint8Array = new Uint8Array()): string => btoa(String.fromCharCode(...bytes));
 
-/** Draws a device's keys. The private one is in WireGuard's own form, and belongs only into {@link deviceFile}. */
+/**
+ * Generates a device's key pair. The private key is in WireGuard's format, and is meant only for {@link deviceFile}.
+ */
 export function createDeviceKeys(): { readonly privateKey: string; readonly public_key: string } {
   const secret = nobleCrypto.randomBytes(32);
   return { privateKey: base64(secret), public_key: wireguardPublicKey(secret) };
 }
 
-/** A key as WireGuard's own programs write it. */
+/** Formats a key as WireGuard's tools do. */
 export const wireguardKeyText = (key: string): string => base64(bytesFromBase64url(key));
 
-/** The device's file for wg-quick(8). `undefined` if its gateway serves no devices. */
+/** Returns the device's file for wg-quick(8), or `undefined` if its gateway serves no devices. */
 export function deviceFile(
   { address, dns: ownResolvers = [], tunnel }: DeviceWithTunnel,
   privateKey: string | undefined,
@@ -29,7 +31,7 @@ export function deviceFile(
   const addresses = [`${address}/32`, ...(ipv6_address === undefined ? [] : [`${ipv6_address}/128`])];
   const dns = [...(tunnel.dns ?? ownResolvers), ...(tunnel.search_domains ?? [])];
   const values = [...addresses, tunnel.endpoint, ...tunnel.routes, ...dns, String(mtu)];
-  // wg-quick runs the commands of a file as root, and these values come from another host.
+  // Validate the values: they come from another host, and wg-quick runs a file's commands as root.
   if (values.some((value) => !/^[\w.:/[\]-]+$/.test(value)))
     throw new TypeError("the agent's answer is not fit for a WireGuard file");
   return [
@@ -48,17 +50,17 @@ export function deviceFile(
   ].join("\n");
 }
 
-/** Whether wg-quick and NetworkManager accept a file of this name, which has no folder. */
+/** Whether wg-quick and NetworkManager accept this file name, given without a directory. */
 export function isUsableFileName(fileName: string): boolean {
   return fileName.endsWith(".conf") && INTERFACE_NAME.test(fileName.slice(0, -".conf".length));
 }
 
-/** A usable name for the file of this device. */
+/** Returns a name for the device's file that wg-quick and NetworkManager accept. */
 export function deviceFileName(name: string): string {
   return `${name.slice(0, 15).replace(/[._-]+$/, "")}.conf`;
 }
 
-/** What the rules let a device reach, in a sentence. */
+/** Returns a sentence that says what the rules let a device reach. */
 export function reachText({ name, tunnel }: DeviceWithTunnel): string {
   const ways = tunnel?.reaches.map(({ to, ports }) => `${to} on ${ports?.join(",") ?? "all ports"}`) ?? [];
   if (ways.length === 0)

@@ -1,4 +1,7 @@
-/** The parts of the client that need nothing of Node, and so also run in a browser. The command and the dashboard share them. */
+/**
+ * The parts of the client that do not depend on Node, and so also run in a browser. The CLI and the dashboard share
+ * them.
+ */
 
 export type { Settings } from "@arctic/client/portable";
 export {

@@ -1,11 +1,11 @@
-/** Collects the history of one site's links from both of their ends, and words it. The CLI and the dashboard share this. */
+/** Collects the history of one site's links from both ends, and formats it for the CLI and the dashboard. */
 
 import type { LinkHistory, LinkHistoryQuery, LinkOutage, LinkRecord, Peer } from "@arctic/client";
 import { isAgent } from "../../../history/configuration.ts";
 
 type Named = Pick<Peer, "id" | "name">;
 
-/** Asks one gateway. Rejects with an error that has the API's `code`, if there is one. */
+/** Queries one gateway. If the API refuses, the rejection's error has the API's `code`. */
 export type AskLinkHistory = (gateway: Peer["id"], query: LinkHistoryQuery) => Promise<LinkHistory>;
 
 export interface SurveyedLink extends LinkRecord, Pick<LinkHistory, "since" | "until" | "step_seconds"> {
@@ -26,11 +26,11 @@ export interface LinkSurvey {
   /** The site's uplinks, and then both directions of its path to each gateway. */
   readonly links: readonly SurveyedLink[];
   readonly warnings: readonly SurveyWarning[];
-  /** The number of other gateways beyond the limit. */
+  /** The number of gateways that were skipped because of the limit. */
   readonly not_asked: number;
 }
 
-/** A hub has hundreds of peers, and each question costs traffic. */
+/** Limits the gateways that are queried: a hub has hundreds of peers, and each query costs traffic. */
 export const SURVEYED_GATEWAYS = 8;
 
 /** Asks the site, and up to `limit` other gateways, about the links between them. It never rejects. */
@@ -69,7 +69,7 @@ export async function surveyLinks(
     }
   };
 
-  // If the site does not answer this first question, it is not asked again for each path.
+  // If the site does not answer this first query, it is not asked again for each path.
   const links = await linksAt(site);
   for (let at = 0; at < others.length; at += SURVEYED_GATEWAYS) {
     const group = others.slice(at, at + SURVEYED_GATEWAYS);
@@ -80,13 +80,13 @@ export async function surveyLinks(
   return { links, warnings, not_asked: candidates.length - others.length };
 }
 
-/** The answering peer comes first, and then the peers that carry traffic with it: at a branch, those are the hubs. */
+/** Sorts the answering peer first, and then the peers that exchange traffic with it (at a branch, the hubs). */
 function byRelevance(a: Peer, b: Peer): number {
   const rankOf = (peer: Peer): number => (peer.is_local ? 0 : peer.path !== undefined ? 1 : peer.is_down ? 3 : 2);
   return rankOf(a) - rankOf(b) || a.name.localeCompare(b.name);
 }
 
-/** An outage or a gap of one link, in words. */
+/** An outage or a gap of one link, formatted for display. */
 export interface LinkEvent {
   readonly link: string;
   readonly type: "outage" | "gap";

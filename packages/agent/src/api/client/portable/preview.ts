@@ -9,7 +9,7 @@ import {
   withNames,
 } from "@arctic/core/access";
 
-/** A change of one network or rule. What is replaced without a successor is deleted. */
+/** A change to one network or rule. An item that is replaced without a new value is deleted. */
 interface Edit {
   readonly replacedNetwork?: string | undefined;
   readonly network?: NetworkValue | undefined;
@@ -22,13 +22,13 @@ export interface Preview extends AccessDifference {
   readonly broken: readonly string[];
 }
 
-/** After a failover, a device's traffic enters at the gateway that has its session. */
+/** Assigns a device to the gateway that has its session, where its traffic enters after a failover. */
 export const atSessionGateway = (device: Device): Device => ({
   ...device,
   peer_id: device.session_peer_id ?? device.peer_id,
 });
 
-/** What is in force, from the API's lists. */
+/** Builds the access policy in force from the API's lists. */
 export function accessOf(
   networks: readonly Network[],
   rules: readonly RuleValue[],
@@ -43,7 +43,10 @@ export interface AccessLists {
   readonly devices?: readonly Device[] | undefined;
 }
 
-/** What a change would open, close and break. A new name changes nothing. Pure. */
+/**
+ * Returns the connections that a change would open or close, and the rules that it would break. A rename has no effect.
+ * Pure.
+ */
 export function previewOf(now: AccessLists, edit: Edit): Preview {
   const { replacedNetwork, network, replacedRule, rule } = edit;
   const names = new Map(replacedNetwork && network ? [[replacedNetwork, network.name]] : []);

@@ -3,11 +3,11 @@ import type { PeerId, ServiceId } from "@arctic/core";
 import type { Network as NetworkValue } from "@arctic/core/access";
 import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
 
-/** How a trace reaches the cluster. */
+/** The API calls that a trace needs. */
 interface Tracer {
-  /** `POST /v1/trace`, answered by that peer. */
+  /** Sends `POST /v1/trace` to the given peer. */
   trace(peer: PeerId, request: TraceRequest): Promise<Trace>;
-  /** The target peer of a service. */
+  /** Returns the target peer of a service. */
   exitOf(service: ServiceId): Promise<Pick<Peer, "id" | "name">>;
 }
 
@@ -16,7 +16,7 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   const near = await tracer.trace(entry, request);
   const { service_id, source = request.source, destination = request.destination } = near;
   if (service_id === undefined) return { ...near, hops: joinHops(near.hops, []) };
-  // A way between networks has no record, so the lookup fails if the entry has not named its exit.
+  // A route between networks has no service record, so the lookup fails if the entry has not named its exit.
   const exit = near.exit ?? (await tracer.exitOf(service_id).catch(() => undefined));
   const far =
     exit === undefined
@@ -25,7 +25,9 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   return { ...near, hops: joinHops(near.hops, far) };
 }
 
-/** The word that people see for a hop. The first one finds the route, whether a rule or a service has made it. */
+/**
+ * Returns a hop's display name. The hop `service` is shown as `route`, because a rule may also have created the route.
+ */
 export const hopTitle = ({ name }: Pick<Hop, "name">): string => (name === "service" ? "route" : name);
 
 const exitHop = (status: Hop["status"], text: string): Hop => ({ name: "exit", status, text });
@@ -40,7 +42,10 @@ async function hopsAtExit(tracer: Tracer, exit: Pick<Peer, "id" | "name">, reque
   }
 }
 
-/** The gateway that a client uses: the first of its network that is up, or else a dead one. `undefined` if it is in no network. */
+/**
+ * Returns the gateway that a client uses: the first gateway of its network that is up, or else one that is down.
+ * Returns `undefined` if the client is in no network.
+ */
 export function gatewayFor(
   source: string,
   networks: readonly (NetworkValue & Pick<Network, "refused_by">)[],
@@ -60,14 +65,14 @@ export function gatewayFor(
   return by("as") ?? by("cidr");
 }
 
-/** The only hop of a trace whose entry is down. */
+/** Returns the only hop of a trace whose entry is down. */
 export function deadGatewayHop({ name, is_agent_down }: Peer): Hop {
   return is_agent_down
     ? { name: "entry", status: "unknown", text: `not tested: the agent of the client's gateway ${name} is down` }
     : { name: "entry", status: "failing", text: `the client's gateway ${name} is down: see arctic status` };
 }
 
-/** The peer that a client's address belongs to: the one with the narrowest network around it. */
+/** Returns the peer whose network is the longest prefix match for a client's address. */
 export function entryFor(
   source: string,
   networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
