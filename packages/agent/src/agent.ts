@@ -6,11 +6,11 @@ import { type Clock, systemClock } from "./host/clock.ts";
 import { createLog } from "./host/log.ts";
 import { type AgentStatus, type RunningAgent, startRunning } from "./running-agent.ts";
 
-/** All agents of a process share it. */
+/** Shared by all agents in a process. */
 /** An agent's dependencies. The defaults are those of the host. */
 export interface AgentParts {
   readonly clock?: Clock;
-  /** Node's own by default. */
+  /** Defaults to Node's crypto module. */
   readonly crypto?: Crypto;
   /** Gets all notices from core, such as changed records. */
   readonly onNotice?: (notice: Notice) => void;
@@ -19,13 +19,13 @@ export interface AgentParts {
 }
 
 export interface Agent {
-  /** Throws an Error that says what is wrong with the host's state or configuration. Then nothing runs. */
+  /** Throws an Error if the host's state or configuration is invalid. In that case nothing is left running. */
   start(): Promise<void>;
-  /** Ends within five seconds. Acknowledged writes are not lost. */
+  /** Stops the agent within five seconds. Acknowledged writes are not lost. */
   stop(): Promise<void>;
   /** Applies the settings that can change while the agent runs. The log names the others, which need a restart. */
   reload(config: AgentConfig): void;
-  /** Logs that a new configuration was wrong, and keeps the present one. */
+  /** Logs why a new configuration is invalid, and keeps the current configuration. */
   refuseConfig(problems: readonly string[]): void;
   status(): AgentStatus;
 }

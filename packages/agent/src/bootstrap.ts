@@ -102,7 +102,7 @@ export function joinPeer(parts: BootstrapParts, license: License, request: Join,
   const metadata = { ...metadataOf(identity, license, request.cluster_id, now), license_root: request.license_root };
   const decisions = request.records as unknown as readonly SignedRecord[];
   const records = memberRecords(parts, { identity, license, metadata, decisions, request }, now);
-  // The address has worked from this host. The ones that the member announces may not.
+  // Remember the address that worked from this host. The addresses that the member announces may not work.
   const inviter = { peer: request.invited_by, provenAddresses: [request.address], reachability: "idle" as const };
   commitPeer(parts, identity, { records, metadata, license, book: [inviter] });
   return { identity, metadata };
@@ -145,7 +145,7 @@ interface NewMember {
   readonly identity: Identity;
   readonly license: License;
   readonly metadata: LocalMetadata;
-  /** The decisions that make the peer a member, and maybe other members' own records. */
+  /** The decisions that make the peer a member, and possibly other members' own records. */
   readonly decisions: readonly SignedRecord[];
   readonly request: Pick<Bootstrap, "name" | "description" | "addresses">;
 }
@@ -153,7 +153,7 @@ interface NewMember {
 /** Verifies the decisions with a temporary node, which also signs the peer's own record. Throws Problem. */
 function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): readonly SignedRecord[] {
   const { identity, license, metadata, decisions, request } = member;
-  // The node lives for two inputs, so no time passes for it.
+  // The node handles only two inputs, so its clock need not advance.
   const present = { wall: now, monotonic: 0 };
   const node = createClusterNode({
     crypto: parts.crypto,

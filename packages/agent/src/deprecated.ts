@@ -1,4 +1,7 @@
-/** The names of version 0.1. Those of the HTTP API and its client are in `api`, in the files called `deprecated`. */
+/**
+ * Keeps the names that version 0.1 exported. The old names of the HTTP API and its client are in the `deprecated` files
+ * under `api`.
+ */
 import { SETTINGS as PRESENT_SETTINGS, type Setting as PresentSetting } from "./config/settings.ts";
 
 export interface Setting extends PresentSetting {

@@ -19,7 +19,7 @@ import { restore } from "./state/restore.ts";
 
 /** The same exit codes as `arctic`: 0 done, 1 failed, 2 wrong use, 3 wrong configuration. */
 const EXIT = { failed: 1, usage: 2, configuration: 3 } as const;
-/** A clean stop takes less. After this time the process exits anyway, which loses no acknowledged write. */
+/** A clean stop takes less time than this. Afterwards the process exits anyway, which loses no acknowledged write. */
 const STOP_LIMIT_MS = 4_500;
 
 // Only the owner may read the files that this process creates.
@@ -46,7 +46,7 @@ async function perform(args: readonly string[]): Promise<void> {
   }
 }
 
-/** Runs a command that ends, and prints its result. */
+/** Runs a one-shot command, and prints its result. */
 function once(configPath: string | undefined, work: (config: AgentConfig) => string): void {
   const config = configOrFail(configPath);
   try {
@@ -81,7 +81,7 @@ async function run(configPath: string | undefined): Promise<void> {
   if (!isStopping) serviceManager?.ready(`port ${agent.status().port}`);
 }
 
-/** Applies the configuration file. If the file is wrong, it changes nothing and the log says why. */
+/** Applies the configuration file. If the file is invalid, nothing changes and the log says why. */
 function reload(agent: Agent, configPath: string | undefined): void {
   const read = readConfig(configPath);
   if (read.ok) agent.reload(read.config);

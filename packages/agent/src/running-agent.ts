@@ -52,7 +52,7 @@ export interface Dependencies {
   readonly crypto: Crypto;
   readonly log: Log;
   readonly recentLog: () => string;
-  /** Gets core's notices after the agent itself. */
+  /** Receives core's notices after the agent has handled them. */
   readonly onNotice?: ((notice: Notice) => void) | undefined;
 }
 
@@ -65,7 +65,7 @@ export interface AgentStatus {
 }
 
 export interface RunningAgent {
-  /** To be called after a change of the configuration. */
+  /** Call this after the configuration changes. */
   configChanged(): void;
   stop(): Promise<void>;
   status(): AgentStatus;
@@ -73,7 +73,10 @@ export interface RunningAgent {
 
 const STOP_GRACE_MS = 2_000;
 
-/** Starts an agent. `config` returns the present configuration; fixed settings are read only once. Throws as `Agent.start`. */
+/**
+ * Starts an agent. `config` returns the current configuration; fixed settings are read only once. Throws like
+ * `Agent.start`.
+ */
 export async function startRunning(config: () => AgentConfig, given: Dependencies): Promise<RunningAgent> {
   const { clock, log } = given;
   const fixed = config();
@@ -266,7 +269,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
   };
 }
 
-/** Logs what is open on this host, as a warning if it is more than necessary. */
+/** Logs the host's security posture, as a warning if it is more permissive than necessary. */
 function logPosture(log: Log, config: AgentConfig, port: number, roots: readonly LicenseRoot[]): void {
   const posture = postureOf(config, port, roots, ownPrivileges());
   if (posture.loosened.length > 0) log.warn("agent.security_posture", posture);
@@ -292,7 +295,10 @@ function remoteBootstrapForbidden(license: License): Problem {
   );
 }
 
-/** The folder of the built dashboard: next to the built agent, or in its own package if the sources run. */
+/**
+ * Returns the folder of the built dashboard: next to the built agent, or in its own package if the agent runs from
+ * source.
+ */
 function dashboardFolder(): string {
   const folders = ["./dashboard/", "../../dashboard/dist/"].map((path) =>
     fileURLToPath(new URL(path, import.meta.url)),

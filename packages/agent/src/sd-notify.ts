@@ -9,8 +9,8 @@ export interface ServiceManager {
 }
 
 /**
- * Connects to the manager's unix datagram socket. While the event loop runs, the agent reports twice in each watchdog
- * interval that it is alive. Throws an Error if it has no socket to send with.
+ * Connects to the manager's unix datagram socket. While the event loop runs, the agent pings the watchdog twice per
+ * interval. Throws an Error if it has no socket to send with.
  */
 export async function connectServiceManager(settings: NotifySettings, clock: Clock): Promise<ServiceManager> {
   const send = (await loadSdNotify()).notifierFor(settings.socket);

@@ -20,7 +20,7 @@ export function commandFromArguments(args: readonly string[]): Command {
   try {
     return commandFrom(parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true }));
   } catch (error) {
-    // Node's further sentences are about arguments that begin with a dash.
+    // Keep only the first sentence of Node's message. The rest is about arguments that begin with a dash.
     return wrong(messageOf(error).split(/\.\s/)[0] ?? "");
   }
 }

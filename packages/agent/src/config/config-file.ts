@@ -57,7 +57,7 @@ function parseSettings(path: string, text: string, keys: ReadonlySet<string>): S
   return { entries, problems };
 }
 
-/** The value as written in the file, so that YAML does not turn `1.000` into another number. */
+/** Returns the value as written in the file, so that YAML does not turn `1.000` into another number. */
 function textOf(node: unknown): string | undefined {
   if (node === null) return "";
   if (isScalar(node)) return node.value === null ? "" : typeof node.value === "string" ? node.value : node.source;

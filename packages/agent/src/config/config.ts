@@ -1,13 +1,13 @@
 import { readSettingsFile, type SettingsFile } from "./config-file.ts";
 import { type AgentConfig, FIELDS, fileKeyOf, ROWS, SETTINGS, type Setting } from "./settings.ts";
 
-/** The configuration file without `--config`. If it does not exist, only the environment counts. */
+/** The configuration file if `--config` is not given. If it does not exist, only the environment is used. */
 export const DEFAULT_CONFIG_PATH = "/etc/arctic/agent.yaml";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 export type ConfigResult =
   | { readonly ok: true; readonly config: AgentConfig }
-  /** One line for each wrong value. It starts with the variable, or with the line of the file. */
+  /** One line for each invalid value, starting with the variable's name or the position in the file. */
   | { readonly ok: false; readonly problems: readonly string[] };
 
 /** Reads the settings from the environment only. */
@@ -64,12 +64,12 @@ function configFrom(environment: Environment, file: SettingsFile): ConfigResult 
   return { ok: true, config: config as unknown as AgentConfig };
 }
 
-/** A webhook's URL on the wrong line would otherwise be quoted as the key or the value of another setting. */
+/** Hides URLs. A secret webhook URL on the wrong line would otherwise be quoted as another setting's key or value. */
 function withoutUrls(problem: string): string {
   return problem.replace(/(https?:\/\/)\S+/gi, "$1[hidden]");
 }
 
-/** The values for a setting. A later one overrides an earlier one. */
+/** Returns the values given for a setting. A later value overrides an earlier value. */
 function givenFor(setting: Setting, environment: Environment, file: SettingsFile) {
   const key = fileKeyOf(setting);
   const entry = file.entries.get(key);
@@ -79,7 +79,7 @@ function givenFor(setting: Setting, environment: Environment, file: SettingsFile
   ].filter(({ text }) => text !== "");
 }
 
-/** Finds variables with a typing error. Other unknown variables are fine, because they may belong to other programs. */
+/** Finds misspelt variables. Other unknown variables are accepted, because they may belong to other programs. */
 function misspelt(environment: Environment): string[] {
   const names = SETTINGS.map((setting) => setting.name);
   return Object.keys(environment).flatMap((given) => {
@@ -89,7 +89,7 @@ function misspelt(environment: Environment): string[] {
   });
 }
 
-/** Whether two texts differ by one typing error: a letter added, missing or changed, or two letters swapped. */
+/** Whether two strings differ by one typo: a letter added, missing or changed, or two letters swapped. */
 function differsByTypo(a: string, b: string): boolean {
   if (Math.abs(a.length - b.length) > 1) return false;
   let start = 0;

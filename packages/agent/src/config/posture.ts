@@ -9,7 +9,7 @@ export interface Privileges {
   readonly capabilities: string | undefined;
 }
 
-/** The effective security posture, as one line of the log: what is open, and to whom. */
+/** Returns the effective security posture for one log line: what is open, and to whom. */
 export function postureOf(config: AgentConfig, port: number, roots: readonly LicenseRoot[], privileges: Privileges) {
   const isLimited = roots.length > 0 && roots.every((root) => root.customer_id !== undefined);
   const hasCapabilities = privileges.capabilities !== undefined && !/^0*$/.test(privileges.capabilities);
@@ -24,7 +24,7 @@ export function postureOf(config: AgentConfig, port: number, roots: readonly Lic
     peers_on_loopback: config.allowLoopbackPeers ? "dialled" : "never dialled",
     uid: privileges.uid,
     capabilities: privileges.capabilities,
-    /** Settings that open more than the defaults, and unnecessary privileges. */
+    /** Settings that are more permissive than the defaults, and unnecessary privileges. */
     loosened: [
       ...(config.plainHttp ? ["API_PLAIN_HTTP"] : []),
       ...(config.allowLoopbackPeers ? ["ALLOW_LOOPBACK_PEERS"] : []),

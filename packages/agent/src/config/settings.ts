@@ -32,10 +32,10 @@ type Field = keyof AgentConfig;
 export interface Setting {
   /** The environment variable. */
   readonly name: string;
-  /** The default. An empty text means none. */
+  /** The default value, or an empty string if there is none. */
   readonly fallback: string;
   readonly text: string;
-  /** The values that it takes, such as "a port, 0 to 65535". */
+  /** A description of the valid values, such as "a port, 0 to 65535". */
   readonly expected: string;
   /** `reload`: SIGHUP applies a change. `restart`: a change needs a restart. */
   readonly appliesAt: "reload" | "restart";
@@ -167,7 +167,7 @@ export function fileKeyOf({ name }: Pick<Setting, "name">): string {
   return name.replace(/^ARCTIC_/, "").toLowerCase();
 }
 
-/** The names of the changed settings that need a restart. */
+/** Returns the names of the changed settings that need a restart. */
 export function settingsForNextStart(running: AgentConfig, next: AgentConfig): string[] {
   return FIELDS.filter(
     (field) => ROWS[field].appliesAt === "restart" && JSON.stringify(running[field]) !== JSON.stringify(next[field]),
@@ -189,7 +189,7 @@ function readWebhookUrl(text: string): Reading<string | undefined> {
   return url === null ? { ok: false, problem: "is not an http or https URL" } : { ok: true, value: url.href };
 }
 
-/** An address without a port has the agent's own. */
+/** Reads a list of addresses. An address without a port gets the agent's own port. */
 function readAddresses(text: string, { apiPort }: Partial<AgentConfig>): Reading<string[]> {
   const addresses = listReader(hostPortReader(apiPort || undefined))(text);
   return addresses.ok && addresses.value.length > 16 ? { ok: false, problem: "has more than 16 addresses" } : addresses;

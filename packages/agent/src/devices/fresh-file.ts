@@ -36,7 +36,7 @@ export interface FileSource {
   gatewayOf(peer: PeerId): DeviceGateway | undefined;
 }
 
-/** A file without the device's own key and address. Devices with the same gateway, settings and rules share one. */
+/** A file without the device's own key and address. Devices with the same gateway, settings and rules share it. */
 export interface FreshFile {
   readonly gateway: DeviceGateway;
   readonly endpoint: string;
@@ -58,7 +58,7 @@ export interface FreshFile {
 
 const EVERYTHING: Cidr = { family: 4, network: 0n, prefix: 0 };
 
-/** The work that the files of a cluster share. A list of 1,000 devices would otherwise take seconds. */
+/** Memoized results that all files of a cluster share. Without them, listing 1,000 devices takes seconds. */
 interface Shared extends FileSource {
   networksAt(gateway: PeerId): readonly Cidr[];
   summaryOf: typeof summaryOf;
@@ -101,7 +101,7 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
   );
 }
 
-/** The `host:port` that the device's file names. */
+/** Returns the `host:port` for the device's file. */
 export function endpointOf(device: Device, defaults: DeviceSettings, { hosts, port }: DeviceGateway): string {
   const [host = ""] = hosts.toSorted((a, b) => rankOf(a) - rankOf(b));
   return device.endpoint ?? defaults.endpoint ?? hostPortText({ host, port });
@@ -111,7 +111,7 @@ export function hostOf(endpoint: string): string {
   return parseHostPort(endpoint)?.host.toLowerCase() ?? "";
 }
 
-/** Whether only devices at the host's own site can reach or resolve it. */
+/** Whether the host can be reached or resolved only from its own site. */
 export function isPrivateHost(host: string): boolean {
   if (host.includes(":")) return !/^[23][0-9a-f]{3}:/.test(host);
   const [address] = hostRoutes([host]);
@@ -119,7 +119,7 @@ export function isPrivateHost(host: string): boolean {
   return /^[^.]*$|\.(local|localdomain|lan|internal|home\.arpa)$/.test(host.replace(/\.$/, ""));
 }
 
-/** The IPv4 addresses among the texts, as networks of one address. */
+/** Returns a /32 for each of the hosts that is an IPv4 address. */
 export function hostRoutes(hosts: readonly string[]): Cidr[] {
   return cidrsFrom(hosts.map((host) => `${host}/32`));
 }
@@ -132,7 +132,10 @@ function devicesIn(side: readonly Selection[]): Set<string> {
   return new Set(side.flatMap(({ networks }) => networks.flatMap(({ device }) => device ?? [])));
 }
 
-/** A device on the road can use a public name or IPv4 address, seldom IPv6, and never a private address. */
+/**
+ * Ranks a host as an endpoint; lower is better. A roaming device can use a public name or IPv4 address, seldom IPv6,
+ * and never a private address.
+ */
 function rankOf(host: string): number {
   const kind = host.includes(":") ? 2 : hostRoutes([host]).length;
   return isPrivateHost(host.toLowerCase()) ? 3 + kind : kind;
@@ -159,12 +162,12 @@ function freshFile(source: Shared, device: Device, otherSides: readonly Selectio
     gateway,
     endpoint,
     isEndpointAnnounced: (device.endpoint ?? defaults.endpoint) === undefined,
-    // WireGuard's programs keep the endpoint out of a default route by themselves, but not out of other routes.
+    // WireGuard's tools exempt the endpoint from a default route, but not from other routes.
     routes: isFullTunnel ? [EVERYTHING] : subtract(outermost(wanted), endpoints),
     areRoutesDerived: given.length === 0,
     isFullTunnel,
     dns,
-    // wg-quick replaces all resolvers with those of the line `DNS`, even if that line has only domains.
+    // Omit the domains without a resolver: wg-quick replaces all resolvers even if `DNS` lists only domains.
     searchDomains: dns.length === 0 ? [] : (device.search_domains ?? defaults.search_domains ?? []),
     // Linux refuses an IPv6 address on an interface with a smaller MTU.
     mtu: isFullTunnel ? Math.max(mtu, DEFAULT_DEVICE_MTU) : mtu,
@@ -173,7 +176,10 @@ function freshFile(source: Shared, device: Device, otherSides: readonly Selectio
   };
 }
 
-/** A mapped network of the device's own gateway also answers at its real addresses, which its resolver may return. */
+/**
+ * Returns the addresses that rules connect with the device. For a mapped network at the device's own gateway this
+ * includes the real addresses, which also answer and which its resolver may return.
+ */
 function connectedAddresses({ peer_id, network }: Device, otherSides: readonly Selection[]): Cidr[] {
   const addresses = otherSides.flatMap(({ addresses, networks }) => {
     const ownMapped = networks.filter(({ as, peer_ids }) => as !== undefined && peer_ids.includes(peer_id));
@@ -182,7 +188,7 @@ function connectedAddresses({ peer_id, network }: Device, otherSides: readonly S
   return subtract(outermost(addresses.filter(({ family }) => family === 4)), cidrsFrom([network ?? ""]));
 }
 
-/** The range of devices and the cluster's networks, by the addresses that they have for a gateway's devices. */
+/** Returns the device range and the cluster's networks, under the addresses that a gateway's devices use for them. */
 function networksAt({ access, range = "" }: FileSource, gateway: PeerId): Cidr[] {
   const ranges = cidrsFrom([range]);
   const texts = access.networks
@@ -210,8 +216,9 @@ function internetRoutes({ selector, networks: [network], addresses }: Selection)
 }
 
 /**
- * The addresses that must stay outside the tunnel. A name may resolve to any address of the gateway. It resolves to a private
- * address in a network only for a device in that network, where the local subnet wins.
+ * Returns the addresses that must stay outside the tunnel. An endpoint name may resolve to any address of the gateway.
+ * A private address inside a routed network is left out: the name resolves to it only for a device in that network,
+ * where the local subnet's route wins.
  */
 function endpointAddresses(host: string, gateway: DeviceGateway, networks: readonly Cidr[]): Cidr[] {
   const literal = hostRoutes([host]);

@@ -1,4 +1,7 @@
-/** Returns a function that computes each result once. `keyOf` says which arguments count as equal; by default it is the first argument. */
+/**
+ * Returns a function that computes each result once. `keyOf` derives the cache key, which defaults to the first
+ * argument.
+ */
 export function memoized<A extends readonly unknown[], R>(
   compute: (...args: A) => R,
   keyOf: (...args: A) => unknown = (...args) => args[0],

@@ -1,4 +1,7 @@
-/** Decides whether a file that was handed over still works as a fresh file would. A mere difference in the text does not count. Pure. */
+/**
+ * Decides whether an issued file still works as a fresh file would. Differences that are only textual are ignored.
+ * Pure.
+ */
 import { createHash } from "node:crypto";
 import type { FileFinding, OUTDATED_CODES } from "@arctic/client/schema";
 import type { IssuedFile } from "@arctic/core/access";
@@ -9,7 +12,7 @@ import { cidrsFrom, cidrsText, intersect, publicPartOf, subtract, yieldsTo } fro
 
 /**
  * Returns the reasons why the issued file is outdated, if there are any.
- * @param address the device's present address
+ * @param address the device's current address
  */
 export function outdatedReasons(issued: IssuedFile, fresh: FreshFile, address: string): FileFinding[] {
   const reasons: FileFinding[] = [];
@@ -30,13 +33,16 @@ export function outdatedReasons(issued: IssuedFile, fresh: FreshFile, address: s
     reasons.push(
       reason("dns_changed", { dns: dns.join(",") }, `DNS is now ${dns.join(", ") || "left to the local network"}`),
     );
-  // A smaller MTU than that of a fresh file still works on every path.
+  // An MTU below the fresh file's still works on every path.
   if (issued.mtu > fresh.mtu)
     reasons.push(reason("mtu_lowered", { mtu: String(fresh.mtu) }, `the MTU is now ${fresh.mtu}`));
   return reasons;
 }
 
-/** A digest of what a device needs from its file. A 0.4 file has exact routes, so every network counts, even without a rule. */
+/**
+ * Returns a digest of what a device needs from its file. A 0.4 file has exact routes, so every network counts, even
+ * without a rule.
+ */
 export function revisionOf(fresh: FreshFile): string {
   const { gateway, endpoint, dns, searchDomains, mtu, networks, routes } = fresh;
   const needed = fresh.areRoutesDerived ? [...networks, ...publicPartOf(routes)] : routes;
@@ -48,7 +54,10 @@ function reason(code: (typeof OUTDATED_CODES)[number], facts: FileFinding["facts
   return { code, facts, message };
 }
 
-/** A gateway may announce a name later. Its address still works, unless that address is private and the name is not. */
+/**
+ * Whether the issued endpoint is as good as the fresh one. If a gateway later announces a name, its address still
+ * counts as good, unless the address is private and the name is not.
+ */
 function isEndpointAsGood(endpoint: string, fresh: FreshFile): boolean {
   if (endpoint === fresh.endpoint) return true;
   const { hosts, port } = fresh.gateway;
@@ -67,7 +76,7 @@ function routeReasons(issued: IssuedFile, fresh: FreshFile): FileFinding[] {
   const reasons: FileFinding[] = [];
   const missing = cidrsText(intersect(subtract(fresh.routes, routes), fresh.connected));
   if (missing !== "") reasons.push(reason("routes_missing", { routes: missing }, `it has no route to ${missing}`));
-  // A spare private summary is harmless, unless an operator has chosen the routes.
+  // A surplus private summary route is harmless, unless an operator has chosen the routes.
   const spare = subtract(routes, fresh.routes);
   const surplus = cidrsText(fresh.areRoutesDerived ? publicPartOf(spare) : spare);
   if (surplus !== "")

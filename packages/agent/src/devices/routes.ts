@@ -12,8 +12,8 @@ const NOT_PUBLIC = [
 ];
 
 /**
- * Home routers, modems, hotspots and virtual machines often have their resolver or an upstream router here. A device reaches those
- * through its default route, so a summary that contained them would take them away.
+ * Home routers, modems, hotspots and virtual machines often have their resolver or an upstream router in these subnets.
+ * A device reaches them through its default route, so a summary route that contained them would cut them off.
  */
 const COMMON_LOCAL_SUBNETS = cidrsFrom([
   "10.0.0.0/22",
@@ -31,8 +31,9 @@ const COMMON_LOCAL_SUBNETS = cidrsFrom([
 const LONGEST_PRIVATE_SUMMARY = 23;
 
 /**
- * Returns a route that is strictly wider than the network, so that a device inside that network prefers its own subnet. Within a
- * private block the route grows further, until it would take in a common local subnet. It never grows over an endpoint.
+ * Returns a route that is strictly wider than the network, so that a device inside that network prefers its own subnet.
+ * Within a private block the route grows further, but stops before it covers a common local subnet. It never grows to
+ * cover an endpoint.
  */
 export function summaryOf(network: Cidr, endpoints: readonly Cidr[]): Cidr {
   const needed = neededPrefix(network);
@@ -62,19 +63,19 @@ export function publicPartOf(addresses: readonly Cidr[]): Cidr[] {
   return subtract(addresses, NOT_PUBLIC);
 }
 
-/** The addresses of the first list that are not in the second. */
+/** Returns the addresses of the first list that are not in the second. */
 export function subtract(addresses: readonly Cidr[], removed: readonly Cidr[]): Cidr[] {
   return addresses.flatMap((part) => without(part, removed));
 }
 
-/** The addresses that are in both lists. */
+/** Returns the addresses that are in both lists. */
 export function intersect(addresses: readonly Cidr[], others: readonly Cidr[]): Cidr[] {
   return addresses.flatMap((part) =>
     others.filter((other) => overlaps(part, other)).map((other) => (other.prefix > part.prefix ? other : part)),
   );
 }
 
-/** Sorts the networks by address, and drops each that lies inside another. */
+/** Sorts the networks by address, and drops any network that lies inside another. */
 export function outermost(networks: readonly Cidr[]): Cidr[] {
   const kept: Cidr[] = [];
   for (const network of networks.toSorted((a, b) => Number(a.network - b.network) || a.prefix - b.prefix)) {
@@ -84,26 +85,31 @@ export function outermost(networks: readonly Cidr[]): Cidr[] {
   return kept;
 }
 
-/** Parses the IPv4 networks among the texts. */
+/** Parses the strings that are IPv4 CIDRs, and skips the others. */
 export function cidrsFrom(texts: readonly string[]): Cidr[] {
   return texts.flatMap((text) => parseCidr(text) ?? []).filter(({ family }) => family === 4);
 }
 
 const MAX_LISTED = 4;
 
-/** Lists the first few networks for a person. */
+/** Formats the first few networks for a message. */
 export function cidrsText(networks: readonly Cidr[]): string {
   const all = outermost(networks).map(formatCidr);
   return all.slice(0, MAX_LISTED).join(", ") + (all.length > MAX_LISTED ? ` and ${all.length - MAX_LISTED} more` : "");
 }
 
-/** The prefix length that a route needs in order to yield to a local subnet. A route of length 0 would be a full tunnel. */
+/**
+ * Returns the longest prefix at which a route still yields to a local subnet. The result avoids length 0, which would
+ * be a full tunnel.
+ */
 function neededPrefix(network: Cidr): number {
   if (!isPublic(network)) return Math.min(network.prefix - 1, LONGEST_PRIVATE_SUMMARY);
   return canBeLocal(network) ? Math.max(network.prefix - 1, 1) : network.prefix;
 }
 
-/** A /31 or a /32 has no room for a device, a router and a neighbour. */
+/**
+ * Whether a network can be a device's local subnet. A /31 or /32 has no room for a device, a router and a neighbour.
+ */
 function canBeLocal({ prefix }: Cidr): boolean {
   return prefix < 31;
 }

@@ -1,4 +1,4 @@
-/** The checks of a file before it is handed over. Pure. */
+/** Checks a device's file before it is issued. Pure. */
 import type { FILE_WARNING_CODES, FileFinding } from "@arctic/client/schema";
 import { contains, type Device, PROTOCOLS, type Traffic } from "@arctic/core/access";
 import { type Cidr, type IpAddress, parseAddress } from "@arctic/core/cidr";
@@ -91,7 +91,7 @@ function routeWarnings({
         `the endpoint ${endpoint} is in or next to ${hidden}, so no wider route is possible. A device in that network loses its neighbours while the tunnel is on.`,
       ),
     );
-  // A full tunnel also takes in the public networks of the cluster, as it should.
+  // A full tunnel also captures the cluster's public networks, which is intended.
   const lost = cidrsText(
     isFullTunnel && areRoutesDerived ? [] : subtract(publicPartOf(routes), [...connected, ...networks]),
   );
@@ -132,7 +132,10 @@ function resolverProblem(
   ];
 }
 
-/** Rules use the mapped addresses, but a device also reaches the networks of its own gateway at their real addresses. */
+/**
+ * Translates a real address to its mapped address. Rules use mapped addresses, but a device also reaches its own
+ * gateway's networks at their real addresses.
+ */
 function asRulesSeeIt(host: Cidr, { peer_id }: Device, { networks }: FileSource["access"]): IpAddress {
   for (const { cidr, addresses, as, peer_ids } of networks) {
     const [real] = as !== undefined && peer_ids.includes(peer_id) ? cidrsFrom([cidr]) : [];

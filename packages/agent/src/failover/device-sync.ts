@@ -10,9 +10,9 @@ type Link = Pick<DataplaneClient, "devices">;
 export class DeviceSync {
   /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
   service: { readonly public_key: string; readonly port: number } | undefined;
-  /** Whether the data plane takes a plan with the fields that `planWithoutDevicePath` removes. */
+  /** Whether the data plane accepts a plan with the fields that `planWithoutDevicePath` removes. */
   hasDevicePath = false;
-  /** Whether the data plane takes a plan with `is_metered`. */
+  /** Whether the data plane accepts a plan with `is_metered`. */
   knowsMetered = false;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
@@ -41,7 +41,7 @@ export class DeviceSync {
     return this.isShared && this.#heard.has(publicKey, this.#clock.now());
   }
 
-  /** Call this after each connect: the data plane may be another one. */
+  /** Call this after each connect, because the data plane may have been replaced. */
   reset(): void {
     this.#offered = undefined;
     this.service = undefined;
@@ -49,7 +49,10 @@ export class DeviceSync {
     this.knowsMetered = false;
   }
 
-  /** Sends the key if the keys have changed, and then returns true. After a failure, the next call tries again. */
+  /**
+   * Sends the key if the keys have changed, and returns true if it was sent. After a failure, the next call tries
+   * again.
+   */
   async offerKey(link: Link): Promise<boolean> {
     const keys = this.#keys();
     if (keys === this.#offered) return false;

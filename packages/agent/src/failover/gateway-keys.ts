@@ -1,6 +1,7 @@
 /**
- * Chooses the key with which this gateway serves devices, and passes it on within a failover. The sealed keys travel in peer
- * records. A gateway also seals the key for itself, so it keeps the key through restarts, restores and the sender's revocation.
+ * Chooses the key with which this gateway serves devices, and distributes it within a failover. The sealed keys travel
+ * in peer records. A gateway also seals the key for itself, so it keeps the key across restarts, restores and the
+ * sender's revocation.
  */
 import { createHash } from "node:crypto";
 import type { ClusterNode, Identity, PeerBody, PeerId } from "@arctic/core";
@@ -21,7 +22,7 @@ const announcedKeysSchema = z.object({
   own_key: key,
   /** Other gateways encrypt to this key. Its private half never leaves the peer. */
   transfer_key: key,
-  /** The private key of the peer's failover, by recipient. */
+  /** The failover's private key, sealed for each recipient. */
   sealed: z.record(z.string(), z.string()),
 });
 
@@ -32,7 +33,7 @@ export function announcedKeysOf(body: PeerBody | undefined): AnnouncedKeys | und
   return announcedKeysSchema.safeParse((body as { readonly device_keys?: unknown } | undefined)?.device_keys).data;
 }
 
-/** The records that a gateway's keys follow from. */
+/** The records from which a gateway's keys are derived. */
 export interface KeySource {
   /** The failover that lists this gateway. */
   readonly failover: Failover | undefined;
@@ -40,7 +41,7 @@ export interface KeySource {
   readonly bodyOfMember: (peer: PeerId) => PeerBody | undefined;
 }
 
-/** The part of `LocalPeer` that has those records. */
+/** The part of `LocalPeer` that a `KeySource` is read from. */
 interface RecordReader {
   readonly identity: Identity;
   readonly node: ClusterNode;
@@ -64,7 +65,7 @@ export interface GatewayKeyState {
   readonly announced: AnnouncedKeys;
 }
 
-/** Pure, apart from a cache: the agent asks every second, and X25519 takes milliseconds. */
+/** Derives a gateway's keys. Pure, apart from a cache: the agent asks every second, and X25519 takes milliseconds. */
 export class GatewayKeys {
   readonly #self: PeerId;
   readonly #ownKey: Buffer;
@@ -75,7 +76,7 @@ export class GatewayKeys {
   constructor(identity: Identity, ownKey: Buffer) {
     this.#self = identity.peerId;
     this.#ownKey = ownKey;
-    // This is a second key, because the gateways of an earlier failover may know the first.
+    // Use a separate transfer key, because the gateways of an earlier failover may know `ownKey`.
     this.#transferSecret = createHash("sha256").update("arctic/transfer-key/v1\0").update(identity.secretKey).digest();
   }
 

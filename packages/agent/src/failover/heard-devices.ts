@@ -2,7 +2,10 @@ import type { DeviceReport } from "@arctic/dataplane";
 
 /** WireGuard rejects a session's packets this long after its handshake. */
 const SESSION_MS = 180_000;
-/** A device counts as heard for this long, so that a claim which had to wait is still made. A device moves after 15 seconds. */
+/**
+ * A device counts as heard for this long, so that a delayed session claim is still made. A device moves after 15
+ * seconds.
+ */
 const HEARD_MS = 8_000;
 
 /** Finds the devices that send to this gateway now, from successive reports of the data plane. Pure. */
@@ -16,7 +19,7 @@ export class HeardDevices {
     for (const { public_key, bytes_in, handshake_at = "" } of peers) {
       const last = before.get(public_key);
       const ageMs = now - Date.parse(handshake_at);
-      // Anyone can replay a handshake's first message, which counts as received bytes but completes no handshake.
+      // Require a recent handshake: a replayed initiation counts as received bytes, but completes no handshake.
       const hasSent = last !== undefined && bytes_in !== last.bytesIn && ageMs < SESSION_MS;
       const isHeard = hasSent || (last === undefined && ageMs < HEARD_MS);
       const heardAt = isHeard ? now : (last?.heardAt ?? Number.NEGATIVE_INFINITY);

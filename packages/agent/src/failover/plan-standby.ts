@@ -5,8 +5,9 @@ import type { PlanAccess } from "@arctic/dataplane";
 const NO_ACCESS: PlanAccess = { address_sets: [], matches: [], captured: [], networks: [] };
 
 /**
- * Adds the devices whose sessions are at other gateways of this host's failover. They may shake hands here, but have no
- * addresses until this host has claimed their sessions. Call it only if this host has the failover's key. Pure.
+ * Adds the devices whose sessions are at other gateways of this host's failover. They may complete a handshake here,
+ * but have no addresses until this host has claimed their sessions. Call it only if this host has the failover's key.
+ * Pure.
  */
 export function withStandbyDevices(
   access: PlanAccess | undefined,

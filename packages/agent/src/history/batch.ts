@@ -1,25 +1,28 @@
-/** A batch names one run of a command. Its records carry the name, so every peer shows them as one entry of the history. */
+/**
+ * A batch identifies one run of a CLI command. Its records carry the batch, so every peer shows them as one history
+ * entry.
+ */
 import type { Change } from "@arctic/client/schema";
 
-/** A new batch for a command such as `compose apply`. */
+/** Returns a new batch for a command such as `compose apply`. */
 export function createBatch(command: string): string {
   const id = crypto.getRandomValues(new Uint32Array(1))[0]?.toString(16).padStart(8, "0");
   return `${id} ${command}`;
 }
 
-/** `undefined` if the value is no batch. */
+/** Parses a batch. Returns `undefined` if the value is not a batch. */
 export function batchFrom(value: unknown): Change["batch"] {
   const [, id, command] = (typeof value === "string" && /^([0-9a-f]{8}) ([a-z -]{1,32})$/.exec(value)) || [];
   return id === undefined || command === undefined ? undefined : { id, command };
 }
 
-/** What one command has changed. */
+/** The changes that one command made. */
 export interface HistoryEntry extends Pick<Change, "id" | "at" | "by" | "by_name" | "summary"> {
   /** The newest first. */
   readonly steps: readonly Change[];
 }
 
-/** Groups changes, which come newest first. An entry stands where its newest step stands. */
+/** Groups changes, given newest first, into entries. Entries are ordered by their newest step. */
 export function entriesOf(changes: readonly Change[]): HistoryEntry[] {
   const groups = Map.groupBy(changes, ({ id, batch, by }) => (batch === undefined ? id : `${batch.id} ${by}`));
   return [...groups.values()].map((steps) => {
@@ -29,11 +32,14 @@ export function entriesOf(changes: readonly Change[]): HistoryEntry[] {
   });
 }
 
-/** The changes that a rollback of an entry undoes: its own, all later ones, and the rest of their commands. */
+/**
+ * Returns the changes that rolling back an entry undoes: its own, all later changes, and the other steps of their
+ * commands.
+ */
 export function changesSince(changes: readonly Change[], entry: HistoryEntry): Change[] {
   const oldestOf = ({ steps }: HistoryEntry) => changes.indexOf(steps.at(-1) as Change);
   let oldest = oldestOf(entry);
-  // The entries come in the order of their newest steps, so one pass finds all that overlap.
+  // Entries are ordered by their newest step, so one pass finds all overlapping entries.
   for (const other of entriesOf(changes))
     if (changes.indexOf(other.steps[0] as Change) <= oldest) oldest = Math.max(oldest, oldestOf(other));
   return changes.slice(0, oldest + 1);

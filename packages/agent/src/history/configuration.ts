@@ -1,4 +1,4 @@
-/** The cluster's present configuration, in the form that the history has for earlier ones. Pure. */
+/** The cluster's current configuration, in the form that the history uses for earlier configurations. Pure. */
 
 import type { Settings } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
@@ -16,7 +16,7 @@ export interface Subject {
 
 export interface Configuration {
   readonly subjects: readonly Subject[];
-  /** Also those that left or were revoked. */
+  /** Includes the peers that left or were revoked. */
   readonly peers: readonly Peer[];
 }
 
@@ -43,7 +43,7 @@ const FIELDS = {
   rule: ["name", "from", "to", "ports", "proxy"],
 };
 
-/** The fields of an item that an operator can set. */
+/** Returns the fields of an item that an operator can set. */
 export function settingsOf(type: keyof typeof FIELDS, item: object): Settings {
   return Object.fromEntries(FIELDS[type].map((field) => [field, (item as Settings)[field]]));
 }
@@ -90,7 +90,7 @@ export function configurationOf({
   return { subjects, peers };
 }
 
-/** The defaults of devices are one subject, which exists only if some default is set. */
+/** Returns the device defaults as a single subject, or no subject if no default is set. */
 export function defaultsSubjects(defaults: object): Subject[] {
   const { etag } = defaults as { readonly etag?: string };
   const settings = settingsOf("defaults", { ...defaults, name: "of devices" });
@@ -98,12 +98,12 @@ export function defaultsSubjects(defaults: object): Subject[] {
   return isSet ? [{ type: "defaults", id: "device-defaults", settings, etag }] : [];
 }
 
-/** The peers that a service or a network depends on. */
+/** Returns the peers that a service or a network depends on. */
 export function peersIn({ source_peer_id, target_peer_id, peer_id, peer_ids = [] }: Settings): string[] {
   return [source_peer_id, target_peer_id, peer_id, peer_ids].flat().filter((id) => typeof id === "string");
 }
 
-/** The settings with other peers in the place of those that they name. */
+/** Returns the settings with each peer id replaced by `map(id)`. */
 export function withPeersMapped(settings: Settings, map: (id: string) => string): Settings {
   const { source_peer_id, target_peer_id, peer_id, peer_ids } = settings;
   if (typeof peer_id === "string") return { ...settings, peer_id: map(peer_id) };
@@ -117,7 +117,7 @@ export function reasonForReplacing(name: string): string {
   return `replaced by a new host with the name ${name}`;
 }
 
-/** The member that has replaced a peer, or else the peer itself. */
+/** Returns the id of the member that has replaced a peer, or else the peer's own id. */
 export function successorOf(id: string, peers: readonly Peer[]): string {
   const { reason } = peers.find((peer) => peer.id === id) ?? {};
   const [found, another] = peers.filter((peer) => !isEnded(peer) && reasonForReplacing(peer.name) === reason);

@@ -1,4 +1,7 @@
-/** Checks that a peer's history knows the configuration that a rollback returns to, and finds a peer whose history does. */
+/**
+ * Checks that a peer's history covers the configuration that a rollback returns to. If not, finds a peer whose history
+ * does.
+ */
 
 import { differencesOf } from "@arctic/client/portable";
 import type { Change, History, Peer } from "@arctic/client/schema";
@@ -17,8 +20,8 @@ export interface RollbackPoint {
 const PEERS_ASKED_AT_ONCE = 8;
 
 /**
- * Says why a history does not know the configuration at a point. A gap that lies wholly after the point does no harm, because
- * the history has the net result of the missed changes.
+ * Returns why a history lacks the configuration at a point, or `undefined` if it has it. A gap entirely after the point
+ * does no harm, because the history has the net result of the missed changes.
  */
 export function gapAt({ since, gaps = [] }: History, { at, isLatest = false }: RollbackPoint): string | undefined {
   const time = Date.parse(at);
@@ -33,9 +36,9 @@ export function gapAt({ since, gaps = [] }: History, { at, isLatest = false }: R
 }
 
 /**
- * As {@link gapAt}, for the answering peer. Gossip carries only the latest version of a service or of a peer's settings, so only
- * the history of their owner shows whether a version was missed.
- * @param undone the newest first
+ * Like {@link gapAt}, for the answering peer, but also consults other peers. Gossip carries only the latest version of
+ * a service or of a peer's settings, so only the owner's history shows whether a version was missed.
+ * @param undone the changes to undo, newest first
  */
 export async function findGap(
   history: History,
@@ -55,7 +58,7 @@ export async function findGap(
   return owner && { reason: `it lacks changes that were made on ${owner.name}`, remedy: referralTo(owner) };
 }
 
-/** A sentence that names a peer whose history passes the test, or says that there is none. */
+/** Returns a sentence that names a peer whose history passes `isComplete`, or says that there is no such peer. */
 export async function adviceFor(
   peers: readonly Peer[],
   read: HistoryReader,
@@ -90,7 +93,7 @@ function ownerOf({ type, subject_id, action, before, after }: Change): unknown {
   return type === "peer" && action === "changed" ? subject_id : undefined;
 }
 
-/** Whether the owner's history has other settings at the point than those from before this change. */
+/** Whether the owner's history has settings at the rollback point that differ from `change.before`. */
 function hasOtherStart(change: Change, owners: History, point: RollbackPoint): boolean {
   const isUndone = ({ id, at }: Change) => id === change.id || Date.parse(at) >= Date.parse(point.at);
   const isCutOff = owners.next_cursor !== undefined && owners.changes.every(isUndone);
@@ -98,6 +101,6 @@ function hasOtherStart(change: Change, owners: History, point: RollbackPoint): b
     (other) => other.type === change.type && other.subject_id === change.subject_id && isUndone(other),
   );
   if (oldest === undefined || isCutOff || gapAt(owners, point) !== undefined) return false;
-  // A peer updates its own addresses, and no history records that.
+  // Ignore addresses: a peer updates its own, and no history records that.
   return differencesOf({ ...oldest.before, addresses: [] }, { ...change.before, addresses: [] }, String).length > 0;
 }

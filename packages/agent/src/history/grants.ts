@@ -13,7 +13,7 @@ import {
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
 
-/** The line of a step, marked if the step grants access. */
+/** Returns a step's line of output, marked if the step grants access. */
 export function withGrantMark(text: string, isGranting: boolean): string {
   return isGranting ? `${text}  [grants access]` : text;
 }

@@ -1,4 +1,7 @@
-/** The changes that this peer has seen, in a SQLite file of their own. The agent runs without it if it has to. */
+/**
+ * Stores the changes that this peer has seen, in a separate SQLite file. The agent keeps running if the file is
+ * unusable.
+ */
 
 import type { DatabaseSync } from "node:sqlite";
 import type { Change } from "@arctic/client/schema";
@@ -7,10 +10,10 @@ import type { Log } from "../host/log.ts";
 import { openExpendableDatabase } from "../state/expendable-database.ts";
 import type { Migration } from "../store/migrations.ts";
 
-/** The oldest changes are deleted when all together have more than this. */
+/** The oldest changes are deleted if the total size exceeds this. */
 export const HISTORY_BYTES = 16 * 1024 * 1024;
 
-/** What the next changes are compared with. */
+/** The configuration that the next changes are compared with. */
 export interface Baseline {
   /** The JSON text of each subject's settings, by its key. */
   readonly settingsByKey: ReadonlyMap<string, string>;
@@ -60,7 +63,7 @@ const MIGRATIONS: readonly Migration[] = [
 
 /** Each method throws if the disk fails, and the next call tries again. */
 export class HistoryStore {
-  /** The time since which the recorder fails to write. It is in memory, because the disk may be full. */
+  /** When the recorder's writes began to fail. Kept in memory, because the disk may be full. */
   failingSince: Millis | undefined;
   readonly #path: string;
   readonly #log: Log;
@@ -73,7 +76,7 @@ export class HistoryStore {
     this.#limitBytes = limitBytes;
   }
 
-  /** `undefined` if the history is empty or belongs to another cluster. */
+  /** Returns `undefined` if the history is empty or belongs to another cluster. */
   baseline(cluster: string): Baseline | undefined {
     const origin = this.#database.prepare("SELECT since FROM origin WHERE cluster = ?").get(cluster);
     if (origin === undefined) return undefined;
@@ -82,7 +85,7 @@ export class HistoryStore {
     return { settingsByKey, since: Number(origin.since) };
   }
 
-  /** Forgets everything, and begins the history of a cluster. */
+  /** Deletes the history, and starts a new history for a cluster. */
   begin(cluster: string, { settingsByKey, since }: Baseline): void {
     this.#transaction((database) => {
       database.exec("DELETE FROM origin; DELETE FROM subject; DELETE FROM change");
@@ -98,7 +101,7 @@ export class HistoryStore {
       const insert = database.prepare("INSERT INTO change (at, type, subject, document) VALUES (?, ?, ?, ?)");
       let bytes = Number(database.prepare("SELECT bytes FROM origin").get()?.bytes);
       for (const change of changes) {
-        // The changes of one subject keep their order, whatever the clocks said.
+        // Keep the changes of one subject in order, even if the clocks disagree.
         const at = Math.max(Date.parse(change.at), Number(latestOf.get(change.subject_id)?.at));
         const document = JSON.stringify(change);
         insert.run(at, change.type, change.subject_id, document);
@@ -114,7 +117,7 @@ export class HistoryStore {
     });
   }
 
-  /** Up to `limit` changes of these types from before a position, the newest first. */
+  /** Returns up to `limit` changes of these types from before a position, newest first. */
   read(
     types: readonly string[],
     before: Position | undefined,
@@ -129,7 +132,7 @@ export class HistoryStore {
       .map((row) => ({ change: JSON.parse(String(row.document)), position: [Number(row.at), Number(row.sequence)] }));
   }
 
-  /** The newest first. Beyond {@link MAX_GAPS}, the oldest count as one. */
+  /** Returns the gaps, newest first. Gaps beyond the newest {@link MAX_GAPS} are merged into one. */
   gaps(): Gap[] {
     const rows = this.#database.prepare("SELECT document FROM change WHERE subject = ? AND type = ?").all(GAP, GAP);
     const gaps = merged(rows.map(({ document }) => JSON.parse(String(document))));
@@ -165,7 +168,7 @@ export class HistoryStore {
   }
 }
 
-/** Joins the gaps that overlap. The newest comes first. */
+/** Merges overlapping gaps, and returns them newest first. */
 function merged(gaps: readonly Gap[]): Gap[] {
   const joined: Gap[] = [];
   for (const gap of gaps.toSorted((a, b) => b.until - a.until)) {
@@ -185,7 +188,7 @@ function putSettings(database: DatabaseSync, settingsByKey: HistoryUpdate["setti
   }
 }
 
-/** Returns the size of the deleted change. */
+/** Deletes the oldest change, and returns its size. */
 function deleteOldest(database: DatabaseSync): number {
   const deleted = database
     .prepare(
@@ -194,7 +197,7 @@ function deleteOldest(database: DatabaseSync): number {
     )
     .get();
   if (deleted === undefined) throw new Error("the history counts more bytes than it has");
-  // A command that has lost a step is incomplete, so the history begins after its next step.
+  // A command that has lost a step is incomplete, so move the history's start past its next step.
   const nextStep = database
     .prepare(
       `SELECT at FROM (SELECT at, document FROM change ORDER BY at, sequence LIMIT 100)

@@ -1,4 +1,4 @@
-/** What compose files and rollbacks leave out because a device's key is revoked, and how they say so. Pure. */
+/** Finds what compose files and rollbacks must leave out because a device's key is revoked, and explains it. Pure. */
 
 import type { RevokedKey } from "@arctic/client/schema";
 import type { Access, Rule } from "@arctic/core/access";
@@ -10,9 +10,9 @@ export function revocationText({ revoked_at, revoked_by, revoked_by_name }: Revo
   return `was revoked at ${revoked_at.replace(/\.\d+Z$/, "Z")} by ${revoked_by_name ?? revoked_by}`;
 }
 
-/** Why a plan does not create a device, and the remedy. */
+/** Explains why a plan does not create a device, and names the remedy. */
 export function skippedDeviceText(name: string, revocation: Revocation): string {
-  // A base64url key may begin with a hyphen, and would then be read as a flag.
+  // Print standard base64: a base64url key may begin with a hyphen, and would be read as a flag.
   const base64Key = `${revocation.public_key.replaceAll("-", "+").replaceAll("_", "/")}=`;
   return (
     `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name} --peer GATEWAY. ` +
@@ -21,10 +21,10 @@ export function skippedDeviceText(name: string, revocation: Revocation): string 
 }
 
 /**
- * The rule without the items that stand for absent devices alone, which an agent would refuse. Returns the same object if there
- * are no such items, and `undefined` if a side has no others.
+ * Removes a rule's selectors that match only absent devices, which an agent would refuse. Returns the same object if
+ * there are no such selectors, and `undefined` if a side becomes empty.
  * @param access the networks after the plan
- * @param isAbsent whether an item selects a device that the plan leaves out
+ * @param isAbsent whether a selector matches a device that the plan leaves out
  */
 export function withoutAbsentDevices<T extends Pick<Rule, "from" | "to">>(
   rule: T,
@@ -38,12 +38,12 @@ export function withoutAbsentDevices<T extends Pick<Rule, "from" | "to">>(
   return from.length === rule.from.length && to.length === rule.to.length ? rule : { ...rule, from, to };
 }
 
-/** Whether an item of a rule stands for a LAN or a device. */
+/** Whether a rule's selector matches a LAN or a device. */
 export function selectsAny(access: Access, selector: string): boolean {
   return access.select(selector).networks.some(({ isInternet }) => !isInternet);
 }
 
-/** What {@link withoutAbsentDevices} has done to a rule. */
+/** Describes how {@link withoutAbsentDevices} changed a rule. */
 export function narrowedRuleText(rule: Pick<Rule, "from" | "to">, narrowed: typeof rule | undefined): string {
   if (narrowed === undefined) return "one of its sides has only devices whose keys are revoked, so it is left out";
   const kept = [...narrowed.from, ...narrowed.to];

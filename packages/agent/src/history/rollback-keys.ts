@@ -22,13 +22,14 @@ export interface KeyFacts {
 }
 
 export interface RollbackPlan extends Plan {
-  /** One for each revoked key that the steps reinstate. */
+  /** One warning for each revoked key that the steps reinstate. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Takes revoked keys out of the steps that undo `changes`. A deleted device stays deleted, and a device with a new key keeps it.
- * @param changes the newest first
+ * Removes revoked keys from the steps that undo `changes`. A deleted device stays deleted, and a device with a new key
+ * keeps it.
+ * @param changes newest first
  */
 export function withoutRevokedKeys(
   steps: readonly Step[],
@@ -51,7 +52,7 @@ export function withoutRevokedKeys(
     if (moving.has(key)) return [{ ...step, reinstates: true }];
     const removal = changes.find(({ before, after }) => before?.public_key === key && after?.public_key !== key);
     if (removal === undefined) return [step];
-    // A 0.4 agent or CLI signs no revocation, so the history counts too.
+    // A 0.4 agent or CLI signs no revocation, so a removal in the history also counts as a revocation.
     const seen = { public_key: key, device: name, revoked_at: signedAt(removal), revoked_by: removal.by_name };
     const another = revokedKeys.find(
       ({ public_key, revoked_at }) => public_key === key && Date.parse(revoked_at) !== Date.parse(seen.revoked_at),
@@ -96,7 +97,10 @@ function signedAt({ at, signed_at = at }: Change): string {
   return signed_at;
 }
 
-/** The deletions that the target stands for. A command that did more than delete may be undone for another reason. */
+/**
+ * Returns the target's steps if all of them are deletions. A command that did more than delete may be undone for
+ * another reason, so it yields none.
+ */
 function namedDeletions(changes: readonly Change[], target: string | undefined): readonly Change[] {
   if (target === undefined) return [];
   const steps = entriesOf(changes).find(({ id }) => id === target)?.steps ?? changes.filter(({ id }) => id === target);

@@ -5,8 +5,8 @@ import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback
 import { inOrder, type Step } from "./steps.ts";
 
 /**
- * The steps that undo these changes, which come newest first. Members, clients and the license stay as they are, and so
- * does everything that a revocation has changed, unless a new host has replaced the revoked one.
+ * Returns the steps that undo these changes, given newest first. Members, clients and the license stay as they are. So
+ * does everything that a revocation changed, unless a new host has replaced the revoked host.
  */
 export function rollbackPlan(
   changes: readonly Change[],
@@ -41,7 +41,7 @@ export function rollbackPlan(
       notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
     }
   }
-  // The operator may have created a service again by hand, for the new host of a site.
+  // Keep a service that the operator may have recreated by hand for a site's new host.
   const isStandIn = ({ type, present, wanted }: Step) =>
     type === "service" && wanted === undefined && keptServices.has(String(present?.settings.name));
   const paired = withRecreatedPaired(steps.filter((step) => !isStandIn(step)));
@@ -49,7 +49,7 @@ export function rollbackPlan(
   return { steps: inOrder(allowed.steps), notes: [...notes, ...allowed.notes], warnings: allowed.warnings };
 }
 
-/** Only the fields that the changes touched go back, because a peer also updates its own record. */
+/** Reverts only the fields that the changes touched, because a peer also updates its own record. */
 function withChangesUndone(present: Settings, oldestFirst: readonly Change[]): Settings {
   const wanted = { ...present };
   for (const { before = {}, after = {} } of oldestFirst.toReversed())
@@ -58,7 +58,10 @@ function withChangesUndone(present: Settings, oldestFirst: readonly Change[]): S
   return wanted;
 }
 
-/** A service that was deleted and created again has a new id. It is changed in place, so that its connections stay open. */
+/**
+ * Pairs the steps for a service that was deleted and recreated under a new id. The service is then changed in place, so
+ * that its connections stay open.
+ */
 function withRecreatedPaired(steps: readonly Step[]): Step[] {
   const keyOf = ({ name, source_peer_id }: Settings) => `${source_peer_id} ${name}`;
   const isSurplus = (step: Step): step is Step & { present: Subject } =>

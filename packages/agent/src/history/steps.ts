@@ -6,7 +6,7 @@ import { Access, type Device, type Network, networksOfDevice, type Rule } from "
 import type { Configuration, Subject } from "./configuration.ts";
 import { grantsAccess } from "./grants.ts";
 
-/** Creates a subject if there is no `present` one, and deletes it if nothing is `wanted`. */
+/** A step creates a subject if `present` is absent, and deletes the subject if `wanted` is absent. */
 export interface Step {
   readonly type: string;
   readonly present?: Subject | undefined;
@@ -21,7 +21,10 @@ export interface Plan {
   readonly notes: readonly string[];
 }
 
-/** Rules name networks, and a peer that becomes internal takes no further requests. */
+/**
+ * The order of steps. It matters because rules name networks, and a peer that becomes internal accepts no further
+ * requests.
+ */
 const ORDER = [
   "delete rule",
   "delete device",
@@ -44,7 +47,7 @@ const ORDER = [
   "change peer",
 ];
 
-/** The steps that change something, in an order that the agents accept. */
+/** Returns the steps that change something, in an order that the agents accept. */
 export function inOrder(steps: readonly Step[]): Step[] {
   const deleted = steps
     .filter((step) => kindOf(step) === "delete network")
@@ -71,7 +74,7 @@ export function isChanging({ present, wanted }: Step): boolean {
   return differencesOf(present.settings, wanted, String).length > 0;
 }
 
-/** The networks, devices and rules that exist after the steps. */
+/** Returns the networks, devices and rules that exist after the steps. */
 export function accessAfter(subjects: readonly Subject[], steps: readonly Step[]): Access {
   const replaced = new Set(steps.map(({ present }) => present));
   const settingsOf = <T>(wantedType: string) =>
@@ -89,7 +92,7 @@ function kindOf({ type, present, wanted }: Step): string {
   return `${present === undefined ? "create" : wanted === undefined ? "delete" : "change"} ${type}`;
 }
 
-/** One line for a step, with what it changes. */
+/** Returns one line that describes a step and what it changes. */
 export function stepText(step: Step, peers: readonly Peer[]): string {
   return `${kindOf(step)} ${(step.present?.settings ?? step.wanted)?.name}: ${fieldsOf(step, peers).join(", ")}`;
 }
@@ -106,7 +109,7 @@ export function detailsOf(steps: readonly Step[], { subjects, peers }: Configura
   const access = accessAfter(subjects, steps);
   return steps.map((step) => {
     const { type, present, wanted } = step;
-    // A write approves a service that waits for an approval.
+    // Treat a service that awaits approval as new, because the write approves it.
     const before = present?.isBlocked ? undefined : present?.settings;
     return {
       text: stepText(step, peers),
@@ -122,7 +125,7 @@ function fieldsOf({ present, wanted }: Step, peers: readonly Peer[]): string[] {
   return settingsText(present?.settings ?? wanted ?? {}, nameOf);
 }
 
-/** The API's name for the subject of a step, and the body of its request. A deletion has none. */
+/** Returns the API's id for a step's subject, and the body of its request. A deletion has no body. */
 export function requestOf({ type, present, wanted }: Step): {
   readonly id: string;
   readonly body: Settings | undefined;
@@ -137,7 +140,7 @@ export function requestOf({ type, present, wanted }: Step): {
   return { id, body: role === undefined ? changed : { ...changed, entry: { role } } };
 }
 
-/** A field that is no longer wanted becomes `null`. */
+/** Returns the fields that differ. A removed field becomes `null`. */
 function changedFields(present: Settings, wanted: Settings): Settings {
   const fields = Object.keys({ ...present, ...wanted });
   const changed = fields.filter((field) => JSON.stringify(present[field]) !== JSON.stringify(wanted[field]));

@@ -1,11 +1,11 @@
 import { performance } from "node:perf_hooks";
 import type { Millis } from "@arctic/core";
 
-/** The only place that reads the time or sets timers. Tests use another clock. */
+/** The agent's source of time and timers. Tests substitute a fake clock. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. Jumps when the host's clock is set. */
   now(): Millis;
-  /** Milliseconds since an arbitrary instant. Never goes back. For durations and limits. */
+  /** Monotonic milliseconds since an arbitrary instant. Use it for durations and timeouts. */
   elapsedMs(): number;
   /** Calls back once after the delay. Returns a function that cancels it. Does not keep the process alive. */
   after(delayMs: number, callback: () => void): () => void;
@@ -13,7 +13,7 @@ export interface Clock {
   every(intervalMs: number, callback: () => void): () => void;
 }
 
-/** The longest delay of Node's timers. A longer one would fire at once. */
+/** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {

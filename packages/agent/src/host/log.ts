@@ -25,7 +25,7 @@ export interface AdjustableLog extends Log {
   setLevel(level: LogLevel): void;
 }
 
-/** The data plane's log, without the secrets that only an agent sees. */
+/** Creates a log like the data plane's, which also hides the secrets that only an agent handles. */
 export function createLog(options: LogOptions): AdjustableLog {
   const logger = createLines({ ...options, write: (line) => options.write(hideSecrets(line)) });
   return {

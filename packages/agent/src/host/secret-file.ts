@@ -30,7 +30,10 @@ export function checkOwnDirectory(path: string): void {
   if (statSync(path).uid !== ownUid()) throw new Error(`${path} belongs to another user: run this as the agent's user`);
 }
 
-/** The file's text without its last newline, or `undefined` if it does not exist. Throws if it is not safe to use. */
+/**
+ * Returns the file's text without the final newline, or `undefined` if it does not exist. Throws if it is not safe to
+ * use.
+ */
 export function readSecretFile(path: string): string | undefined {
   return withSecretFile(path, (descriptor) => readFileSync(descriptor, "utf8").replace(/\n$/, ""));
 }
@@ -60,7 +63,7 @@ function withSecretFile<T>(path: string, use: (descriptor: number) => T): T | un
 export function createSecretFile(path: string, text: string): void {
   const descriptor = openSync(path, CREATE_EXCLUSIVE, 0o600);
   try {
-    // Unlike `writeSync`, this fails if a full disk takes only a part.
+    // Unlike `writeSync`, this throws if a full disk causes a partial write.
     writeFileSync(descriptor, `${text}\n`);
     fsyncSync(descriptor);
   } catch (error) {
@@ -87,7 +90,7 @@ export function syncFile(path: string): void {
   }
 }
 
-/** Writes a new file and moves it into place, replacing the old one. */
+/** Writes a new file and renames it over the old file. */
 export function replaceSecretFile(path: string, text: string): void {
   removeFile(`${path}.new`);
   createSecretFile(`${path}.new`, text);

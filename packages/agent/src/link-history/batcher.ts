@@ -1,10 +1,10 @@
-/** Adds up periodic readings of the links into batches of a minute. Pure: the caller tells the time. */
+/** Aggregates periodic readings of the links into one-minute batches. Pure: the caller passes the time. */
 
 import type { Millis } from "@arctic/core";
 import { type CounterPair, Counters } from "./counters.ts";
 import { appendSpan, type Batch, emptyTotals, floorTo, type LinkKey, MINUTE_MS, type Totals } from "./measurements.ts";
 
-/** What is known of a link at one moment. A link whose state is unknown has no reading. */
+/** A link's state and measurements at one moment. A link whose state is unknown has no reading. */
 export interface Reading {
   readonly key: LinkKey;
   readonly isDown: boolean;
@@ -20,18 +20,18 @@ export interface Reading {
 
 export interface Moment {
   readonly wallMs: Millis;
-  /** By the monotonic clock. */
+  /** The time on the monotonic clock. */
   readonly elapsedMs: number;
 }
 
 export const SAMPLE_EVERY_MS = 5_000;
 /** After a longer pause between two readings, the state in between is unknown. */
 export const MAX_PAUSE_MS = 30_000;
-/** If the two clocks advance by amounts that differ more, the wall clock was set or the host was suspended. */
+/** If the wall and monotonic clocks diverge by more than this, the wall clock was set or the host was suspended. */
 const MAX_DRIFT_MS = 2_000;
-/** The weight of a loss rate from probes, which is their usual rate on an uplink. */
+/** Weights a loss rate that comes from probes. This is the usual probe rate on an uplink. */
 const PROBES_PER_SECOND = 2;
-/** The kernel updates its round trip only while data flows, so fewer segments may leave an old value. */
+/** The kernel updates its RTT only while data flows, so with fewer segments the value may be stale. */
 const MIN_SEGMENTS_FOR_RTT = 10;
 
 interface WatchedLink {
@@ -51,7 +51,7 @@ export class Batcher {
     return this.#previous?.wallMs;
   }
 
-  /** Takes the readings that stand for the time since the previous call. Returns the previous batch if it is complete. */
+  /** Adds the readings for the time since the previous call. Returns the previous batch if it is complete. */
   add(readings: readonly Reading[], now: Moment): Batch | undefined {
     const previous = this.#previous;
     this.#previous = now;
@@ -74,20 +74,21 @@ export class Batcher {
     return complete;
   }
 
-  /** Ends the present batch and returns it, if there is one. */
+  /** Ends the current batch and returns it, if there is one. */
   take(): Batch | undefined {
     const batch = this.#batch;
     this.#batch = undefined;
     return batch;
   }
 
-  /** Notes the link's state in the present batch, and returns its totals there. */
+  /** Records the link's state in the current batch, and returns the link's totals in that batch. */
   #extend({ key, isDown }: Reading, { readAt }: WatchedLink, start: Millis, end: Millis): Totals {
     this.#batch ??= { start, end, links: new Map() };
     this.#batch.end = end;
     const link = this.#batch.links.get(key) ?? { totals: emptyTotals(), spans: [] };
     this.#batch.links.set(key, link);
-    // A peer's state is unknown between the loss of its connection and the first failed dial. That time belongs to the outage.
+    // Start an outage at the last reading: a peer's state is unknown between the loss of its connection and the first
+    // failed dial, and that time belongs to the outage.
     appendSpan(link.spans, { start: isDown ? readAt : start, end, isDown });
     return link.totals;
   }

@@ -1,4 +1,4 @@
-/** Turns readings of cumulative counters into increases. Pure: the caller tells the time. */
+/** Turns readings of cumulative counters into increases. Pure: the caller passes the time. */
 
 /** Two counters that restart together, such as the bytes that a service has sent and received. */
 export type CounterPair = readonly [number, number];
@@ -11,7 +11,7 @@ export interface Increase {
 
 interface Source {
   readonly values: CounterPair;
-  /** The values before the counters fell, until they reach them again. */
+  /** The values before the counters dropped. Kept until the counters reach these values again. */
   readonly beforeFall: CounterPair | undefined;
 }
 
@@ -23,8 +23,9 @@ export class Counters {
   #readAtMs = 0;
 
   /**
-   * Takes the present values by source, and returns their increase since the previous call. A new source counts from its first
-   * reading. Returns `undefined` if the increase is unknown: a counter has restarted, or the previous reading is too old.
+   * Takes the current values by source, and returns their increase since the previous call. A new source counts from
+   * its first reading. Returns `undefined` if the increase is unknown: a counter was reset, or the previous reading is
+   * too old.
    */
   advance(valuesByName: ReadonlyMap<string, CounterPair>, elapsedMs: number): Increase | undefined {
     const known = this.#sourceByName;
@@ -41,7 +42,7 @@ export class Counters {
         beforeFall = source.values;
         hasJumped = true;
       } else if (beforeFall !== undefined && !isBelow(values, beforeFall)) {
-        // A counter that cannot be read shows 0 for a while, and its return is not traffic.
+        // An unreadable counter shows 0 for a while. The jump back to its old value is not traffic.
         beforeFall = undefined;
         hasJumped = true;
       } else if (source !== undefined) {

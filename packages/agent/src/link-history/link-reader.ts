@@ -13,7 +13,10 @@ export interface LinkSource {
   readonly dataplane: Pick<DataplaneSync, "planned" | "uplinks" | "linkTo" | "repairTo" | "observationOf">;
 }
 
-/** The agent keeps the last observation while the data plane hangs or refuses a plan. After this time it is ignored. */
+/**
+ * The agent keeps the last observation while the data plane hangs or refuses a plan. Older observations than this are
+ * ignored.
+ */
 const STALE_AFTER_MS = 60_000;
 
 export class LinkReader {
@@ -60,7 +63,7 @@ export class LinkReader {
     };
   }
 
-  /** The proxy's and the tunnel's counters of each service stay apart, because each can restart alone. */
+  /** Keeps each service's proxy and tunnel counters separate, because either can be reset on its own. */
   #bytesOf(services: NetworkPlan["services"]): Map<string, CounterPair> {
     const bytes = new Map<string, CounterPair>();
     for (const { service_id } of services) {
@@ -77,7 +80,7 @@ export class LinkReader {
   #readUplink(uplink: UplinkObservation, elapsedMs: number): Reading | undefined {
     const ageMs = this.#ageOf(uplink, elapsedMs);
     if (uplink.state === "unknown" || ageMs >= STALE_AFTER_MS) return undefined;
-    // The probes are UDP, so their figures are old while only TCP passes.
+    // The probes use UDP, so their figures are stale while only TCP passes.
     const isProbed = uplink.state === "up";
     return {
       key: `uplink:${uplink.name}`,

@@ -22,7 +22,7 @@ export interface LinkQuery {
   readonly withPoints?: boolean;
 }
 
-/** A failure of the store loses the measurements of that time, which leaves a gap. It never reaches the caller of `record`. */
+/** If the store fails, the measurements of that time are lost and leave a gap. `record` does not throw such errors. */
 export class LinkRecorder {
   readonly #store: LinkStore;
   readonly #clock: Clock;
@@ -44,7 +44,7 @@ export class LinkRecorder {
     this.#cancelTimer = this.#clock.every(SAMPLE_EVERY_MS, () => this.record(reader.read(this.#clock.elapsedMs())));
   }
 
-  /** Takes the present readings. They are written about once a minute. */
+  /** Adds the current readings. They are written about once a minute. */
   record(readings: readonly Reading[]): void {
     const now = { wallMs: Math.floor(this.#clock.now()), elapsedMs: this.#clock.elapsedMs() };
     this.#write(this.#batcher.add(readings, now));
@@ -80,7 +80,10 @@ export class LinkRecorder {
     this.#store.close();
   }
 
-  /** The few seconds since the latest reading are not a gap, so an answer ends before them. */
+  /**
+   * Returns the time at which results end. The few seconds since the latest reading are excluded, so that they do not
+   * show as a gap.
+   */
   #watchedUntil(): Millis {
     const now = Math.floor(this.#clock.now());
     const sampledAt = this.#batcher.sampledAt ?? now;

@@ -20,7 +20,7 @@ import { type Batch, floorTo, HOUR_MS } from "./measurements.ts";
 export interface StoreLimits {
   /** Beyond this size, the oldest hours are deleted. */
   readonly maxBytes: number;
-  /** Nothing is written if the disk has less room. The rest is for the cluster's records. */
+  /** Nothing is written if the disk has less free space than this. The remainder is left for the cluster's records. */
   readonly minFreeBytes: number;
 }
 
@@ -43,7 +43,7 @@ export class LinkStore {
     this.#limits = limits;
   }
 
-  /** Stores all of the batch or nothing. */
+  /** Stores the batch atomically. */
   write(batch: Batch): void {
     const { bavail, bsize } = statfsSync(dirname(this.#path));
     if (bavail * bsize < this.#limits.minFreeBytes) throw new Error("the disk is full");
@@ -71,7 +71,7 @@ export class LinkStore {
     try {
       return this.#use(query);
     } catch {
-      // If the query has found damage, opening the file again replaces it.
+      // Retry once: if the query found corruption, reopening replaces the file.
       return this.#use(query);
     }
   }

@@ -109,7 +109,7 @@ export function readLatestTime(database: DatabaseSync): Millis {
   return Number(database.prepare("SELECT max(until) AS time FROM span").get()?.time);
 }
 
-/** The spans that touch a period and their neighbours on both sides, the oldest first. */
+/** Returns the spans that overlap a period, and their neighbours on both sides, oldest first. */
 export function readSpans(database: DatabaseSync, link: number, since: Millis, until: Millis): Span[] {
   return database
     .prepare(
@@ -122,7 +122,7 @@ export function readSpans(database: DatabaseSync, link: number, since: Millis, u
     .map((row) => ({ start: Number(row.start), end: Number(row.until), isDown: row.is_down === 1 }));
 }
 
-/** The buckets of one tier that start in a period, the oldest first. `since` is the start of a step. */
+/** Returns the buckets of one tier that start in a period, oldest first. `since` is the start of a step. */
 export function readBuckets(
   database: DatabaseSync,
   link: number,
@@ -161,14 +161,14 @@ export function deleteOverlap(database: DatabaseSync, { start, end }: Batch): vo
 }
 
 /**
- * Deletes the data that has outlived its tier. A tier keeps its full number of steps even if they are older, so a clock that is
- * briefly far ahead does not erase the history.
+ * Deletes the data that is older than its tier's retention. A tier keeps its full number of steps even if they are
+ * older, so a clock that is briefly far ahead does not erase the history.
  */
 export function deleteExpired(database: DatabaseSync, now: Millis): void {
   const previous = database.prepare("SELECT max(minute) AS minute FROM bucket WHERE step = ? AND minute < ?");
   for (const tier of TIERS) {
     const step = minutesOf(tier.stepMs);
-    // A query for exactly the time that a tier keeps may begin up to two steps earlier.
+    // Keep two extra steps: a query for exactly the tier's retention may begin up to two steps earlier.
     const steps = tier.keepMs / tier.stepMs + 2;
     let minute: unknown = minutesOf(floorTo(now, tier.stepMs));
     for (let kept = 0; kept < steps && minute !== null; kept += 1) minute = previous.get(step, Number(minute))?.minute;

@@ -5,7 +5,7 @@ import type { Millis } from "@arctic/core";
 /** Names a link in the store. The name of an interface contains no colon. */
 export type LinkKey = `peer:${string}` | `uplink:${string}`;
 
-/** A time during which a link was watched and had one state. The time between two spans is a gap. */
+/** An interval during which a link was monitored and had one state. The time between two spans is a gap. */
 export interface Span {
   readonly start: Millis;
   readonly end: Millis;
@@ -18,9 +18,9 @@ export interface Totals {
   rttSumMicros: number;
   rttMaxMicros: number;
   packets: number;
-  /** In thousandths of a packet, because probes report a share and not a count. */
+  /** In thousandths of a packet, because probes report a rate and not a count. */
   lostMillipackets: number;
-  /** For how long the bytes were counted. */
+  /** The time over which the bytes were counted. */
   trafficMs: number;
   bytesSent: number;
   bytesReceived: number;
@@ -38,7 +38,7 @@ export interface Batch {
   readonly links: Map<LinkKey, { readonly totals: Totals; readonly spans: Span[] }>;
 }
 
-/** A resolution, and for how long the history has it. */
+/** A resolution and its retention. */
 export interface Tier {
   readonly stepMs: number;
   readonly keepMs: number;

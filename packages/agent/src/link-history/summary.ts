@@ -4,23 +4,26 @@ import type { LinkFigures, LinkOutage, LinkPoint, LinkSummary } from "@arctic/cl
 import { type Millis, rfc3339FromMs } from "@arctic/core";
 import { type Bucket, COARSEST_TIER, floorTo, type Span, sumOf, TIERS, type Totals } from "./measurements.ts";
 
-/** The period of an answer. `since` is the start of a bucket. */
+/** The period of a result. `since` is the start of a bucket. */
 export interface Period {
   readonly since: Millis;
   readonly until: Millis;
   /** The length of the stored buckets. */
   readonly stepMs: number;
-  /** The time up to which links were watched. */
+  /** The time up to which links were monitored. */
   readonly now: Millis;
 }
 
-/** An answer lists the latest outages and gaps, and counts all of them. */
+/** A result lists this many of the latest outages and gaps, but counts all of them. */
 const MAX_LISTED = 100;
 const MAX_POINTS = 360;
-/** One retransmission among a few segments is not a loss rate. */
+/** The minimum sample size for a loss rate. One retransmission among a few segments means little. */
 const MIN_PACKETS = 50;
 
-/** Widens the wanted period to whole buckets of the finest tier that still has its start, and limits it to the history's. */
+/**
+ * Widens the requested period to whole buckets of the finest tier that still covers its start, and limits it to the
+ * history's retention.
+ */
 export function periodOf(since: Millis, until: Millis, now: Millis): Period {
   const first = Math.min(Math.max(since, now - COARSEST_TIER.keepMs), now);
   const { stepMs } = TIERS.find((tier) => now - first <= tier.keepMs + tier.stepMs) ?? COARSEST_TIER;
@@ -29,7 +32,7 @@ export function periodOf(since: Millis, until: Millis, now: Millis): Period {
   return { since: start, until: Math.max(start, end), stepMs, now };
 }
 
-/** `spans` are in order, and include the neighbours of those in the period. */
+/** `spans` are in order, and include the spans just before and after the period. */
 export function summaryOf(spans: readonly Span[], buckets: readonly Bucket[], period: Period): LinkSummary {
   const outages = outagesOf(spans, period);
   const gaps = gapsOf(spans, period);

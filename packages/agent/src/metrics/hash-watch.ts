@@ -14,7 +14,7 @@ export class HashWatch {
     this.#cancel = clock.every(COMPARE_EVERY_MS, () => this.#compare(node()));
   }
 
-  /** 0 if the peer's last hashes were equal to ours. */
+  /** Returns 0 if the peer's latest hashes equal this peer's. */
   differsForMs(peer: PeerId): number {
     const sinceMs = this.#sinceMsByPeer.get(peer);
     return sinceMs === undefined ? 0 : this.#clock.elapsedMs() - sinceMs;

@@ -39,7 +39,7 @@ export class LoopWatch {
     this.#histogram.disable();
   }
 
-  /** The histogram measures the time between two turns. The delay is what exceeds the resolution. */
+  /** The histogram measures the time between two timer runs, so subtract the resolution to get the delay. */
   #present(): LoopDelays {
     const seconds = (nanoseconds: number) =>
       Number.isFinite(nanoseconds) ? Math.max(0, nanoseconds / 1e9 - RESOLUTION_MS / 1000) : 0;

@@ -7,11 +7,11 @@ export interface Metric {
   readonly panel?: {
     readonly group: "Cluster" | "Services" | "Agents";
     readonly title: string;
-    /** As Grafana names it. */
+    /** The unit, as Grafana names it. */
     readonly unit: string;
     /** Default: the value of a gauge, the rate of a counter. */
     readonly expression?: string;
-    /** Names the lines. */
+    /** The legend of the panel's series. */
     readonly legend: string;
   };
 }

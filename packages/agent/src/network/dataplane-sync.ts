@@ -33,7 +33,10 @@ export interface DataplaneSyncOptions {
   readonly twins: () => readonly ProbedMachines[];
   readonly clock: Clock;
   readonly log: Log;
-  /** Called with the data plane's public keys after each connect, and when they change. `isOld`: it is of 0.3. */
+  /**
+   * Called with the data plane's public keys after each connect, and when they change. `isOld` is true for a 0.3 data
+   * plane.
+   */
   readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean) => void;
   readonly devices?: DeviceSync;
   /** Called when the state of services may have changed. */
@@ -44,7 +47,7 @@ export type DataplaneStatus =
   | { readonly type: "connected"; readonly identity: DataplaneIdentity; readonly refusal: string | undefined }
   | { readonly type: "absent"; readonly reason: string };
 
-/** Empty if no link joins this host and the peer. */
+/** How traffic reaches a peer. Empty if no link joins this host and the peer. */
 export interface TrafficPath {
   readonly path?: "direct" | "relayed";
   /** The peer that relays the path. */
@@ -56,21 +59,24 @@ export interface TrafficPath {
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
 const POLL_EVERY_MS = 1_000;
-/** A plan and an observation list every service. So the pauses grow with a large plan, and its cost per second does not. */
+/**
+ * A plan and an observation list every service, so the pauses grow with the plan to keep the cost per second constant.
+ */
 const POLL_MS_PER_SERVICE = 5;
 const DEBOUNCE_MS_PER_SERVICE = 0.1;
-/** An unchanged plan is applied again after this many polls, because Pegasus may have failed to take it. */
+/** An unchanged plan is applied again after this many polls, because Pegasus may have failed to apply it. */
 const REAPPLY_EVERY_POLLS = 60;
 
 /**
- * Keeps the data plane in step with the registry by polling: the data plane never calls the agent. Each round connects if
- * necessary, applies the plan if it has changed, and reads the state of the services. The next round follows after a second,
- * or later if the plan is large. A change of the registry brings it forward, but reaches the data plane only if it alters the plan.
+ * Keeps the data plane in sync with the registry by polling: the data plane never calls the agent. Each round connects
+ * if necessary, applies the plan if it has changed, and reads the state of the services. The next round follows after a
+ * second, or later if the plan is large. A registry change triggers an earlier round, but reaches the data plane only
+ * if it alters the plan.
  */
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
   #link: DataplaneLink | undefined;
-  /** The data plane's last report on this site. `unsupported` if it is of 0.3. */
+  /** The data plane's last report on this site. `unsupported` for a 0.3 data plane. */
   #gateway: GatewayReport | "unsupported" | undefined;
   #status: DataplaneStatus = { type: "absent", reason: "the agent has not reached arctic-dataplane yet" };
   #observationById = new Map<string, ServiceObservation>();
@@ -91,7 +97,7 @@ export class DataplaneSync {
   /** When the next round is due, by the monotonic clock. */
   #dueAtMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
-  /** The latest round. Each round waits for the previous one. */
+  /** The latest round. Each round waits for the previous round. */
   #lastRound = Promise.resolve();
 
   constructor(options: DataplaneSyncOptions) {
@@ -107,22 +113,22 @@ export class DataplaneSync {
     return this.#flowsAtMost;
   }
 
-  /** The data plane's last report on this host's uplinks. `undefined` if it has no such setting. */
+  /** The data plane's last report on this host's uplinks. `undefined` if no uplinks are configured. */
   get uplinks(): readonly UplinkObservation[] | undefined {
     return this.#uplinks;
   }
 
-  /** The port at which the data plane takes links. `undefined` while it is not reached. */
+  /** The port on which the data plane accepts links. `undefined` while the agent is not connected to it. */
   get linkPort(): number | undefined {
     return this.#status.type === "connected" ? this.#status.identity.pegasus.port : undefined;
   }
 
-  /** The packets that no access rule allowed. `undefined` if this host is the gateway of no network. */
+  /** The number of packets that no access rule allowed. `undefined` if this host is not a gateway of any network. */
   get deniedPackets(): number | undefined {
     return this.#deniedPackets;
   }
 
-  /** What the data plane has found wrong for some seconds. */
+  /** The data plane's faults that have lasted for some seconds. */
   get faults(): readonly HostFault[] {
     return this.#faults.all;
   }
@@ -131,7 +137,7 @@ export class DataplaneSync {
     return this.#gateway;
   }
 
-  /** The services of the last plan that was sent, also those that follow from networks and rules. */
+  /** The services of the last plan that was sent, including those derived from networks and rules. */
   get planned(): NetworkPlan["services"] {
     return this.#planned;
   }
@@ -170,7 +176,7 @@ export class DataplaneSync {
     this.#lastRound = this.#round();
   }
 
-  /** To be called after changes of the registry. Applies the new plan soon, once for many changes. */
+  /** Call this after the registry changes. The new plan is applied after a short debounce. */
   changed(): void {
     if (this.#link !== undefined)
       this.#scheduleWithin(Math.max(DEBOUNCE_MS, this.#planned.length * DEBOUNCE_MS_PER_SERVICE));
@@ -182,7 +188,7 @@ export class DataplaneSync {
     this.#link?.close();
   }
 
-  /** Schedules the next round, unless it is due sooner already. */
+  /** Schedules the next round, unless it is already due sooner. */
   #scheduleWithin(delayMs: number): void {
     const { clock } = this.#options;
     const atMs = clock.elapsedMs() + delayMs;
@@ -263,7 +269,7 @@ export class DataplaneSync {
       this.#options.onIdentity(this.#status.identity, this.#gateway === "unsupported");
   }
 
-  /** After a failure the last report stands. It must not keep the plan from the data plane. */
+  /** Fetches the gateway report. A failure keeps the last report, and must not prevent the plan from being applied. */
   async #askGateway(link: DataplaneLink): Promise<void> {
     if (this.#gateway === "unsupported") return;
     this.#gateway = await link.gateway({ twins: this.#options.twins() }).catch((error: unknown) => {
@@ -304,7 +310,8 @@ export class DataplaneSync {
     const isNew = text !== this.#appliedText;
     const isDue = isNew || clock.elapsedMs() - this.#appliedAtMs >= REAPPLY_EVERY_POLLS * this.#pollEveryMs;
     if (!isDue) return link.observe();
-    // The data plane keeps a plan even if the kernel refuses it, and names its services in traces.
+    // Set this before applying: the data plane keeps a plan even if the kernel refuses it, and names its services in
+    // traces.
     this.#planned = plan.services;
     const observation = await link.apply(plan);
     this.#appliedText = text;
@@ -324,7 +331,10 @@ export class DataplaneSync {
     this.#options.onObserved();
   }
 
-  /** The data plane rotates its keys by itself. This peer's record has to contain the new ones. */
+  /**
+   * Announces a changed identity. The data plane rotates its keys by itself, and this peer's record must contain the
+   * new keys.
+   */
   #updateIdentity(link: DataplaneLink, identity: DataplaneIdentity): void {
     const status = this.#status;
     if (this.#link !== link || status.type !== "connected") return;
@@ -333,18 +343,20 @@ export class DataplaneSync {
     this.#announce();
   }
 
-  /** The data plane refused the plan. The connection may still be open. */
+  /** Records that the data plane refused the plan. The connection may still be open. */
   #refused(link: DataplaneLink, reason: string): void {
     if (this.#link !== link || this.#status.type !== "connected") return;
     if (this.#status.refusal !== reason) this.#options.log.error("dataplane.refused", { reason });
     this.#status = { ...this.#status, refusal: reason };
-    // The next round sends the plan again, even if it has changed back to the one that was applied.
+    // Make the next round send the plan again, even if it has changed back to the last applied plan.
     this.#appliedText = undefined;
     this.#options.onObserved();
   }
 }
 
-/** Closes a link whose identity cannot be read, because the next attempt opens another one. */
+/**
+ * Reads the data plane's identity. Closes the connection on failure, because the next attempt opens a new connection.
+ */
 async function identityOf(link: DataplaneLink): Promise<DataplaneIdentity> {
   try {
     return await link.identity();

@@ -2,8 +2,9 @@ import type { PeerId } from "@arctic/core";
 import type { ServiceObservation } from "@arctic/dataplane";
 
 /**
- * Traffic-based dead peer detection (RFC 3706), for metered peers, which gossip pings seldom. Traffic from a peer proves that it is
- * alive. If that traffic stops, or if only this host sends, the peer needs a ping. Pure: the caller tells the time.
+ * Traffic-based dead peer detection (RFC 3706) for metered peers, which gossip seldom pings. Traffic from a peer proves
+ * that it is alive. If that traffic stops, or if only this host sends, the peer needs a ping. Pure: the caller passes
+ * the time.
  */
 
 /** Counters of the users' traffic with one peer. Only their changes matter. */
@@ -17,13 +18,13 @@ interface Watched extends PeerTraffic {
   readonly dueAt: number | undefined;
 }
 
-/** With the second between two observations, this matches the usual interval between pings. */
+/** Added to the second between two observations, this matches the usual ping interval. */
 const SILENCE_MS = 1_900;
 
 export class DeadPeerDetection {
   #watchedByPeer = new Map<PeerId, Watched>();
 
-  /** Takes the present counters, and returns the peers to ping now. Forgets the peers that are left out. */
+  /** Takes the current counters, and returns the peers to ping now. Forgets the peers that are not in the map. */
   advance(trafficByPeer: ReadonlyMap<PeerId, PeerTraffic>, nowMs: number): PeerId[] {
     const due: PeerId[] = [];
     const known = this.#watchedByPeer;

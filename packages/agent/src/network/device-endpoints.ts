@@ -1,4 +1,7 @@
-/** Where the devices of a cluster dial their gateways. No gateway captures that traffic, so a laptop connects from inside any site. */
+/**
+ * Finds the endpoints at which devices dial their gateways. No gateway captures that traffic, so a laptop can connect
+ * from inside any site.
+ */
 import { isIP } from "node:net";
 import type { PeerId } from "@arctic/core";
 import type { Access, Device } from "@arctic/core/access";
@@ -11,19 +14,19 @@ type Endpoint = NetworkPlan["cluster_endpoints"][number];
 export interface DeviceEndpointSource {
   readonly access: Access;
   readonly devices: readonly Device[];
-  /** For the devices that name no endpoint of their own. */
+  /** The endpoint of devices that have none of their own. */
   readonly defaultEndpoint: string | undefined;
-  /** The port for devices in a peer's record. */
+  /** Returns the port for devices from a peer's record. */
   readonly portOf: (peer: PeerId) => number | undefined;
-  /** The IP addresses at which a handshake has proven a peer. */
+  /** Returns the IP addresses at which a handshake has authenticated a peer. */
   readonly provenAddressesOf: (peer: PeerId) => readonly string[];
   /** The addresses of a host name. */
   readonly resolved: (name: string) => readonly string[];
 }
 
 /**
- * Returns the proven addresses of the gateways with devices, and the endpoints that operators have signed, sorted. An address that
- * a peer merely announces does not count, because traffic to it would leave a site unencrypted.
+ * Returns the proven addresses of the gateways with devices, and the endpoints that operators have signed, sorted. An
+ * address that a peer merely announces is left out, because traffic to it would leave a site unencrypted.
  */
 export function deviceEndpoints(source: DeviceEndpointSource): Endpoint[] {
   const { access, devices, defaultEndpoint, portOf, provenAddressesOf, resolved } = source;
@@ -39,7 +42,10 @@ export function deviceEndpoints(source: DeviceEndpointSource): Endpoint[] {
   return [...byText.keys()].sort().flatMap((text) => byText.get(text) ?? []);
 }
 
-/** Only the tunnels lead to an address in a network of the cluster. */
+/**
+ * Whether an address is outside all of the cluster's networks. Addresses inside them are reachable only through the
+ * tunnels.
+ */
 function isOutsideNetworks(text: string, { networks }: Access): boolean {
   const address = parseAddress(text);
   return address !== undefined && !networks.some((one) => !one.isInternet && isInCidr(one.addresses, address));

@@ -12,7 +12,10 @@ export function deviceServiceOf(body: PeerBody | undefined): DeviceService | und
   return serviceSchema.safeParse((body as { readonly devices?: unknown } | undefined)?.devices).data;
 }
 
-/** The private key follows from the peer's own, so it survives whatever the peer survives, a backup too. */
+/**
+ * Derives the private key for devices from the peer's own key, so it lasts as long as the peer, even across a backup
+ * and restore.
+ */
 export function deviceKeyOf({ secretKey }: Identity): Buffer {
   const key = createHash("sha256").update("arctic/device-key/v1\0").update(secretKey).digest();
   // Clamped (RFC 7748 section 5), as WireGuard reports it.

@@ -1,9 +1,12 @@
 import type { HostFault } from "@arctic/dataplane";
 
-/** A new link needs a second or two, and a dead peer is found to be down in about this time. */
+/**
+ * How long a fault must last before it is reported. A new link needs a second or two, and detecting a dead peer takes
+ * about this long.
+ */
 const LASTING_MS = 4_000;
 
-/** Keeps the data plane's faults, and shows those that have lasted. */
+/** Tracks the data plane's faults, and exposes those that have persisted. */
 export class LastingFaults {
   #sinceByKey = new Map<string, number>();
   #lasting: readonly HostFault[] = [];

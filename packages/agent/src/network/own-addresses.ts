@@ -3,12 +3,15 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { hostPortText, isLoopback, parseHostPort } from "../transport/address.ts";
 
-/** Some members may see this host in the same private network, and others through its NAT. */
+/**
+ * Allows two observed addresses: some members may see this host in their private network, and others through its NAT.
+ */
 const MAX_OBSERVED = 2;
 
 /**
- * Adds the addresses from which this host's connections arrive at other members, if it does not announce them yet: it is
- * behind NAT, or its address has changed since an operator set it. Other members may lie, which costs them a failed dial.
+ * Adds the source addresses that other members observe for this host, if it does not announce them yet. That happens
+ * behind NAT, or if the address has changed since an operator set it. A false report from a member costs only a failed
+ * dial.
  */
 export function withObservedHosts(addresses: readonly string[], reported: readonly string[], port: number): string[] {
   const announced = new Set(addresses.map((address) => parseHostPort(address)?.host));
@@ -21,10 +24,10 @@ export function withObservedHosts(addresses: readonly string[], reported: readon
   return [...addresses.slice(0, 16 - observed.length), ...observed];
 }
 
-/** Interfaces that the data plane created. Other hosts cannot reach this one by their addresses. */
+/** Interfaces that the data plane created. Other hosts cannot reach this host at their addresses. */
 const OWN_LINKS = /^(arx-|svc-|tempest|arctic)/;
 
-/** Lists `host:port` for each address of this host that another host could reach. Those of the uplinks come first. */
+/** Lists `host:port` for each address of this host that another host could reach. Uplink addresses come first. */
 export function interfaceAddresses(port: number): string[] {
   const uplinks = linksWithDefaultRoute();
   const on = (isUplink: boolean) =>
@@ -37,14 +40,14 @@ export function interfaceAddresses(port: number): string[] {
 
 function linksWithDefaultRoute(): string[] {
   try {
-    // The columns are link, destination, five others, and mask.
+    // The columns are interface, destination, five others, and mask.
     return readFileSync("/proc/self/net/route", "utf8").match(/^\S+(?=\s+0{8}(\s+\S+){5}\s+0{8}\s)/gm) ?? [];
   } catch {
     return [];
   }
 }
 
-/** This host's own address in each network that it is connected to, with the prefix length. */
+/** Returns this host's address in each connected network, with the prefix length. */
 export function interfaceNetworks(): { readonly link: string; readonly cidr: string }[] {
   return reachableAddresses().flatMap(({ link, cidr }) => (cidr === null ? [] : [{ link, cidr }]));
 }

@@ -4,7 +4,7 @@ import type { HostPort } from "../transport/address.ts";
 
 /** The remote address of a link's socket. */
 export interface LinkEnd extends HostPort {
-  /** `out`: this host dialled, so the peer answers there. `in`: the port belongs to one connection only. */
+  /** `out`: this host dialled, so the peer listens at this port. `in`: the port is ephemeral. */
   readonly direction: "in" | "out";
 }
 
@@ -17,11 +17,11 @@ export interface PeerAddressesOptions {
 
 interface ResolvedName {
   addresses: readonly string[];
-  /** When to ask again. Monotonic. */
+  /** When to resolve the name again, by the monotonic clock. */
   expiresAtMs: number;
 }
 
-/** The resolver does not report how long a record is valid. Hosts with dynamic addresses use short times. */
+/** A fixed interval, because the resolver does not report TTLs. Hosts with dynamic addresses use short TTLs. */
 const RESOLVE_EVERY_MS = 5_000;
 
 /** Finds the IP addresses of other peers: in DNS, and from their last links. */
@@ -34,18 +34,21 @@ export class PeerAddresses {
     this.#options = options;
   }
 
-  /** To be called for each new link. */
+  /** Call this for each new link. */
   linked({ peer, link, direction }: Extract<Notice, { type: "peer_linked" }>): void {
     const remote = this.#options.remoteOf(link);
     if (remote !== undefined) this.#linkEndByPeer.set(peer, { ...remote, direction });
   }
 
-  /** The other end of the peer's last link, also after that link has ended. */
+  /** Returns the remote end of the peer's last link, even after that link has closed. */
   linkEndOf(peer: PeerId): LinkEnd | undefined {
     return this.#linkEndByPeer.get(peer);
   }
 
-  /** The addresses of a host name as of some seconds ago, sorted. Empty until the first answer. */
+  /**
+   * Returns the cached addresses of a host name, sorted. They may be some seconds old, and are empty until the first
+   * lookup ends.
+   */
   resolved(name: string): readonly string[] {
     const nowMs = this.#options.clock.elapsedMs();
     const known = this.#resolvedByName.get(name) ?? { addresses: [], expiresAtMs: 0 };

@@ -85,7 +85,7 @@ function bytesOf({ role, pegasus, tempest }: Observed): Bytes {
   return role === "entry" ? { sent: fromClients, received: toClients } : { sent: toClients, received: fromClients };
 }
 
-/** A counter that has decreased was reset. */
+/** Returns the increase between two readings. A counter that has decreased was reset, and adds 0. */
 function growthOf(before: Bytes, after: Bytes): Bytes {
   return { sent: Math.max(0, after.sent - before.sent), received: Math.max(0, after.received - before.received) };
 }

@@ -1,6 +1,6 @@
 /**
- * Derives a host's services from networks and rules. Each pair of an entry and a gateway of a network gets one service. Both ends
- * compute the same one, so it needs no record.
+ * Derives a host's services from networks and rules. Each pair of an entry and a network's gateway gets one service.
+ * Both ends compute the same service, so it needs no record.
  */
 import { createHash } from "node:crypto";
 import type { PeerId } from "@arctic/core";
@@ -28,14 +28,17 @@ import type { NetworkPlan, PlanAccess, PlanRoute, PlanService } from "@arctic/da
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
-  /** Absent if this host is the gateway of no network. */
+  /** Absent if this host is not a gateway of any network. */
   readonly access?: PlanAccess;
 }
 
-/** The agent computes its plan every second, and rules seldom change. */
+/** Caches the last result: the agent computes its plan every second, and rules seldom change. */
 const lastByAccess = new WeakMap<Access, { readonly key: string; readonly plan: AccessPlan }>();
 
-/** Its time grows with the rules and the networks, not with their pairs. */
+/**
+ * Returns the derived part of a host's plan. The running time grows with the number of rules and networks, not with
+ * their pairs.
+ */
 export function planFromAccess(access: Access, self: PeerId, gateways: Gateways = () => UNREPORTED): AccessPlan {
   const facts = access.networks.map((network) =>
     network.peer_ids.map((peer) => [
@@ -53,7 +56,7 @@ export function planFromAccess(access: Access, self: PeerId, gateways: Gateways 
 
 const UNREPORTED = { name: "", needsProxy: false, links: [], faults: [] };
 
-/** The plan without the fields that a data plane of 0.3 refuses. */
+/** Returns the plan without the fields that a 0.3 data plane refuses. */
 export function planForOldDataplane({ access, ...plan }: NetworkPlan): NetworkPlan {
   if (access === undefined) return plan;
   const { address_sets, captured } = access;
@@ -74,7 +77,7 @@ export function planWithoutMetered({ is_metered: _, ...plan }: NetworkPlan): Net
   return { ...plan, peers: plan.peers.map(({ is_metered: _, ...peer }) => peer) };
 }
 
-/** The plan's part for the devices of this host. `undefined` if it has none. */
+/** Returns the part of the plan for this host's devices, or `undefined` if it has no devices. */
 export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
   const { access, devices = [], deviceRange } = policy;
   const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(self));
@@ -90,10 +93,10 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
   });
   if (peers.length === 0) return undefined;
   return {
-    // WireGuard tells devices apart by their keys, so the older one keeps a key that two have.
+    // WireGuard identifies devices by key. If two devices share a key, the older device wins.
     peers: [...new Map(peers.toReversed().map((peer) => [peer.public_key, peer])).values()],
     range: deviceRange ?? usualRange(devices, []),
-    // The answers of a LAN with two gateways may go to the other one.
+    // Masquerade into a LAN with two gateways, or its replies may go to the other gateway.
     masqueraded: lans
       .filter((lan) => !lan.isInternet && (lan.masquerade || lan.peer_ids.length > 1))
       .map(({ cidr }) => cidr),
@@ -102,8 +105,10 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
 }
 
 /**
- * Whether a device can answer the clients of these networks at their mapped addresses, wherever it could at their real ones.
- * @param routes of the device's recorded file. No file of 0.4 is recorded, and those route only the real addresses.
+ * Whether a device's routes reach the mapped addresses of each network whose real addresses they reach, so that it can
+ * reply to clients there.
+ * @param routes the routes in the device's recorded file. 0.4 files are not recorded, and route only the real
+ * addresses.
  */
 function routesMappedAddresses(routes: readonly string[] | undefined, networks: readonly Site[]): boolean {
   if (routes === undefined) return false;
@@ -112,7 +117,7 @@ function routesMappedAddresses(routes: readonly string[] | undefined, networks: 
   return networks.every((lan) => isRouted(lan.addresses) || !isRouted(atItsSite(lan.addresses, lan)));
 }
 
-/** The services by which this host enters other sites' networks. */
+/** Returns the services through which this host enters other sites' networks. */
 export function networkEntries(services: readonly PlanService[]): PlanService[] {
   return services.filter(({ is_filtered, role }) => is_filtered && role === "entry");
 }
@@ -124,7 +129,7 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
   const selections = [...new Set(matches.flatMap(({ from, to }) => [from, to]))];
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);
-  // This site's own addresses stay here, also if another site has them.
+  // Do not capture this site's own addresses, even if another site uses them too.
   const reals = lans.map((lan) => atItsSite(lan.addresses, lan));
   const isHere = ({ addresses }: Site) => reals.some((real) => contains(real, addresses));
   const foreign = access.networks.filter(
@@ -157,7 +162,7 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
   };
 }
 
-/** The ids that an entry's services into a network can have. */
+/** Returns the possible ids of an entry's services into a network. */
 export function serviceIdsInto(network: Network, entry: PeerId): string[] {
   const { first_name: name = network.name, peer_ids } = network;
   return peer_ids.flatMap((exit) => [false, true].map((isMasked) => serviceIdOf({ name, entry, exit, isMasked })));
@@ -166,9 +171,9 @@ export function serviceIdsInto(network: Network, entry: PeerId): string[] {
 /** Stands for all devices of a gateway in a derived id. No network can have this name. */
 const ALL_DEVICES = ".devices";
 
-/** What tells one derived service from another. */
+/** The fields that identify a derived service. */
 interface Leg {
-  /** The network that it leads into. */
+  /** The destination network. */
   readonly name: string;
   readonly entry: PeerId;
   readonly exit: PeerId;
@@ -182,7 +187,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
       .flatMap((lan) => lan.peer_ids.map((peer) => ({ peer, real: atItsSite(lan.addresses, lan) }))),
     ({ peer }) => peer,
   );
-  // A client whose address also exists at the exit's site would get no answer.
+  // A client whose address also exists at the exit's site would get no reply, so it is masqueraded.
   const isTakenAt = (exit: PeerId, { addresses }: Site): boolean =>
     lansByPeer.get(exit)?.some(({ real }) => overlaps(real, addresses)) === true;
   const serviceById = new Map<string, PlanService>();
@@ -205,7 +210,8 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
         for (const dest_cidr of hostRoutesInto(to, exit, gateways))
           hostRoutes.push({ service, route: { ...route, dest_cidr } });
       }
-  // Each gateway decides about its own addresses. These routes come last, so that the others have the ids that 0.3 gives them.
+  // Add host routes, so that each gateway decides about its own addresses. They come last, so that the other routes
+  // keep the ids that 0.3 gives them.
   for (const { service, route } of hostRoutes) service.routes.push({ route_id: service.routes.length + 1, ...route });
   return [...serviceById.values()];
 }
@@ -228,13 +234,18 @@ function serviceOf(id: string, { name, entry, exit, isMasked }: Leg, self: PeerI
 
 const BASE32 = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
-/** Begins with 7, which the time in a created service's id does not reach for millennia. */
+/**
+ * Derives a service id. It begins with 7, which the timestamp in a created service's id will not reach for millennia.
+ */
 function serviceIdOf({ name, entry, exit, isMasked }: Leg): string {
   const hash = createHash("sha256").update(`arctic/network-service/v1 ${entry} ${exit} ${name} ${isMasked}`).digest();
   return `svc_7${hash.subarray(0, 25).reduce((text, byte) => text + BASE32[byte % 32], "")}`;
 }
 
-/** This host's clients that a rule sends to the internet through another site. All others keep the host's default route. */
+/**
+ * Returns this host's clients that a rule sends to the internet through another site. All other clients use the host's
+ * default route.
+ */
 function internetClients(matches: readonly SelectedMatch[], own: readonly Site[]): PlanAccess["captured"] {
   const captured = matches.flatMap(({ from, to }) => {
     const [internet] = to.networks;

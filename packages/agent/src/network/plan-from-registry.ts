@@ -28,7 +28,7 @@ export interface PlanSource {
     Partial<Pick<Policy, "devices" | "deviceRange" | "deviceDefaults" | "issuedFileOf" | "failovers">>;
   /** The live peer record of a peer. */
   readonly peerRecord: (peer: PeerId) => LiveRecord | undefined;
-  /** Local knowledge about another peer that is not in its record. `undefined` for a stranger. */
+  /** Local knowledge about another peer that is not in its record. `undefined` for an unknown peer. */
   readonly peerView: (peer: PeerId) => Pick<PeerView, "standing" | "provenAddresses"> | undefined;
   readonly reportOf: (peer: PeerId) => GatewayRecords["report"];
   readonly members: readonly Pick<PeerView, "peerId" | "provenAddresses">[];
@@ -43,8 +43,9 @@ export interface PlanSource {
 }
 
 /**
- * Computes the complete desired network state of this host: all services that have an end here, those that follow from networks and rules too, and the peers at their other
- * ends. The same registry always gives the same plan. Services and peers are sorted by id.
+ * Computes the complete desired network state of this host: all services that have an end here, including those derived
+ * from networks and rules, and the peers at their other ends. The same registry always gives the same plan. Services
+ * and peers are sorted by id.
  */
 export function planFromRegistry(source: PlanSource): NetworkPlan {
   const gateways = gatewaysIn(source);
@@ -80,7 +81,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
   };
 }
 
-/** The routes of a service that its exit carries. `undefined` if it carries nothing of it. */
+/** Returns the routes of a service that its exit carries, or `undefined` if the exit does not carry the service. */
 export function carriedRoutes(policy: PlanSource["policy"], record: LiveRecord): ServiceBody["routes"] | undefined {
   if (policy.requiresApproval || policy.approvalOf(record.id) === "ended") return coveredRoutes(policy, record);
   return (record.body as unknown as ServiceBody).routes;
@@ -107,7 +108,7 @@ export function gatewaysIn({ peerRecord, peerView, reportOf }: PlanSource): Gate
   }));
 }
 
-/** Two hosts meet at a relay that both use, so all hosts choose the same ones. */
+/** Chooses relays by id. All hosts choose the same relays, because two hosts can meet only at a relay that both use. */
 function relaysAmong(source: PlanSource, members: readonly PeerId[]): PeerId[] {
   const relays = members.filter((peer) => {
     const body = peerBody(source, peer);
@@ -117,7 +118,7 @@ function relaysAmong(source: PlanSource, members: readonly PeerId[]): PeerId[] {
 }
 
 const MAX_RELAYS = 3;
-/** More addresses of one peer only delay the attempts. */
+/** Limits the addresses per peer. More would only delay connection attempts. */
 const MAX_ADDRESSES = 16;
 
 interface LocalService {
@@ -126,11 +127,14 @@ interface LocalService {
   readonly role: "entry" | "exit";
   readonly other: PeerId;
   readonly body: ServiceBody;
-  /** Undefined while it waits for an approval. */
+  /** Undefined while the service waits for an approval. */
   readonly carried: ServiceBody["routes"] | undefined;
 }
 
-/** A plan contains each service id once. If several owners use an id, an approved service wins, then this peer's, or else the smaller owner. */
+/**
+ * Returns the services with an end on this host, one per id. If several owners use an id, an approved service wins,
+ * then this peer's, and then the smaller owner id.
+ */
 function localServices(source: PlanSource): LocalService[] {
   const serviceById = new Map<string, LocalService>();
   const byOwner = [...source.services].sort((a, b) => compareText(rank(a, source.self), rank(b, source.self)));
@@ -156,7 +160,7 @@ function localService(source: PlanSource, record: LiveRecord): LocalService | un
   if (source.policy.approvalOf(record.id) === "ended") return undefined;
   const common = { id: record.id, owner, body, carried: carriedRoutes(source.policy, record) };
   if (owner === source.self) return { ...common, role: "entry", other: target };
-  // An exit serves only members. A stranger's record must not open anything on this host.
+  // An exit serves only members. A non-member's record must not open anything on this host.
   if (target === source.self && isMember(source, owner)) return { ...common, role: "exit", other: owner };
   return undefined;
 }
@@ -165,7 +169,7 @@ function planService(source: PlanSource, { id, role, other, body, carried }: Loc
   const waiting =
     carried === undefined ? `it waits for an operator's approval: arctic services approve ${id}` : undefined;
   const refusal = refusalOf(source, role, other) ?? waiting;
-  // The entry captures the routes that are not approved, too, so that their traffic does not leave unencrypted.
+  // The entry also captures unapproved routes, so that their traffic does not leave unencrypted.
   const routes = role === "exit" ? (carried ?? []) : body.routes;
   return {
     service_id: id,
@@ -194,7 +198,7 @@ function planService(source: PlanSource, { id, role, other, body, carried }: Loc
   };
 }
 
-/** The reason why a service must refuse traffic, for a person. `undefined` if it may carry traffic. */
+/** Returns a human-readable reason why a service must refuse traffic, or `undefined` if it may carry traffic. */
 function refusalOf(source: PlanSource, role: "entry" | "exit", other: PeerId): string | undefined {
   const end = role === "entry" ? "target" : "source";
   if (!source.isMember) return "this peer has left its cluster or was revoked, so it carries no traffic";
@@ -228,7 +232,7 @@ function planPeer(source: PlanSource, peer: PeerId, isRelay: boolean): PlanPeer 
   };
 }
 
-/** Where the peer's agent listens: first the endpoints that worked, then those that it announces. */
+/** Returns where the peer's agent listens: first the endpoints that worked, then the endpoints that it announces. */
 function agentEndpointsOf(source: PlanSource, peer: PeerId, body: PeerBody): NetworkPlan["cluster_endpoints"] {
   const named = [...(source.peerView(peer)?.provenAddresses ?? []), ...body.addresses];
   const endpoints = named
@@ -240,8 +244,8 @@ function agentEndpointsOf(source: PlanSource, peer: PeerId, body: PeerBody): Net
 }
 
 /**
- * The peer's IP addresses in the order to try: first those that worked, then those that it announces. The address that its
- * own connections come from is the last one, because a NAT or proxy may have it that forwards nothing.
+ * Returns the peer's IP addresses in dial order: first the addresses that worked, then those that it announces. The
+ * source address of its inbound connections comes last, because it may belong to a NAT or proxy that forwards nothing.
  */
 function addressesOf(source: PlanSource, peer: PeerId, body: PeerBody): string[] {
   const end = source.linkEndOf(peer);
@@ -252,7 +256,10 @@ function addressesOf(source: PlanSource, peer: PeerId, body: PeerBody): string[]
   return [...new Set(end?.direction === "out" ? [...linked, ...hosts] : [...hosts, ...linked])].slice(0, MAX_ADDRESSES);
 }
 
-/** Connections to these addresses are not captured. So they must be proven by a handshake, not merely announced by a peer. */
+/**
+ * Returns the endpoints whose connections are not captured. They must be proven by a handshake, not merely announced by
+ * a peer.
+ */
 function clusterEndpoints(source: PlanSource, members = source.members): NetworkPlan["cluster_endpoints"] {
   const endpoints = members.flatMap(({ peerId, provenAddresses }) => [
     ...provenAddresses.flatMap((text) => parseHostPort(text) ?? []),
@@ -264,7 +271,7 @@ function clusterEndpoints(source: PlanSource, members = source.members): Network
   return [...byText].sort(([a], [b]) => compareText(a, b)).map(([, { host, port }]) => ({ address: host, port }));
 }
 
-/** `undefined` if there are none. */
+/** Returns `undefined` if there are no endpoints. */
 function deviceEndpointsIn(source: PlanSource): NetworkPlan["device_endpoints"] {
   const { access, devices = [], deviceDefaults } = source.policy;
   const endpoints = deviceEndpoints({
@@ -281,7 +288,7 @@ function deviceEndpointsIn(source: PlanSource): NetworkPlan["device_endpoints"] 
   return endpoints.length === 0 ? undefined : endpoints;
 }
 
-/** A proven host name does not say which address it had then. The link does. */
+/** Returns the remote end of an outbound link. It shows which IP address a proven host name had at the time. */
 function dialledEnd(end: LinkEnd | undefined): HostPort[] {
   return end?.direction === "out" ? [end] : [];
 }

@@ -10,7 +10,10 @@ interface Cached {
 
 const cachedByNode = new WeakMap<ClusterNode, Cached>();
 
-/** The node's present policy. It is the same object until a decision changes, or a device expires or changes its gateway, because each plan and many requests need it. */
+/**
+ * Returns the node's current policy. It is cached, because each plan and many requests need it: the object stays the
+ * same until a decision changes, or a device expires or changes its gateway.
+ */
 export function policyOf(node: ClusterNode, now = 0): Policy {
   const hash = node.registry.hashes.others;
   const { clients } = node.cluster;

@@ -1,4 +1,6 @@
-/** The notifier's decisions: which events wait, when they are posted, and when a failed post is repeated. Pure. */
+/**
+ * The notifier's state machine: which events are queued, when they are posted, and when a failed post is retried. Pure.
+ */
 import { rfc3339FromMs } from "@arctic/core";
 import type { ProblemEvent } from "./events.ts";
 import type { Observation } from "./observation.ts";
@@ -9,17 +11,17 @@ const GROUP_MS = 10_000;
 const FIRST_RETRY_MS = 5_000;
 const LONGEST_RETRY_MS = 300_000;
 const LONGEST_RETRY_AFTER_MS = 3_600_000;
-/** A longer time between two observations means that the process was paused, and saw nothing meanwhile. */
+/** A longer time between two observations means that the process was paused, so only this much of it counts. */
 const LONGEST_TICK_MS = 15_000;
 const EVENTS_PER_MESSAGE = 200;
 const QUEUE_EVENTS = 1_000;
 
-/** Events that are not delivered yet, the oldest first. */
+/** Undelivered events, oldest first. */
 export interface Batch {
   readonly events: readonly ProblemEvent[];
   /** The number of problems that started and ended without a message, because the queue was full. */
   readonly dropped: number;
-  /** When this peer first reached neither another site nor the receiver. */
+  /** When this peer first failed to reach both the other sites and the receiver. */
   readonly cut_off_at?: string | undefined;
 }
 
@@ -30,7 +32,7 @@ export interface Saved {
 }
 
 export interface Failure {
-  /** For a person. It contains no part of the URL. */
+  /** A human-readable reason. It contains no part of the URL. */
   readonly reason: string;
   /** False if the receiver sent no HTTP answer. */
   readonly wasAnswered: boolean;
@@ -44,7 +46,7 @@ export interface State {
   readonly isAlone: boolean;
   /** The next message is not posted before this time. */
   readonly dueAtMs: number;
-  /** The message whose answer is awaited. Its events stay in the queue until then. */
+  /** The message in flight. Its events stay in the queue until it is delivered. */
   readonly posted?: Batch | undefined;
   /** The latest of the consecutive failures, and their number. */
   readonly failure?: (Failure & { readonly count: number }) | undefined;
@@ -74,7 +76,10 @@ export function savedPart({ tracker, queue }: State): Saved {
   return { open: openProblems(tracker), queue };
 }
 
-/** The reason to report the webhook as failing. A single failure is not reported, because the retry usually succeeds. */
+/**
+ * Returns the reason to report the webhook as failing. A single failure is not reported, because the retry usually
+ * succeeds.
+ */
 export function lastingFailure({ failure }: State): string | undefined {
   return failure !== undefined && failure.count > 1 ? failure.reason : undefined;
 }
@@ -109,7 +114,7 @@ function observed(state: State, observation: Observation, { elapsedMs, wallMs }:
   const { isAlone } = observation;
   let { dueAtMs } = state;
   if (state.queue.events.length === 0) dueAtMs = elapsedMs + GROUP_MS;
-  // The uplink is back, so the receiver is probably reachable again, too.
+  // Retry at once: the uplink is back, so the receiver is probably reachable again.
   else if (state.isAlone && !isAlone && state.failure?.wasAnswered === false) dueAtMs = elapsedMs;
   const queue = bounded({ ...state.queue, events: [...state.queue.events, ...events] });
   return { ...state, tracker, queue, isAlone, dueAtMs, observedAtMs: elapsedMs };

@@ -42,7 +42,7 @@ export function testMessage(site: Site): Message {
   return { text, unfurl_links: false, site, is_test: true, events: [], dropped: 0 };
 }
 
-/** The lines of as many events as fit. */
+/** Returns the lines of as many events as fit. */
 function eventLines(events: readonly ProblemEvent[]): string[] {
   const lines: string[] = [];
   let chars = 0;
@@ -68,7 +68,10 @@ function timeText(instant: string): string {
 /** Slack reads `<…>` as a mention or a link even in code. Mattermost and Discord read a bare `@name` as a mention. */
 const ESCAPES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", "`": "'", "@": "@\u200b" };
 
-/** Returns the text as inline code of at most about `maxChars`. Slack has no escape for `*`, `_` and `~`, but ignores them there. */
+/**
+ * Formats the text as inline code of at most about `maxChars`. Slack has no escape for `*`, `_` and `~`, but ignores
+ * them in code.
+ */
 function literal(text: string, maxChars: number): string {
   let escaped = "";
   for (const character of text.replace(/[\p{Cc}\p{Cf}\s]+/gu, " ").trim()) {

@@ -42,7 +42,7 @@ export class Notifier {
   #source: NotifierSource | undefined;
   #url: string | undefined;
   #state: State;
-  /** Cancels the posts to the present URL. */
+  /** Cancels the posts to the current URL. */
   #posts = new AbortController();
   #cancelTimer: (() => void) | undefined;
 
@@ -63,7 +63,7 @@ export class Notifier {
     this.#use(url);
   }
 
-  /** Sends the waiting and all later messages to another URL. Without a URL, the notifier forgets its state. */
+  /** Sends queued and future messages to another URL. Without a URL, the notifier discards its state. */
   setUrl(url: string | undefined): void {
     if (this.#source !== undefined && url !== this.#url) this.#use(url);
   }

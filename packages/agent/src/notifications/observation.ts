@@ -1,4 +1,7 @@
-/** Gives each problem of the cluster a stable identity, and tells a problem that has ended from one that is only out of sight. Pure. */
+/**
+ * Gives each problem of the cluster a stable id, and distinguishes a problem that has ended from a problem that is only
+ * hidden. Pure.
+ */
 import type { Fault, Peer } from "@arctic/client/schema";
 import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
 import type { DatedProblem } from "./events.ts";
@@ -12,7 +15,10 @@ export interface Observation {
   readonly problems: ReadonlyMap<string, ListedProblem>;
   /** True if the cluster has other sites, and this peer is connected to none of them. */
   readonly isAlone: boolean;
-  /** Whether a problem that is not listed may still exist: a cause hides it, it shares a line, or its host cannot report. */
+  /**
+   * Whether an unlisted problem may still exist: its cause hides it, it was merged with an equal problem, or its host
+   * cannot report.
+   */
   mayPersist(problem: DatedProblem): boolean;
 }
 
@@ -40,7 +46,7 @@ export function observe(view: ClusterView): Observation {
   const selfId = view.peers.find(({ is_local }) => is_local)?.id;
   const problems = new Map<string, ListedProblem>();
   for (const { code, severity, subject, facts, text } of problemsOf(view)) {
-    // A report of this host's failing webhook could only arrive once it is no longer true.
+    // Skip this host's own webhook failure: its report could arrive only once it is no longer true.
     if (severity === "note" || (code === "webhook_failed" && subject.id === selfId)) continue;
     const id = problemId(subject, { code, facts });
     if (!problems.has(id)) problems.set(id, { id, code, severity, subject, facts, text });
@@ -64,7 +70,7 @@ function kindOf(code: string): string {
 
 function problemId({ type, id }: Subject, { code, facts }: Fault): string {
   const parts = [id, ...IDENTIFYING_FACTS.map((name) => facts[name] ?? "")].filter((part) => part !== "");
-  // Either end may report the fault of a path.
+  // Either end may report a path's fault, so sort the parts to get the same id.
   const isPath = type === "peer" && facts.peer_id !== undefined;
   return [kindOf(code), type, ...(isPath ? parts.toSorted() : parts)].map(encodePart).join("/");
 }
@@ -73,7 +79,7 @@ function encodePart(part: string): string {
   return part.replaceAll("%", "%25").replaceAll("/", "%2F");
 }
 
-/** The ids of the faults in the view, before causes hide their consequences and equal faults are merged. */
+/** Returns the ids of the faults in the view, before causes hide their consequences and equal faults are merged. */
 function underlyingFaults(
   { networks, rules, devices = [], services }: ClusterView,
   members: readonly Peer[],

@@ -2,14 +2,16 @@
 import type { DatedProblem, ProblemEvent } from "./events.ts";
 import type { ListedProblem, Observation } from "./observation.ts";
 
-/** A problem is announced once it has been listed for this long. Gaps below the hold time pause the count. */
+/** A problem is announced once it has been listed for this long. Gaps shorter than the hold time pause the count. */
 const ANNOUNCE_AFTER_MS = 60_000;
-/** The hold time: how long a problem must be gone before it has ended, by the number of its recent relapses. */
+/**
+ * The hold time: how long a problem must be gone before it counts as ended, indexed by its number of recent relapses.
+ */
 const HOLD_MS = [30_000, 120_000, 600_000];
 const LONGEST_HOLD_MS = 1_800_000;
 /** A problem that returns within this time after its end is a relapse. */
 const RELAPSE_WITHIN_MS = 3_600_000;
-/** A peer that has just started does not know all problems yet, so it ends none for this long. */
+/** A peer that has just started does not know all problems yet, so it reports no problem as ended for this long. */
 const WARM_UP_MS = 60_000;
 
 /** A problem whose start was announced. This part of the state survives a restart. */
@@ -21,9 +23,9 @@ export interface OpenProblem {
   readonly relapses: number;
 }
 
-/** An open problem, or a pending one if `codes` is empty. */
+/** An open problem, or a pending problem if `codes` is empty. */
 interface Tracked extends OpenProblem {
-  /** For how long the problem has been listed with a code that was not announced. */
+  /** How long the problem has been listed with a code that was not announced. */
   readonly listedMs: number;
   /** Present while the problem is gone and its hold time runs. */
   readonly gone?: { readonly at: string; readonly forMs: number } | undefined;
@@ -36,7 +38,9 @@ export interface Tracker {
   readonly endedById: ReadonlyMap<string, { readonly atMs: number; readonly relapses: number }>;
 }
 
-/** The time of an observation. `passedMs` is the monotonic time since the previous one, and `at` is RFC 3339. */
+/**
+ * The time of an observation. `passedMs` is the monotonic time since the previous observation, and `at` is RFC 3339.
+ */
 interface Tick {
   readonly passedMs: number;
   readonly at: string;

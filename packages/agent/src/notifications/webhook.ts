@@ -19,7 +19,10 @@ const ANSWER_BYTES = 4_096;
 const ANSWER_CHARS = 200;
 const HIDDEN = "[hidden]";
 
-/** Posts the body as JSON. Follows no redirect, because its target would get the message without being configured. Never rejects. */
+/**
+ * Posts the body as JSON. Never rejects. Does not follow redirects, because the message would reach a URL that nobody
+ * configured.
+ */
 export function postJson(url: string, body: object, clock: Clock, signal: AbortSignal): Promise<Outcome> {
   return new Promise((resolve) => {
     const exchange = new AbortController();

@@ -17,7 +17,7 @@ export interface MatrixSource {
 }
 
 const DEFAULT_LIMIT = 120;
-/** Checking a cell needs the plans of the gateways at both ends. */
+/** Larger matrices are not checked, because checking a cell needs the plans of the gateways at both ends. */
 const MAX_CHECKED_CELLS = 64;
 
 export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): Promise<AccessMatrix> {

@@ -50,14 +50,20 @@ export function overviewOf(source: OverviewSource): Overview {
   };
 }
 
-/** The state that every peer shows. If no gateway reports a state, it is the answering peer's own view. */
+/**
+ * Returns a network's state as every peer shows it. If no gateway reports a state, falls back to the answering peer's
+ * own view.
+ */
 export function networkState({ overall_state, state, peer_ids }: Network, peers: readonly Peer[]): Network["state"] {
   if (overall_state !== undefined) return overall_state;
   const isCutOff = peer_ids.every((id) => peers.some((peer) => peer.id === id && peer.is_down === true));
   return isCutOff ? "inactive" : state;
 }
 
-/** `direct` or `via NAME`, with a note if UDP is blocked. `undefined` if no link joins the answering peer and this one. */
+/**
+ * Returns `direct` or `via NAME`, with a note if UDP is blocked, or `undefined` if the answering peer has no link to
+ * the peer.
+ */
 export function pathText({ path, relay_id, udp_over_tcp }: Peer, peers: readonly Peer[]): string | undefined {
   if (path === undefined) return undefined;
   const route = relay_id === undefined ? path : `via ${namesIn(peers)(relay_id)}`;
@@ -71,7 +77,10 @@ function siteOf(peer: Peer, link: Link | undefined, peers: readonly Peer[]): Ove
   return { id, name, state: "up", line, rtt_ms: link?.rtt_ms, loss: link?.loss, repair_bps: link?.repair_bps };
 }
 
-/** The tunnel carries traffic without a link, and a data plane before 0.5 does not report the links that the other end opened. */
+/**
+ * Describes a path with no reported link. It may still be in use: the tunnel needs no link, and data planes before 0.5
+ * do not report links that the other end opened.
+ */
 function unlinkedText({ state }: Peer, link: Link | undefined): string {
   const { condition, flows_open = 0, bytes_sent = 0, bytes_received = 0 } = link ?? {};
   if (condition === "busy" || condition === "lossy" || (flows_open > 0 && condition !== "broken")) return "in use";

@@ -4,7 +4,7 @@ import type { Access, Network as Member, Selection } from "@arctic/core/access";
 export interface Party {
   readonly kind: "network" | "group" | "device";
   readonly name: string;
-  /** The networks that it stands for. A device is a network of one address, and perhaps the LAN behind it. */
+  /** The networks that the party stands for. A device is a network of one address, plus the LAN behind it, if any. */
   readonly members: readonly Member[];
 }
 
@@ -35,7 +35,9 @@ export function partiesOf(networks: readonly Member[], access: Access): Record<"
 export const deviceCountOf = ({ members }: Party): number =>
   new Set(members.flatMap(({ device }) => device ?? [])).size;
 
-/** The parties with the text in a name, a group or an address. A device's name also finds its groups. */
+/**
+ * Returns the parties with the search text in a name, a group or an address. A device's name also matches its groups.
+ */
 export function matching(parties: readonly Party[], search: string): Party[] {
   const word = search.trim().toLowerCase();
   return parties.filter(({ members }) =>

@@ -16,21 +16,27 @@ import {
 import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
 import type { Party } from "./parties.ts";
 
-/** What rules and services name from one party to another. Only `checkAccess` says whether the gateways carry it. */
+/**
+ * The traffic that rules and services allow from one party to another. Only `checkAccess` says whether the gateways
+ * carry it.
+ */
 export interface Reach {
   /** Whether every host may reach every port of every host. */
   readonly isWhole: boolean;
   readonly text: string;
-  /** The names of the rules and services that allow it. */
+  /** The names of the rules and services that allow the traffic. */
   readonly rules: string[];
   readonly services: string[];
-  /** Connections that the rules name, as queries of `checkAccess`. They differ in their hosts, because one may be a gateway. */
+  /**
+   * Returns sample connections as queries for `checkAccess`. They use different hosts, because one host may be a
+   * gateway.
+   */
   samples(): Sample[];
 }
 
 export type Sample = Readonly<Record<"source" | "destination" | "port", string>>;
 
-/** Returns a lookup for two parties. */
+/** Returns a function that finds the reach between two parties. */
 export function reachBetween(
   access: Access,
   services: readonly Service[],
@@ -102,7 +108,7 @@ function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach |
       .join(", ") ?? "all ports";
   const common = portsOf(forAll);
   const any = portsOf(allowing);
-  // An exception for one laptop must not hide what the whole group may do.
+  // List exceptions separately, so that a rule for one laptop does not hide what the whole group may do.
   const extra = portsOf(allowing.filter(({ isForAll }) => !isForAll));
   const uneven = hasGroup && forAll.length > 0 ? `${common}; some hosts: ${extra}` : `${any} (depends on the host)`;
   return {
@@ -125,7 +131,7 @@ function carriedPair(
   return undefined;
 }
 
-/** What the routes of services carry from some networks to others. A service carries every port. */
+/** Returns the reach that services' routes provide between two sets of networks. A service carries every port. */
 function byServices(
   servicesByEntry: ReadonlyMap<string, readonly Service[]>,
   clients: readonly Member[],
@@ -178,10 +184,10 @@ function servedWays(services: readonly Service[], client: Member, server: Member
     );
 }
 
-/** Where the hosts of the two samples lie in their networks. */
+/** The positions of the two sample hosts in their networks, in fifths of the address range. */
 const FIFTHS = [2n, 3n];
 
-/** The first sample takes the first members of a group, and the second sample takes the last ones. */
+/** Returns two sample connections: between the first members of the groups, and between the last members. */
 function samplesOf(rule: ResolvedRule, clients: readonly Site[], servers: readonly Site[]): Sample[] {
   const { protocol = PROTOCOLS.icmp, last = 0 } = rule.ports?.[0] ?? {};
   const port = formatPorts(hasPorts(protocol) ? { protocol, first: last, last } : { protocol, first: 0, last: 65_535 });
@@ -198,7 +204,7 @@ function sampleIn(clients: Cidr, servers: Cidr, port: string, fifths: bigint): S
   return { source: hostIn(clients, fifths), destination: hostIn(servers, fifths), port };
 }
 
-/** Addresses of a network that a rule's side names. */
+/** Returns a part of a network that a rule's side names. */
 function partOf(side: readonly Selection[], site: Site): Cidr | undefined {
   return side
     .filter(({ networks }) => networks.includes(site))

@@ -13,7 +13,10 @@ export type GatewayRecord = GatewayReport & { readonly is_partial?: true };
 
 export const TICKET_REPORT = "app.tickets";
 
-/** The later kinds accept every body, as on peers that do not know them. One that is no report counts as none. */
+/**
+ * The kinds of reports. All but the state report accept any body, as on peers that do not know them. Readers treat a
+ * malformed report as absent.
+ */
 export const REPORT_KINDS: readonly KindDefinition[] = [
   stateReportKind,
   ...[GATEWAY_REPORT, TICKET_REPORT, SESSION_CLAIMS].map((name) => ({
@@ -23,14 +26,14 @@ export const REPORT_KINDS: readonly KindDefinition[] = [
   })),
 ];
 
-/** Reports are no settings: they appear neither in the history nor among the events of records. */
+/** Whether a kind is a report. Reports are not settings, so they appear neither in the history nor in record events. */
 export const isReport = (kind: string): boolean => REPORT_KINDS.some(({ name }) => name === kind);
 
 type Reader = Pick<RecordOwner, "identity" | "node" | "policy" | "bodyOf">;
 
 const isValidByBody = new WeakMap<object, boolean>();
 
-/** The body of a peer's report of that kind, if it fits the schema. */
+/** Returns the body of a peer's report of that kind, if it matches the schema. */
 export function reportBodyOf<T>(peer: Reader, kind: string, id: PeerId, schema: z.ZodType<T>): T | undefined {
   const record = peer.node.registry.get(kind, id, id);
   if (record === undefined || isTombstone(record)) return undefined;
@@ -38,14 +41,14 @@ export function reportBodyOf<T>(peer: Reader, kind: string, id: PeerId, schema: 
   return isValidByBody.get(record.body) ? (record.body as T) : undefined;
 }
 
-/** A peer's gossiped report. A peer that was downgraded leaves an outdated one behind, which does not count. */
+/** Returns a peer's gossiped report. The stale report of a downgraded peer is ignored. */
 export function gatewayReportOf(peer: Reader, id: PeerId): GatewayRecord | undefined {
   return hasFeature(peer.bodyOf(id), "gateway")
     ? reportBodyOf(peer, GATEWAY_REPORT, id, gatewayReportSchema)
     : undefined;
 }
 
-/** The probes of the other gateways of this peer's networks, without those that are down. */
+/** Returns the probe results of the other gateways of this peer's networks, except gateways that are down. */
 export function probesOfTwins(peer: Reader): ProbedMachines[] {
   const shared = peer.policy.access.networks.filter(
     (one) => !one.isInternet && one.peer_ids.includes(peer.identity.peerId),

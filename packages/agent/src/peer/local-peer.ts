@@ -53,7 +53,7 @@ export interface LocalPeerOptions extends NodeOptions {
   /** Resolves a host name to the addresses that this host may dial. Rejects if there are none. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly connectDataplane: () => Promise<DataplaneLink>;
-  /** Stored records whose signature was not valid in the check after the start. */
+  /** Stored records whose signature failed the check at startup. */
   readonly invalidRecords?: () => readonly RecordKey[];
   /** Why this host's notifications are not delivered. */
   readonly webhookFailure?: () => string | undefined;
@@ -66,7 +66,7 @@ export type CallOutcome =
   | { readonly type: "answered"; readonly body: string }
   | { readonly type: "failed"; readonly wasSent: boolean };
 
-/** A notice from core, from the data plane, or that the peer stops. */
+/** A notice from core or the data plane, or the notice that the peer is stopping. */
 export type PeerNotice = Notice | { readonly type: "services_observed" } | { readonly type: "stopped" };
 
 export type JoinOutcome =
@@ -191,7 +191,7 @@ export class LocalPeer {
     return this.#ownRecord.initialSync();
   }
 
-  /** Feeds core an operator's input. Returns the rejection, if any. Throws StoreError. */
+  /** Passes an operator's input to core. Returns the rejection, if any. Throws StoreError. */
   feed(input: Input): Rejection | undefined {
     return this.#driver.feed(input).rejection;
   }
@@ -206,7 +206,10 @@ export class LocalPeer {
     return this.#driver.feed({ type: "write", kind, id, body, ...author });
   }
 
-  /** Dials the address and waits until the peer there is linked, or fails to be. A new member needs an `admission`. */
+  /**
+   * Dials the address, and waits until the peer there is linked or the attempt fails. A new member needs an
+   * `admission`.
+   */
   async join(
     address: Address,
     expectKey: Uint8Array | undefined,
@@ -247,7 +250,7 @@ export class LocalPeer {
     return this.node.peers.list().filter(({ standing }) => standing === "member");
   }
 
-  /** The other members without the followers, which embed core and run no agent. */
+  /** The other members, except followers, which embed core and run no agent. */
   otherAgents(): PeerView[] {
     return this.otherMembers().filter(({ peerId }) => !this.isFollower(peerId));
   }
@@ -261,7 +264,7 @@ export class LocalPeer {
     return record === undefined || isTombstone(record) ? undefined : record;
   }
 
-  /** The name in the peer's record, or an empty text. */
+  /** The name in the peer's record, or an empty string. */
   nameOf(peer: PeerId): string {
     return this.bodyOf(peer)?.name ?? "";
   }
@@ -272,7 +275,7 @@ export class LocalPeer {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Allows a cluster to take over this peer until then: that of the peer with the key, or any. Throws StoreError. */
+  /** Lets a cluster take over this peer until `until`: only `acceptKey`'s cluster, if given. Throws StoreError. */
   open(until: Millis, acceptKey: string | undefined): void {
     const key = acceptKey === undefined ? undefined : bytesFromBase64url(acceptKey);
     const { accept_key: _, ...rest } = this.#metadata;
@@ -290,7 +293,7 @@ export class LocalPeer {
     return undefined;
   }
 
-  /** Sets the addresses to announce. `undefined` goes back to the configured or detected ones. Throws StoreError. */
+  /** Sets the addresses to announce. `undefined` restores the configured or detected addresses. Throws StoreError. */
   announce(addresses: readonly string[] | undefined): void {
     const { announced_addresses: _, ...rest } = this.#metadata;
     this.#storeMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });

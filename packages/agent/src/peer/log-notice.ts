@@ -1,12 +1,12 @@
 import { type Notice, recordKey } from "@arctic/core";
 import type { Log } from "../host/log.ts";
 
-/** Logs a notice from core, if an operator may want to know it. */
+/** Logs a notice from core if it is of interest to operators. */
 export function logNotice(log: Log, notice: Notice): void {
   switch (notice.type) {
     case "peer_linked": {
       const fields = { peer_id: notice.peer, direction: notice.direction };
-      // A stranger becomes a member here. The host's owner should see that.
+      // Warn the host's owner, because an unknown peer has just become a member.
       if (notice.isFirstContact) log.warn("gossip.first_contact", fields);
       log.info("gossip.peer_linked", fields);
       return;
@@ -54,7 +54,8 @@ export function logNotice(log: Log, notice: Notice): void {
     case "refused": {
       const { code, message } = notice.rejection;
       const fields = { peer_id: notice.peer, code, reason: message, count: notice.count };
-      // A newcomer's records can arrive before its admission. The peer then asks for what is missing.
+      // This is normal: a new peer's records can arrive before its admission. This peer then requests the missing
+      // records.
       if (code === "record_owner_unknown") log.debug("gossip.refused", fields);
       else log.warn("gossip.refused", fields);
       return;

@@ -3,7 +3,10 @@ import type { Clock } from "../host/clock.ts";
 import { DeadPeerDetection, type PeerTraffic, trafficOf } from "../network/dead-peer-detection.ts";
 import type { LocalPeer } from "./local-peer.ts";
 
-/** Asks core to ping the peers on metered paths whose traffic has stopped. So traffic restores the usual speed of failure detection. */
+/**
+ * Asks core to ping the peers on metered paths whose traffic has stopped. While traffic flows, failures are thus
+ * detected at the usual speed.
+ */
 export function watchMeteredPeers(peer: LocalPeer, clock: Pick<Clock, "elapsedMs">): void {
   const detection = new DeadPeerDetection();
   peer.subscribe((notice) => {
@@ -13,7 +16,7 @@ export function watchMeteredPeers(peer: LocalPeer, clock: Pick<Clock, "elapsedMs
   });
 }
 
-/** Whether this peer or the other one is metered. */
+/** Whether this peer or the other peer is metered. */
 export function hasMeteredPath(peer: LocalPeer, other: PeerId): boolean {
   return peer.ownBody()?.is_metered === true || peer.bodyOf(other)?.is_metered === true;
 }

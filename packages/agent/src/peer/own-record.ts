@@ -43,7 +43,7 @@ export interface OwnRecordOptions {
 const EVERY_MS = 2_000;
 /** After a record was refused or not stored, the next attempt waits this long. */
 const RETRY_MS = 30_000;
-/** After a start, a peer with neighbours waits this long for one of them before it writes. */
+/** After a start, a peer with neighbours waits up to this long for a neighbour before it writes. */
 const INITIAL_SYNC_MS = 10_000;
 const INITIAL_SYNC_POLL_MS = 50;
 
@@ -54,7 +54,7 @@ export class OwnRecordUpdater {
   readonly #startedAtMs: number;
   #mayWriteAtMs: number;
   #dataplane: HostDetails["dataplane"];
-  /** The addresses from which this host's connections arrive at other members, as of the last time that any was linked. */
+  /** The source addresses that other members observe for this host. Kept while no member is linked. */
   #observedHosts: readonly string[] = [];
   #cancel: (() => void) | undefined;
 
@@ -75,8 +75,8 @@ export class OwnRecordUpdater {
   }
 
   /**
-   * Resolves once this peer may write. After a start, it first gets its own records back from its neighbours, which takes
-   * ten seconds at most.
+   * Resolves once this peer may write. After a start, the peer first fetches its own records from its neighbours, which
+   * takes at most ten seconds.
    */
   async initialSync(): Promise<void> {
     const { clock } = this.#options;
@@ -85,7 +85,7 @@ export class OwnRecordUpdater {
       await new Promise<void>((resolve) => void clock.after(INITIAL_SYNC_POLL_MS, resolve));
   }
 
-  /** To be called when a neighbour is linked: this peer's records arrive from it within a second. */
+  /** Call this when a neighbour is linked. The neighbour returns this peer's records within a second. */
   linked(): void {
     this.#mayWriteAtMs = Math.min(this.#mayWriteAtMs, this.#options.clock.elapsedMs() + 1_000);
   }
@@ -125,7 +125,7 @@ export class OwnRecordUpdater {
     this.#mayWriteAtMs = clock.elapsedMs() + RETRY_MS;
   }
 
-  /** An operator may have ended them while this peer was away. */
+  /** Deletes this peer's services that an operator has ended, possibly while this peer was down. */
   #deleteEndedServices(): void {
     const { node, identity, policy } = this.#owner;
     try {
@@ -143,7 +143,7 @@ export interface HostDetails {
   readonly addresses: readonly string[];
   readonly tlsFingerprint: string;
   readonly isMetered?: boolean;
-  /** Absent while the data plane is not connected. The record then keeps what it says about it. */
+  /** Absent while the data plane is not connected. The record then keeps its current data plane fields. */
   readonly dataplane: DataplaneDetails | undefined;
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../host/clock.ts";
 
-/** Promises that wait for a notice, by key. Each resolves with an outcome, or when its time limit ends. */
+/** Promises that wait for a notice, by key. Each resolves with an outcome, or on timeout. */
 export class Pending<T> {
   readonly #clock: Clock;
   readonly #settleByKey = new Map<string, Set<(outcome: T) => void>>();

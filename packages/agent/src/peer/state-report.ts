@@ -1,4 +1,7 @@
-/** The record in which a peer tells all others the state of its ends of services, and the state of a service that follows from it. */
+/**
+ * Defines the record in which a peer reports the state of its ends of services, and derives a service's overall state
+ * from these reports.
+ */
 
 import { type Fault, faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
@@ -21,10 +24,13 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
-  /** Faults of the site that no single service shows, as texts for peers of 0.3. */
+  /** Faults of the site that no single service shows, as plain sentences for 0.3 peers. */
   problems: z.array(z.string()),
   faults,
-  /** By first name: the best state of the ways into each of the host's networks. A peer of 0.3 would misread their derived ids. */
+  /**
+   * The best state of the paths into each of the host's networks, keyed by the network's first name. These are not
+   * listed as services, because a 0.3 peer would misread their derived ids.
+   */
   networks: z.record(z.string(), endStateSchema.shape.state).optional(),
 });
 export type StateReport = z.infer<typeof stateReportSchema>;
@@ -56,7 +62,10 @@ const MAX_WITHOUT_AGENT = 32;
 const MAX_PROBLEMS = 6;
 const MAX_PROBLEM_CHARS = 300;
 
-/** Whether no member reaches the peer. A member that does reach it refutes the suspicions of the others within a second or two. */
+/**
+ * Whether no member reaches the peer. A member that does reach it refutes the others' suspicions within a second or
+ * two.
+ */
 export function isDown({ standing, reachability, reachedBy, unreachedBy }: PeerView): boolean {
   if (standing !== "member" || reachability === "connected") return false;
   const isSuspected = unreachedBy.length > 0;
@@ -72,7 +81,7 @@ export function stateOfEnds(entry: End, exit: End): EndState {
   const [worst] = ranked;
   if (worst === undefined)
     return { state: "unknown", reason: `neither ${entry.name} nor ${exit.name} has reported on it` };
-  // Else either end may have the cause, and the other one only its effect.
+  // If no host is down, give both reasons: either end may have the cause, and the other end only the effect.
   const reasons = ranked.flatMap(({ reason }) => reason ?? []).slice(0, entry.isDown || exit.isDown ? 1 : 2);
   return reasons.length === 0 ? { state: worst.state } : { state: worst.state, reason: reasons.join("; ") };
 }
@@ -84,7 +93,10 @@ function seenFromOutside({ id, name, isDown, state }: End, other: End, role: str
   return { state: "inactive", reason: `the ${role} peer ${name} is down: no member reaches it` };
 }
 
-/** Makes a report that fits into a record. If there is no room, it leaves out the reasons, and then calls all services degraded. */
+/**
+ * Builds a report that fits into a record. If it is too large, the reasons are left out. If it is still too large, all
+ * services are reported as degraded.
+ */
 export function stateReportOf(
   stateById: ReadonlyMap<string, EndState>,
   withoutAgent: readonly string[],
@@ -116,7 +128,7 @@ export function stateReportOf(
   return fits(short) ? short : reportWith(() => ({ state: "degraded", reason }));
 }
 
-/** The faults that fit into half of a record. The last one says how many are missing. */
+/** Returns the faults that fit into half a record. If some are left out, a final fault says how many. */
 function fittedFaults(all: readonly Fault[]): Fault[] {
   let bytes = 0;
   const short = (text: string) => text.slice(0, MAX_REASON_CHARS).toWellFormed();
@@ -133,7 +145,7 @@ function fittedFaults(all: readonly Fault[]): Fault[] {
   return fitting.length === all.length ? fitting : [...fitting, { code: "reported", facts: { detail } }];
 }
 
-/** The state that a report gives to a service with an end on its peer. */
+/** Returns the state that a peer's report gives to one of its services. */
 export function stateIn({ newest, usual, exceptions }: StateReport, serviceId: string): EndState | undefined {
   if (serviceId > newest) return undefined;
   const { state, reason } = exceptions.find(({ services }) => services.includes(shortId(serviceId))) ?? usual;

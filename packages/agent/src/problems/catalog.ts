@@ -1,18 +1,21 @@
-/** Every problem that Arctic reports: its severity, its words and its remedy. docs/troubleshooting.md lists the same codes. */
+/**
+ * Every problem that Arctic reports: its severity, its message and its remedy. docs/troubleshooting.md lists the same
+ * codes.
+ */
 
 /** `failing`: some traffic or some change does not work. `note`: nothing has to be done now. */
 export type Severity = "failing" | "warning" | "note";
 
-/** `name` is that of the subject. `detail` is what a check of the host or of the configuration has found. */
+/** `name` is the subject's name. `detail` is the finding of a check of the host or the configuration. */
 type Facts = Readonly<Record<string, string | undefined>>;
 
 export interface Entry {
   readonly severity: Severity;
   /** One sentence that names the subject. */
   readonly text: (facts: Facts) => string;
-  /** True if it stops the host's traffic, and so explains the faults of every path to that host. */
+  /** True if the problem stops the host's traffic, and so explains the faults of every path to that host. */
   readonly stopsHost?: true;
-  /** True if every peer finds it by itself, so that none passes it on. */
+  /** True if every peer detects the problem by itself, so that it is not gossiped. */
   readonly isOfCluster?: true;
 }
 
@@ -37,7 +40,7 @@ const inState = (what: string, state: string) => (facts: Facts) => {
   return `${subject} ${state}${detail ? `: ${detail}` : ""}`;
 };
 
-/** The words of the faults that are also readiness checks, without the host's name. */
+/** The messages of the faults that are also readiness checks, without the host's name. */
 export const CHECK_TEXTS = {
   storage_failed: ({ detail }) => `writes are refused: ${detail}; the agent accepts them again when the disk does`,
   storage_damaged: ({ count, example }) =>
@@ -113,7 +116,7 @@ export const CATALOG = {
   disk_low: note(found),
   capability_missing: note(found),
   optional_module_missing: note(found),
-  /** From a peer before 0.4, which has no codes, or with a code from a later version. */
+  /** A fault from a peer before 0.4, which has no codes, or a fault with a code from a later version. */
   reported: warning(found),
   // Paths between two hosts
   no_link: failing(atHost(({ detail }) => `TCP is not carried: ${detail}`)),
@@ -171,7 +174,7 @@ export const CATALOG = {
 
 export type ProblemKind = keyof typeof CATALOG;
 
-/** A code from a later version has the entry of `reported`. */
+/** Returns a code's entry. An unknown code from a later version gets the entry of `reported`. */
 export const entryOf = (code: string): Entry =>
   Object.hasOwn(CATALOG, code) ? CATALOG[code as ProblemKind] : CATALOG.reported;
 

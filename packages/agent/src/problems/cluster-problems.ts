@@ -1,4 +1,4 @@
-/** Finds what is wrong in a cluster. Its input is gossiped, so every peer arrives at the same list. Pure. */
+/** Finds the problems of a cluster. The input is gossiped, so every peer arrives at the same list. Pure. */
 import type {
   AccessStatus,
   Device,
@@ -33,7 +33,7 @@ export interface ClusterView {
   readonly failovers?: readonly Failover[] | undefined;
   readonly services: readonly Service[];
   readonly access?: AccessStatus | undefined;
-  /** Of the peers that were asked themselves. They are newer than gossip, and have the notes too. */
+  /** Reports from the peers that were queried directly. They are newer than gossip, and also include notes. */
   readonly reports?: readonly Report[];
   /** The peers that were asked and did not answer. */
   readonly silent?: readonly { readonly peer: Peer; readonly reason: string; readonly needsOperator?: boolean }[];
@@ -100,7 +100,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
         const explains = stopsHost ? [hostKey(peer.id)] : one.code === "firewall_drops" ? [firewallKey(peer.id)] : [];
         return finding(ofPeer(peer), one, { explains });
       }
-      // Both ends report the fault of a path.
+      // Both ends report a path's fault, so keep only the first report.
       const path = pathKey(peer.id, other);
       if (seenPaths.has(`${one.code} ${path}`)) return [];
       seenPaths.add(`${one.code} ${path}`);
@@ -112,7 +112,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
   );
 }
 
-/** A peer before 0.4 reports texts without codes. */
+/** Returns a peer's faults. Peers before 0.4 report sentences without codes. */
 function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
   const idle = peer.has_dataplane || peer.name === "" ? [] : [fault("no_dataplane")];
   const coded = report?.problems ?? peer.faults;
@@ -146,7 +146,7 @@ function versions({ peers, access }: ClusterView): Finding[] {
   ].map((one) => finding(CLUSTER, one));
 }
 
-/** An agent before 0.4 has only `problem`, and the state as it sees it. */
+/** Returns the networks' faults. Agents before 0.4 give only `problem` and their own view of the state. */
 function networkFaults({ networks }: ClusterView): Finding[] {
   return networks.flatMap(({ name, faults, problem, state, reason = state, peer_ids }) => {
     const isBroken = state === "inactive" || state === "degraded";
@@ -160,7 +160,7 @@ function networkFaults({ networks }: ClusterView): Finding[] {
   });
 }
 
-/** The devices of one gateway share a line if they have the same fault. */
+/** Returns the devices' faults. Devices of one gateway with the same fault are merged into one finding. */
 function deviceFaults({ devices = [] }: ClusterView): Finding[] {
   const all = devices.flatMap((device) => device.faults?.map((one) => ({ device, one })) ?? []);
   return [...Map.groupBy(all, ({ one }) => JSON.stringify(one)).values()].flatMap(([first, ...rest]) => {
@@ -192,7 +192,7 @@ const CODE_BY_STATE: Partial<Record<Service["state"], ProblemKind>> = {
   degraded: "service_degraded",
 };
 
-/** Services between the same peers that have the same fault share a line. */
+/** Returns the services' faults. Services between the same peers with the same fault are merged into one finding. */
 function serviceFaults({ services, access }: ClusterView): Finding[] {
   const isWaiting = ({ approval }: Service) => approval === "missing" && access?.requires_approval === true;
   const others = services.filter((service) => !isWaiting(service));
@@ -211,7 +211,10 @@ function serviceFaults({ services, access }: ClusterView): Finding[] {
   ];
 }
 
-/** Of equal routes to one peer, only that of the older service gets traffic. Those to other peers replace it if it fails. */
+/**
+ * Finds routes that get no traffic because an older service has the same route to the same peer. Equal routes to other
+ * peers are fine: they take over on failure.
+ */
 function shadowedRoutes(services: readonly Service[]): Finding[] {
   const firstByRoute = new Map<string, Service>();
   return services

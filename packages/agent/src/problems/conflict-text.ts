@@ -1,4 +1,4 @@
-/** Describes a conflict between edits for a person. */
+/** Describes a conflict between edits in human-readable form. */
 
 import type { Conflict } from "@arctic/client/schema";
 import { canonicalJson, type JsonObject } from "@arctic/core";

@@ -1,7 +1,7 @@
 import type { Fault } from "@arctic/client/schema";
 import { entryOf, type Severity } from "./catalog.ts";
 
-/** Something that is wrong in a cluster. `status`, `doctor`, the dashboard and the metrics show the same list of these. */
+/** A problem in a cluster. `status`, `doctor`, the dashboard and the metrics all show the same list of problems. */
 export interface ClusterProblem extends Fault {
   readonly severity: Severity;
   readonly subject: {
@@ -9,11 +9,11 @@ export interface ClusterProblem extends Fault {
     readonly id: string;
     readonly name: string;
   };
-  /** For a person. Programs read the code and the facts. */
+  /** A human-readable description. Programs read the code and the facts. */
   readonly text: string;
 }
 
-/** A problem and its place among causes and consequences. Both lists have keys such as `host ID`. */
+/** A problem with its causes and consequences. Both lists hold keys such as `host ID`. */
 export interface Finding {
   readonly problem: ClusterProblem;
   readonly explains: readonly string[];
@@ -41,7 +41,7 @@ export function finding(
 
 const SEVERITIES: readonly Severity[] = ["failing", "warning", "note"];
 
-/** Leaves out each problem that another one explains. The worst comes first, in the same order on every peer. */
+/** Drops each problem that another problem explains. Sorts the rest worst first, in the same order on every peer. */
 export function rootCauses(findings: readonly Finding[]): ClusterProblem[] {
   const explained = new Set(findings.flatMap(({ explains }) => explains));
   const isExplained = ({ explainedBy }: Finding) =>

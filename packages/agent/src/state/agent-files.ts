@@ -13,7 +13,7 @@ export const notificationsPath = (stateDir: string): string => join(stateDir, "n
 export const linkHistoryPath = (stateDir: string): string => join(stateDir, "link-history.sqlite");
 export const peerKeyPath = (stateDir: string): string => join(stateDir, "peer.key");
 
-/** Keeps a damaged file that the agent can run without under another name, and logs what follows from its loss. */
+/** Renames a damaged file that the agent can run without, and logs the consequence of losing it. */
 export function setAside(path: string, consequence: string, log: Log): void {
   renameFile(path, `${path}.damaged`);
   log.error("storage.file_damaged", { path, kept_as: `${path}.damaged`, reason: consequence });

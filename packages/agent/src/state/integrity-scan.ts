@@ -33,7 +33,7 @@ export class IntegrityScan {
 
   constructor(options: IntegrityScanOptions) {
     this.#options = options;
-    // New records are checked when they arrive.
+    // Check only the existing records. New records are verified when they arrive.
     this.#records = [...options.node.registry.all()].values();
     this.#cancel = options.clock.every(EVERY_MS, () => this.#slice());
   }

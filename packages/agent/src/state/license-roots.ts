@@ -25,7 +25,10 @@ export function loadLicenseRoots(path: string | undefined): readonly LicenseRoot
   return value;
 }
 
-/** A root decides which peers can join. So only the superuser and the agent's own user may write this file. */
+/**
+ * Checks the file's owner and mode. The roots decide which peers can join, so only the superuser and the agent's own
+ * user may write the file.
+ */
 function checkOwner(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw new Error(`ARCTIC_LICENSE_ROOTS: there is no file at ${path}`);

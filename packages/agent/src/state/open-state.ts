@@ -20,11 +20,14 @@ export interface AgentState {
   readonly metadata: LocalMetadata | undefined;
   readonly identity: Identity | undefined;
   readonly tls: TlsIdentity;
-  /** Outcomes of requests from before this start. */
+  /** Outcomes of requests from before the agent started. */
   readonly outcomes: readonly StoredOutcome[];
 }
 
-/** Opens the state directory, even on a full disk. `names` are those of the host. Throws an Error that says what is wrong and what to do. */
+/**
+ * Opens the state directory, even on a full disk. `names` are the host's names. Throws an Error that says what is wrong
+ * and what to do.
+ */
 export function openState(...parts: Parameters<typeof openFiles>): AgentState {
   try {
     return openFiles(...parts);
@@ -44,7 +47,7 @@ function openFiles(
   prepareStateDir(stateDir);
   if (sizeOf(databasePath(stateDir)) === 0 && existsSync(peerKeyPath(stateDir)))
     throw incompleteError(databasePath(stateDir), peerKeyPath(stateDir));
-  // The start may need the reserve's space on a full disk. The guarded store fills the reserve again.
+  // Release the reserve, because startup may need its space on a full disk. The guarded store fills it again.
   const reserve = createFileReserve(reservePath(stateDir), crypto.randomBytes);
   reserve.release();
   const tls = loadTlsIdentity(stateDir, names, log);

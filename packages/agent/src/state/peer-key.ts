@@ -4,8 +4,8 @@ import type { LocalMetadata } from "../store/store.ts";
 import { peerKeyPath } from "./agent-files.ts";
 
 /**
- * Writes the peer's private key, 32 bytes (RFC 8032 seed) in base64url, to `peer.key.new`. The bootstrap then commits the
- * database and renames the file to `peer.key`. So a bootstrap that is killed has either happened or not.
+ * Writes the peer's private key, 32 bytes (RFC 8032 seed) in base64url, to `peer.key.new`. The bootstrap then commits
+ * the database and renames the file to `peer.key`, so it is atomic even if the agent is killed.
  */
 export function preparePeerKey(stateDir: string, secretKey: Uint8Array): void {
   if (readSecretFile(peerKeyPath(stateDir)) !== undefined) throw new Error(`${peerKeyPath(stateDir)} already exists`);

@@ -19,9 +19,9 @@ import { BACKUP_TABLE } from "./backup.ts";
 import { commitPeerKey, preparePeerKey } from "./peer-key.ts";
 
 /**
- * Restores a backup's identity and state into a state directory without a peer. The backup may be old. When the peer runs,
- * it first gets its newer records back from its neighbours. Returns a sentence for the operator. Throws an Error that says
- * what is wrong. Nothing is overwritten.
+ * Restores a backup's identity and state into a state directory without a peer. The backup may be old: when the peer
+ * starts, it first fetches its newer records from its neighbours. Returns a sentence for the operator. Throws an Error
+ * that says what is wrong. Nothing is overwritten.
  */
 export function restore(file: string, stateDir: string): string {
   if (!existsSync(file)) throw new Error(`${file} does not exist`);
@@ -61,7 +61,7 @@ function refusePeer(stateDir: string): void {
   );
 }
 
-/** Whether there is no database, or only the empty one of an agent that was never bootstrapped. */
+/** Whether the database is missing, or is the empty database of an agent that was never bootstrapped. */
 function isWithoutPeer(path: string): boolean {
   if (!existsSync(path)) return true;
   try {
@@ -103,7 +103,10 @@ function extractFiles(path: string, file: string): BackupContents {
   }
 }
 
-/** Moves the files into place in the same order as a bootstrap. If it is killed, the host has either no peer or all of it. */
+/**
+ * Moves the files into place in the same order as a bootstrap. If the process is killed, the host has either no peer or
+ * a complete peer.
+ */
 function putInPlace(stateDir: string, made: string, { secretKey, tls }: BackupContents): void {
   const path = databasePath(stateDir);
   preparePeerKey(stateDir, secretKey);

@@ -13,7 +13,7 @@ const ticketSchema = z.object({
   /** The operator's decision. No other peer gets it before the ticket is redeemed. */
   admission: z.custom<SignedRecord>(),
   expires_at: z.int(),
-  /** The host that redeemed it. */
+  /** The host that redeemed the ticket. */
   host: bytes32.optional(),
   /** The operator's deletions of the networks that were prepared for the host. They are applied if no host joins. */
   endings: z.array(z.custom<SignedRecord>()).optional(),
@@ -29,8 +29,8 @@ export interface OpenLogin {
 }
 
 /**
- * The tickets that this peer has issued. Those of hosts are in a file of their own, neither in the database nor in a backup, so a
- * deleted ticket is gone. Those of operators are never on disk, so a restart voids them.
+ * The tickets that this peer has issued. Host tickets are in a separate file, outside the database and backups, so a
+ * deleted ticket cannot come back. Operator tickets are never on disk, so a restart voids them.
  */
 export class Tickets {
   readonly #path: string;
@@ -43,12 +43,12 @@ export class Tickets {
     this.#open = readTickets(path, log);
   }
 
-  /** Also those that have expired and were not ended yet. */
+  /** The host tickets, including expired tickets that have not been ended yet. */
   get ofHosts(): readonly OpenTicket[] {
     return this.#open;
   }
 
-  /** What each open ticket would put into force. */
+  /** Returns the decision that each open ticket would put into force. */
   decisions(now: Millis): { readonly decision: SignedRecord; readonly expiresAt: Millis }[] {
     return [
       ...this.#open.map(({ admission, expires_at }) => ({ decision: admission, expiresAt: expires_at })),
@@ -70,12 +70,12 @@ export class Tickets {
     this.#keep([...this.#open, ticket]);
   }
 
-  /** The ticket with this hash of its proof. */
+  /** Finds an unexpired ticket by the hash of its proof. */
   find(proofHash: string, now: Millis): OpenTicket | undefined {
     return this.#open.find(({ proof_hash, expires_at }) => proof_hash === proofHash && now < expires_at);
   }
 
-  /** Keeps deletions with the ticket that invites this peer. Throws StoreError. */
+  /** Attaches network deletions to the ticket that invites this peer. Throws StoreError. */
   addEndings(peer: PeerId, records: readonly SignedRecord[]): void {
     const withEndings = (ticket: OpenTicket) => ({ ...ticket, endings: [...(ticket.endings ?? []), ...records] });
     this.#keep(this.#open.map((ticket) => (ticket.peer_id === peer ? withEndings(ticket) : ticket)));
@@ -98,7 +98,10 @@ export class Tickets {
     this.onChange();
   }
 
-  /** Removes the file first, which needs no free space. So a restart cannot bring a withdrawn ticket back. */
+  /**
+   * Removes the file before writing it again. Removal needs no free space, so a restart cannot bring a withdrawn ticket
+   * back.
+   */
   #keepOnFullDisk(open: readonly OpenTicket[]): void {
     this.#keep([]);
     try {
@@ -109,7 +112,7 @@ export class Tickets {
     }
   }
 
-  /** To be called when the peer has connected: its host no longer needs the ticket. */
+  /** Call this when an invited peer has connected: its host no longer needs the ticket. */
   forgetPeer(peer: PeerId): void {
     try {
       if (this.#open.some(({ peer_id }) => peer_id === peer)) this.forget(peer);
@@ -132,7 +135,10 @@ export class Tickets {
   }
 }
 
-/** A damaged file counts as none: it must not keep the agent from starting, and an operator can invite again. */
+/**
+ * Reads the tickets. A damaged file is treated as empty: it must not keep the agent from starting, and an operator can
+ * invite the hosts again.
+ */
 function readTickets(path: string, log: Log): readonly OpenTicket[] {
   try {
     return z.array(ticketSchema).parse(parseJson(readSecretFile(path) ?? "[]"));

@@ -11,7 +11,7 @@ import { type Migration, migrate } from "./migrations.ts";
  * survives a power cut once the write-ahead log is synced.
  */
 export function openDatabaseFile(path: string, migrations?: readonly Migration[]): DatabaseSync {
-  // SQLite would take an empty file for a new database, and delete its log.
+  // SQLite would treat an empty file as a new database, and delete its write-ahead log.
   if (sizeOf(path) === 0 && sizeOf(`${path}-wal`) > 0) throw incompleteError(path, `${path}-wal`);
   createIfMissing(path);
   chmodSync(path, 0o600);
@@ -38,7 +38,7 @@ export class UnusableDatabase extends Error {
   }
 }
 
-/** The error for a database that is missing or empty, although another file of its peer is there. */
+/** Returns the error for a database that is missing or empty although another of the peer's files exists. */
 export function incompleteError(path: string, other: string): Error {
   return new UnusableDatabase(
     "incomplete",
@@ -76,7 +76,8 @@ function verdictOn(database: DatabaseSync): string {
 
 /** Locks the database for this process, so that two agents never write it. The kernel releases the lock when the process ends. */
 export function lockFor(path: string): DatabaseSync {
-  // The file never has content. SQLite would refuse one that a crash has filled with garbage.
+  // The lock file should be empty. Truncate it, because SQLite would refuse a file that a crash has filled with
+  // garbage.
   if (sizeOf(`${path}.lock`) > 0) truncateSync(`${path}.lock`);
   createIfMissing(`${path}.lock`);
   const lock = new DatabaseSync(`${path}.lock`);
@@ -117,15 +118,18 @@ function isSpaceError({ errcode }: SqliteError): boolean {
 export interface WriteAheadLog {
   /** Throws StoreError. */
   sync(): void;
-  /** As `sync`, but on another thread. Rejects with StoreError. */
+  /** Like `sync`, but on another thread. Rejects with StoreError. */
   synced(): Promise<void>;
   close(): void;
 }
 
-/** `path` is that of an open database. SQLite keeps the same log file while the database is open, and does not lock it. */
+/**
+ * Opens the log of the open database at `path`. SQLite keeps the same log file while the database is open, and does not
+ * lock it.
+ */
 export function openWriteAheadLog(path: string): WriteAheadLog {
   const descriptor = openSync(`${path}-wal`, "r");
-  // A new log file must still exist after a power cut.
+  // Sync the directory, so that a new log file survives a power cut.
   syncDirectory(dirname(path));
   return {
     sync() {
@@ -143,13 +147,13 @@ export function openWriteAheadLog(path: string): WriteAheadLog {
   };
 }
 
-/** True for an error of SQLite or of a system call that a full disk causes. */
+/** Whether an error from SQLite or a system call is caused by a full disk. */
 export function isDiskFull(error: unknown): boolean {
   if (isSqliteError(error)) return isSpaceError(error);
   return error instanceof Error && "code" in error && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
-/** Translates an error of SQLite or of a system call. */
+/** Converts an error from SQLite or a system call to a StoreError. */
 export function storeErrorFrom(error: SqliteError | NodeJS.ErrnoException): StoreError {
   const isFull = isDiskFull(error);
   return new StoreError(isFull ? "full" : "failed", isFull ? "there is no space on the disk" : error.message);

@@ -31,17 +31,22 @@ export interface GuardedStoreOptions {
 }
 
 /**
- * A store that keeps working on a full disk. When a write finds no space, the store gives up its reserve and repeats the
- * write there. From then on it refuses operators' writes (`refusal`), but the peer keeps running. Restrictions and the peer's
- * own records go to the rest of the reserve. Everything else waits in memory, because gossip brings it again if it is lost.
- * So do they, if the reserve is used up: a peer that fell silent would not hear of a revocation. Only `commit` then throws.
- * Every five seconds the store tries to write what waits and to fill the reserve. If both succeed, it accepts writes again.
+ * A store that keeps working on a full disk.
+ *
+ * If a write finds no space, the store releases its reserve and repeats the write. From then on it refuses operators'
+ * writes (`refusal`), but the peer keeps running. Restrictions and the peer's own records are written to the rest of
+ * the reserve. All other changes wait in memory, because gossip delivers them again if they are lost. Once the reserve
+ * is used up, restrictions and own records also wait in memory, because a peer that fell silent would not hear of a
+ * revocation. Only `commit` then throws.
+ *
+ * Every five seconds the store tries to write the waiting changes and to fill the reserve. If both succeed, it accepts
+ * writes again.
  */
 export class GuardedStore implements Store {
   readonly #options: GuardedStoreOptions;
   readonly #deferred = new DeferredChanges();
   #first: Snapshot | undefined;
-  /** This peer's id. Its own records must never be lost. Absent before the bootstrap. */
+  /** This peer's id, used to recognize its own records, which must never be lost. Absent before the bootstrap. */
   #self: string | undefined;
   #flags: NodeFlags;
   #refusal: StoreError | undefined;
@@ -69,7 +74,7 @@ export class GuardedStore implements Store {
   }
 
   load() {
-    // A new node starts from what is on disk. The driver keeps the restrictions, and gossip brings the rest again.
+    // A new node starts from what is on disk. The driver keeps the restrictions, and gossip delivers the rest again.
     this.#deferred.clear();
     const first = this.#first;
     this.#first = undefined;
@@ -122,7 +127,7 @@ export class GuardedStore implements Store {
     return () => meters.commitSeconds.observe((clock.elapsedMs() - startedAtMs) / 1000);
   }
 
-  /** False if the disk refuses writes. */
+  /** Runs `keep` unless writes are refused. Returns false if the disk refuses writes. */
   #tryWhileFree(change: Change, keep: () => void): boolean {
     this.#first = undefined;
     this.#self = change.metadata?.peer_id ?? this.#self;
@@ -189,7 +194,10 @@ function isHintsOnly(change: Change): boolean {
   return Object.keys(change).every((part) => part === "book" || part === "forget");
 }
 
-/** Changes that wait for the disk, the latest for each key. They refer to objects of the registry, so its limits bound them. */
+/**
+ * Changes that wait for the disk, only the latest for each key. They refer to the registry's objects, so the registry's
+ * limits bound their size.
+ */
 class DeferredChanges {
   readonly #recordByKey = new Map<RecordKey, SignedRecord>();
   readonly #dropped = new Set<RecordKey>();

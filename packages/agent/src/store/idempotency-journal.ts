@@ -11,7 +11,7 @@ export interface JournalEntry {
 /** A store that keeps a journal of the requests that have changed something. */
 export interface JournalingStore extends Store {
   /**
-   * Does the work of a request. The first change that it stores includes the journal entry, in the same transaction. So the
+   * Runs a request's work. The first change that it stores includes the journal entry, in the same transaction. So the
    * entry exists if and only if the request changed something, even if the agent is killed meanwhile.
    */
   journaled<T>(entry: JournalEntry, work: () => Promise<T>): Promise<T>;

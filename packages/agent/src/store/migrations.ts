@@ -7,7 +7,7 @@ export interface Migration {
   readonly sql: string;
 }
 
-/** All migrations, in order. Never change a released one: add another. */
+/** All migrations, in order. Never change a released migration: add a new one. */
 export const MIGRATIONS: readonly Migration[] = [
   {
     to: 1,
@@ -55,8 +55,9 @@ export const MIGRATIONS: readonly Migration[] = [
     `,
   },
   {
-    // In 0.1, peers signed all decisions, and clients had secrets but no keys. Those decisions no longer count. They wait
-    // in the metadata until an operator, who needs an admin's secret for that, founds the cluster again and confirms them.
+    // In 0.1, peers signed all decisions, and clients had secrets but no keys. Those decisions are no longer valid.
+    // They are kept in the metadata until an operator with an admin's secret founds the cluster again and confirms
+    // them.
     to: 4,
     sql: `
       UPDATE fact SET document = json_set(document, '$.before_0_2', json_object(

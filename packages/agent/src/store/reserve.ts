@@ -2,9 +2,9 @@ import { closeSync, fsyncSync, ftruncateSync, openSync, rmSync, statSync, writeS
 
 /** Disk space that is set aside for the time when the disk is full. */
 export interface Reserve {
-  /** Takes the space. Throws an Error if the disk does not have twice as much, and then holds none. */
+  /** Allocates the space. Throws an Error, and holds no space, unless twice as much is free. */
   fill(): void;
-  /** Gives the space back to the disk. */
+  /** Frees the space. */
   release(): void;
 }
 
@@ -22,7 +22,7 @@ export function createFileReserve(path: string, randomBytes: (length: number) =>
       try {
         for (let written = 0; written < 2 * RESERVE_BYTES; written += CHUNK_BYTES)
           writeWhole(descriptor, randomBytes(CHUNK_BYTES));
-        // Requires twice the space, so that an almost full disk does not switch back and forth.
+        // Twice the size was written as hysteresis, so that an almost full disk does not flap between full and free.
         ftruncateSync(descriptor, RESERVE_BYTES);
         fsyncSync(descriptor);
       } catch (error) {
@@ -36,7 +36,7 @@ export function createFileReserve(path: string, randomBytes: (length: number) =>
   };
 }
 
-/** An almost full disk may accept only a part of a write. */
+/** Writes all bytes. An almost full disk may accept only part of a write. */
 function writeWhole(descriptor: number, bytes: Uint8Array): void {
   for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at);
 }

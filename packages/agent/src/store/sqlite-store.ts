@@ -85,12 +85,12 @@ function storeOver(database: DatabaseSync, path: string, log: WriteAheadLog, clo
       if (change.flags !== undefined) putFact.run("flags", JSON.stringify(change.flags));
     });
 
-  /** Moves the log into the database file, so that a copy of that file alone holds what was acknowledged. */
+  /** Checkpoints the log into the database file, so that a copy of that file alone holds all acknowledged writes. */
   const checkpoint = () => {
     try {
       database.exec("PRAGMA wal_checkpoint(PASSIVE)");
     } catch (error) {
-      // The change is safe in the log, and the next write reports the disk.
+      // Ignore the error: the change is safe in the log, and the next write reports the disk's fault.
       if (!isSqliteError(error)) throw error;
     }
   };

@@ -9,15 +9,21 @@ export const localMetadataSchema = z.object({
   cluster_id: clusterId,
   customer_id: customerId,
   bootstrapped_at: z.int(),
-  /** A root that may sign licenses, besides the configured ones. */
+  /** A root that may sign licenses, in addition to the configured roots. */
   license_root: licenseRoot.optional(),
   /** Until when a cluster may take over this peer, in milliseconds since the epoch. */
   open_until: z.int().optional(),
   /** Only the cluster of the peer with this key may take over this peer. */
   accept_key: publicKey.optional(),
-  /** SHA-256 of the admins' secrets from before 0.2. Present until an operator has founded the cluster again with one. */
+  /**
+   * SHA-256 of each admin secret from before 0.2. Present until an operator has used such a secret to found the cluster
+   * again.
+   */
   old_secrets: z.array(z.string()).optional(),
-  /** The peers and decisions that 0.1 held, and since when each cluster that it had merged into its own was outlived. */
+  /**
+   * The peers and decisions that 0.1 held, and the time at which each cluster that it had merged into its own was
+   * superseded.
+   */
   before_0_2: z
     .object({
       records: z.array(
@@ -41,7 +47,7 @@ export type LocalMetadata = z.infer<typeof localMetadataSchema>;
 export interface StoredOutcome {
   /** The caller and the request's id. */
   readonly key: string;
-  /** The digest of the request. It tells a repeated request from another one with the same id. */
+  /** The request's digest. It distinguishes a retry from a different request with the same id. */
   readonly digest: string;
   /** Milliseconds since the epoch. */
   readonly at: number;
@@ -56,7 +62,7 @@ export interface Snapshot extends StoredState {
   readonly outcomes: readonly StoredOutcome[];
 }
 
-/** Also replaces `metadata`, and adds or replaces outcomes by key. */
+/** A change that can also replace `metadata`, and add or replace outcomes by key. */
 export interface Change extends NodeChange {
   readonly metadata?: LocalMetadata;
   readonly outcomes?: readonly StoredOutcome[];

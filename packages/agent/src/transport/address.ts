@@ -17,7 +17,10 @@ export function parseHostPort(address: string): HostPort | undefined {
   return { host, port };
 }
 
-/** Resolvers accept `127.1`, `0x7f.0.0.1` and `2130706433` as addresses. They could hide a forbidden one, so they are refused. */
+/**
+ * Detects forms such as `127.1`, `0x7f.0.0.1` and `2130706433`. Resolvers accept them, and they could hide a forbidden
+ * address.
+ */
 function isNonCanonicalIpv4(host: string): boolean {
   return /(^|\.)(\d+|0x[0-9a-f]*)\.?$/i.test(host) && isIP(host) === 0;
 }
@@ -26,7 +29,7 @@ export function hostPortText({ host, port }: HostPort): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** The address without the IPv4-mapped form that a dual-stack socket reports. */
+/** Strips the IPv4-mapped prefix that a dual-stack socket reports, and any zone. */
 export function plainAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*$/, "");
 }
@@ -37,9 +40,9 @@ export function isLoopback(address: string): boolean {
 }
 
 /**
- * Resolves a host to the addresses that this peer may dial. It refuses loopback (unless allowed), link-local, metadata and
- * multicast addresses and the unspecified address. So no name or announcement can make this host connect to itself or to
- * its hypervisor. Throws an Error with a message for a person.
+ * Resolves a host to the addresses that this peer may dial. It refuses loopback (unless allowed), link-local, metadata
+ * and multicast addresses and the unspecified address, so no name or announcement can make this host connect to itself
+ * or to its hypervisor. Throws an Error with a human-readable message.
  */
 export async function resolvePermitted(host: string, allowLoopback: boolean): Promise<string[]> {
   const addresses = isIP(host) === 0 ? await resolveName(host) : [host];
@@ -53,7 +56,10 @@ export async function resolvePermitted(host: string, allowLoopback: boolean): Pr
   throw new Error(`${host} is an address that agents never dial (link-local, metadata or multicast)`);
 }
 
-/** The data plane's list decides. Loopback is on it, too, but several agents may share a host. */
+/**
+ * Whether the address may be dialled, by the data plane's list of forbidden addresses. Loopback can be allowed, because
+ * several agents may share a host.
+ */
 export function isPermitted(address: string, allowLoopback: boolean): boolean {
   if (isLoopback(address)) return allowLoopback;
   const parsed = parseAnyAddress(plainAddress(address));

@@ -42,7 +42,7 @@ const PING_WINDOW_MS = 10_000;
 
 const CHECK_ADDRESSES_EVERY_MS = 2_000;
 
-/** Carries links between agents, and knows where they lead. */
+/** Carries links between agents, and knows their remote addresses. */
 export interface Transport extends NodeTransport {
   /** The address and port of a live link's other end. */
   remoteOf(link: LinkId): HostPort | undefined;
@@ -159,7 +159,7 @@ export class WebSocketTransport implements Transport {
     if (this.#listener === undefined) return "503 Service Unavailable";
     if (!(socket instanceof TLSSocket)) return "426 Upgrade Required";
     if (request.url !== GOSSIP_PATH) return "404 Not Found";
-    // The peer then tries this host's other addresses, and an idle backup stays idle.
+    // Refuse links on an unused backup uplink, so that it stays idle. The peer then tries this host's other addresses.
     if (this.#unusedAddresses(true).includes(plainAddress(socket.localAddress ?? ""))) return "503 Service Unavailable";
     // Only browsers send an Origin, and web pages may not open links.
     if (request.headers.origin !== undefined) return "403 Forbidden";
@@ -194,7 +194,10 @@ export class WebSocketTransport implements Transport {
     this.#emit({ type: "opened", direction: "out", link, binding, dial: request.dial, address: request.address });
   }
 
-  /** Drops links from addresses that this host no longer has, or whose uplink went out of use. TCP would notice it only after minutes. */
+  /**
+   * Drops links from addresses that this host no longer has, or whose uplink went out of use. TCP would take minutes to
+   * notice.
+   */
   #dropStranded(): void {
     const own = new Set(Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address)));
     const unused = this.#unusedAddresses(false);
@@ -206,7 +209,7 @@ export class WebSocketTransport implements Transport {
     }
   }
 
-  /** The addresses of the uplinks that carry nothing while another one works. */
+  /** Returns the addresses of the uplinks that carry nothing while another uplink works. */
   #unusedAddresses(ofBackupsOnly: boolean): string[] {
     const uplinks = this.#options.uplinks?.() ?? [];
     const unused = uplinks.filter(({ carries }) => carries === "nothing");
@@ -260,7 +263,7 @@ function channelBinding(socket: TLSSocket): Uint8Array {
   return new Uint8Array(socket.exportKeyingMaterial(32, EXPORTER_LABEL, Buffer.alloc(0)));
 }
 
-/** Shared by all dials, because creating one is expensive. */
+/** Shared by all dials, because creating a TLS context is expensive. */
 const DIALLING = createSecureContext({ minVersion: "TLSv1.3" });
 
 interface DialledSocket {
@@ -279,7 +282,7 @@ function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): 
     headers: headersFromVoucher(request.voucher),
   };
   return new Promise((resolve, reject) => {
-    // The errors of ws have no codes for these two cases, so they are taken from its events.
+    // ws's errors have no code for a timeout or an unexpected response, so detect both by their events.
     const socket = new WebSocket(`wss://${hostPort}${GOSSIP_PATH}`, SUBPROTOCOL, {
       ...options,
       finishRequest: (upgrade) =>
@@ -307,7 +310,7 @@ function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): 
   });
 }
 
-/** Describes a failed dial for a person. It never quotes what the other side answered. */
+/** Returns a human-readable reason for a failed dial. It never quotes the other side's response. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return "unknown";
   const code = (error as NodeJS.ErrnoException).code;
@@ -317,14 +320,14 @@ function reasonOf(error: unknown): string {
   return code === undefined ? error.message : `the connection failed (${code})`;
 }
 
-/** The headers by which a newcomer sends its voucher with the upgrade request. */
+/** Returns the headers in which a joining peer sends its voucher with the upgrade request. */
 function headersFromVoucher(voucher: Voucher | undefined): Record<string, string> {
   if (voucher === undefined) return {};
   const text = base64urlFromBytes(Buffer.from(JSON.stringify(voucher), "utf8"));
   return { "x-voucher": text, "x-voucher-from": voucher.signer };
 }
 
-/** The voucher in the headers, or `undefined` if it is missing or malformed. Core verifies it. */
+/** Returns the voucher in the headers, or `undefined` if it is missing or malformed. Core verifies it. */
 function voucherFromHeaders(headers: IncomingHttpHeaders): Voucher | undefined {
   const text = headers["x-voucher"];
   const from = headers["x-voucher-from"];
