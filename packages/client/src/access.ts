@@ -35,7 +35,7 @@ import {
   withKnowledge,
 } from "./signing/statements.ts";
 
-/** Other operators may change the same subject between the agent's request for a signature and the answer to it. */
+/** How often to sign again. Another operator may change the subject between the agent's request and our signature. */
 const SIGNING_TRIES = 5;
 
 export function accessMethods(session: Session, extra: CallHeaders) {
@@ -68,7 +68,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     }
   };
 
-  /** The agent that was called proposes an approval, never a peer that it relays to. */
+  /** Disables relaying. An approval must be proposed by the agent that was called, not by a peer behind it. */
   const direct: CallHeaders = { peer: undefined, idempotencyKey: undefined };
   const approve = (service_id: ServiceId, body: Grant) => {
     const checked = (_: SigningFacts, proposed: object) =>
@@ -80,7 +80,9 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ...direct,
       ifMatch: extra.ifMatch,
     });
-  /** Agents of 0.2 have no approvals, and clients from 0.1 cannot sign. */
+  /**
+   * Returns false for the errors of a 0.2 agent, which has no approvals, and of a 0.1 credential, which cannot sign.
+   */
   const ignoreIfUnsupported = async (error: unknown): Promise<false> => {
     if (!(error instanceof ApiError)) throw error;
     const isOldAgent = () =>
@@ -96,14 +98,14 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     (await call("getAccess", {}, { ...direct, peer: extra.peer })).peers_without_revocations !== undefined;
   const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
 
-  /** Carries out a write of a service, and approves what the request names. */
+  /** Sends a request that changes a service, and then approves the settings that the request names. */
   const approved = async <N extends OperationName>(name: N, parts: Parts): Promise<ReplyOf<N>> => {
     const reply = await call(name, parts);
     const { serviceId, grant } = (session.canSign && grantOf({ name, ...parts, reply })) || {};
     if (serviceId === undefined || grant === undefined) return reply;
     const approval = approve(serviceId, grant).then(() => true, ignoreIfUnsupported);
     const failed = (error: unknown) => {
-      // The disk has filled up after the write was stored. The write stands, and the reply shows that it waits for approval.
+      // The disk filled up after the write was stored. The write stands, and the reply shows that it awaits approval.
       if (error instanceof ApiError && error.status === 507) return false;
       throw halfDone(serviceId, error);
     };
@@ -121,7 +123,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (query) => call("listNetworks", { query }),
         (page) => page.networks,
       ),
-    /** Names a network, or replaces the one of that name. With `body.name` it gets another name, and its rules follow. */
+    /** Creates or replaces the network with this name. `body.name` renames the network, and its rules follow. */
     putNetwork: (name: string, body: NetworkInput) =>
       signed("putNetwork", { params: { name }, body }, (facts) =>
         networkStatements(nameOf(name), OPERATIONS.putNetwork.body.parse(body), facts),
@@ -140,15 +142,15 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ),
     getDevice: (name: string) => call("getDevice", { params: { name } }),
     /**
-     * Adds a device, or replaces the one of that name. A revoked key is reinstated if `reinstate` is true, and refused with
-     * `KEY_REVOKED` if it is false. By default, only adding a device reinstates its key.
+     * Adds or replaces the device with this name. A revoked key is reinstated if `reinstate` is true, and refused with
+     * `KEY_REVOKED` if it is false. By default, the key is reinstated only if the device is being added.
      */
     putDevice: async (
       name: string,
       body: DeviceInput,
       { reinstate }: { readonly reinstate?: boolean | undefined } = {},
     ) => {
-      // An agent before 0.5 knows no revoked keys, and refuses the parameter.
+      // Agents before 0.5 do not track revoked keys, and refuse the parameter.
       const query = reinstate !== undefined && (await knowsRevocations()) ? { reinstate } : {};
       return signed("putDevice", { params: { name }, query, body }, (facts) =>
         deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
@@ -163,7 +165,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ).catch(emptyIfUnknown),
     deleteDevice: (name: string) =>
       signed("deleteDevice", { params: { name } }, (facts) => deviceStatements(nameOf(name), undefined, facts)),
-    /** Records that the file for this reply of `getDevice` or `putDevice` was handed over. `file_status` then refers to that file. */
+    /**
+     * Records that the WireGuard file built from this reply of `getDevice` or `putDevice` was issued. The device's
+     * `file_status` then refers to that file.
+     */
     recordDeviceFile: async (device: DeviceWithTunnel) => {
       const body = issuedFileOf(device);
       return signed("recordDeviceFile", { params: { name: device.name }, body }, () =>
@@ -171,7 +176,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       );
     },
     getDeviceDefaults: () => call("getDeviceDefaults"),
-    /** Replaces all defaults. Files that were handed over do not change: see each device's `file_status`. */
+    /** Replaces all device defaults. Files that were already issued do not change: see each device's `file_status`. */
     putDeviceDefaults: (body: DeviceSettings) =>
       signed("putDeviceDefaults", { body }, () =>
         just(DEVICE_DEFAULTS, valueOfDefaults(OPERATIONS.putDeviceDefaults.body.parse(body))),
@@ -185,8 +190,8 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     /** The groups of gateways between which devices fail over. Empty if the agent is older than 0.5. */
     allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
     /**
-     * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent refuses if
-     * the present devices of a gateway would need new files.
+     * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent
+     * refuses if a gateway's existing devices would need new files.
      */
     putFailover: (name: string, body: FailoverInput, { force = false }: { readonly force?: boolean } = {}) =>
       signed("putFailover", { params: { name }, query: { force }, body }, ({ public_key }) =>
@@ -203,17 +208,17 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (query) => call("listRules", { query }),
         (page) => page.rules,
       ),
-    /** Allows connections, or replaces the rule of that name. */
+    /** Creates or replaces the access rule with this name. */
     putRule: (name: string, body: RuleInput) =>
       signed("putRule", { params: { name }, body }, (facts) => ruleStatements(nameOf(name), ruleBody(body), facts)),
     deleteRule: (name: string) =>
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
-    /** Whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
+    /** Checks whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
-    /** Who reaches whom, for each pair of networks, groups and devices. Needs an agent of 0.5. */
+    /** Returns the allowed access between each pair of networks, groups and devices. Requires agent 0.5 or later. */
     getAccessMatrix: (query: QueryOf<"getAccessMatrix"> = {}) => call("getAccessMatrix", { query }),
     listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
-    /** Whether each device is connected. The answering peer asks the gateways. Needs an agent of 0.5. */
+    /** Returns whether each device is connected. The answering peer asks the gateways. Requires agent 0.5 or later. */
     allDeviceStates: (): Promise<DeviceState[]> =>
       allPages(
         (query) => call("listDeviceStates", { query }),
@@ -227,25 +232,30 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (query) => call("listConflicts", { query }),
         (page) => page.conflicts,
       ).catch(emptyIfUnknown),
-    /** Ends a conflict by signing its kept version again. Fails if the subject has changed since the conflict was read. */
+    /**
+     * Resolves a conflict by signing its kept version again. Fails if the subject changed after the conflict was read.
+     */
     dismissConflict: ({ subject, kept: { value } }: Pick<Conflict, "subject" | "kept">) =>
       signed("dismissConflict", { body: { subject, value } }, (facts) =>
         dismissalStatements(subject as Subject, value, facts),
       ),
 
     getAccess: () => call("getAccess"),
-    /** From now on, exits carry only approved services. It cannot be undone. */
+    /** Makes exits carry only approved services from now on. This cannot be undone. */
     requireApproval: () => signed("requireApproval", {}, () => just(APPROVALS_REQUIRED, {})),
     /** Approves a service as it was read: its source, target, routes and flags. */
     approveService: (service: Service) => approve(service.id, grantOfWhole(service)),
-    /** Ends a service without its source peer. Its exit refuses it, and its source deletes it when it learns of this. */
+    /**
+     * Ends a service without involving its source peer. The exit refuses the service, and the source deletes it once
+     * the decision arrives there.
+     */
     endService: end,
-    /** Ends a service, also while its source peer is away. */
+    /** Ends a service, even if its source peer is offline. */
     deleteService: async (service_id: ServiceId): Promise<undefined> => {
       const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
       const parts = { params: { service_id } };
       if (!isEnded) return call("deleteService", parts);
-      // The service has ended, whatever happens now. But a source of 0.2 does not delete its record by itself.
+      // The service has ended even if this call fails. It is for a 0.2 source, which does not delete its record itself.
       await call("deleteService", parts).catch((error: unknown) => {
         if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
       });
@@ -291,7 +301,7 @@ function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, e
   );
 }
 
-/** The error of an approval whose service is written already. It must not promise that nothing has changed. */
+/** Builds the error for a service that was saved but not approved. It must not imply that nothing has changed. */
 function halfDone(serviceId: ServiceId, error: unknown): unknown {
   if (!(error instanceof ApiError || error instanceof ConnectionError)) return error;
   const cause = error instanceof ConnectionError ? error.reason : error.message;

@@ -1,4 +1,7 @@
-/** Turns the agent's events into typed changes. An event only says which lists to read again, so a lost event loses no change. */
+/**
+ * Turns the agent's events into typed changes. An event only triggers a reload of the affected lists, so a lost event
+ * does not lose a change.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { Network, Rule } from "./schema/access.ts";
@@ -14,7 +17,7 @@ export interface Resources {
   readonly peer: Peer;
 }
 
-/** A change of a network, rule, device or peer. The `value` of a removed one is its last value. */
+/** A change to a network, rule, device or peer. For a removal, `value` is the resource's last value. */
 export type ResourceChange<T extends keyof Resources = keyof Resources> = {
   [Type in T]:
     | { readonly type: Type; readonly action: "added" | "removed"; readonly value: Resources[Type] }
@@ -26,13 +29,16 @@ export type ResourceChange<T extends keyof Resources = keyof Resources> = {
       };
 }[T];
 
-/** `synced`: the changes so far add up to the present state. `disconnected`: they may be outdated, until the next `synced`. */
+/**
+ * `synced`: the changes so far add up to the current state. `disconnected`: that state may be stale until the next
+ * `synced`.
+ */
 export type SyncState =
   | { readonly type: "synced" }
   | { readonly type: "disconnected"; readonly error: ApiError | ConnectionError };
 
 export interface ChangesOptions<T extends keyof Resources = keyof Resources> {
-  /** All four by default. Peers need the scope `peers.read`, and the others also `access.read`. */
+  /** Defaults to all four types. Peers require the scope `peers.read`; the other types also require `access.read`. */
   readonly types?: readonly T[] | undefined;
   /** Ends the stream without an error. */
   readonly signal?: AbortSignal | undefined;
@@ -55,7 +61,7 @@ const TYPES: readonly Type[] = ["peer", "network", "device", "rule"];
 const FIRST_RETRY_MS = 250;
 const LAST_RETRY_MS = 10_000;
 
-/** See the client's method `changes`. */
+/** Implements the client's method `changes`. */
 export async function* followChanges<T extends Type>(
   source: Source,
   options: ChangesOptions<T>,
@@ -91,7 +97,7 @@ export async function* followChanges<T extends Type>(
   }
 }
 
-/** Reads one stream of events without a pause, and yields the types that events have concerned since the last yield. */
+/** Reads one event stream continuously, and yields the types that events have affected since the previous yield. */
 async function* outdatedTypes(source: Source, signal: AbortSignal): AsyncGenerator<ReadonlySet<Type>, void, undefined> {
   const stop = new AbortController();
   let outdated = new Set<Type>();
@@ -135,7 +141,7 @@ function typesConcernedBy(event: ClusterEvent): readonly Type[] {
   const { kind } = event.type === "record" ? event.record : event;
   if (kind === "peer") return ["peer"];
   if (kind === "policy") return ["network", "device", "rule"];
-  // The other decisions admit and revoke peers, and can end what an operator has signed.
+  // Other kinds of records admit and revoke peers, or can invalidate what an operator has signed.
   return kind === "service" || kind.startsWith("app.") ? [] : TYPES;
 }
 
@@ -149,13 +155,16 @@ function changesBetween(type: Type, before: Values, after: Values): unknown[] {
   return [...removed, ...others];
 }
 
-/** A network keeps its key when it is renamed. */
+/** Returns the key that identifies a resource. A network keeps its key when it is renamed. */
 function keyOf(type: Type, value: Resources[Type]): string {
   if (type === "peer") return (value as Peer).id;
   return (value as Network).first_name ?? value.name;
 }
 
-/** The parts of a value whose changes are reported. Counters, faults and times of last contact change without an event. */
+/**
+ * Serializes the fields whose changes are reported. Counters, faults and last-contact times are left out, because they
+ * change without an event.
+ */
 function settingsOf(value: Resources[Type]): string {
   if ("is_local" in value) {
     const { name, description, addresses, etag, state, is_down, agent_version, has_dataplane } = value;

@@ -34,9 +34,9 @@ import { createNamedClient } from "./signing/named-client.ts";
 import { createSecret, oldHashOf, proofOfOldHash } from "./signing/secret.ts";
 
 /**
- * A client of the API with one method for each route. Methods throw ApiError (the agent refused), ConnectionError (no
- * answer) or TlsMismatchError (another server answered). If an endpoint does not answer, reads go on to the next one.
- * Writes do so only if nothing was sent yet.
+ * An API client with one method for each route. Methods throw ApiError (the agent refused), ConnectionError (no answer)
+ * or TlsMismatchError (another server answered). If an endpoint does not answer, reads fail over to the next endpoint.
+ * Writes fail over only if nothing has been sent yet.
  */
 export type Client = ReturnType<typeof createClient>;
 
@@ -86,14 +86,17 @@ function clientOver(session: Session, extra: CallHeaders) {
     }
   };
 
-  /** Repeating a write under the same key must use the same secret. */
+  /** Kept so that a write repeated under the same idempotency key uses the same secret. */
   let secretOfKeyedWrite: string | undefined;
   const newSecret = (): string => {
     if (extra.idempotencyKey === undefined) return createSecret(crypto);
     secretOfKeyedWrite ??= createSecret(crypto);
     return secretOfKeyedWrite;
   };
-  /** Throws ApiError if an earlier request created the key, because its secret is not known here. */
+  /**
+   * Returns the secret if the key is derived from it. Throws ApiError if an earlier request created the key, because
+   * that request's secret is not known here.
+   */
   const verifiedSecret = (clientId: ClientId, keyId: string, secret: string): string => {
     if (operatorKeyFrom(crypto, secret, { clientId }).keyId === keyId) return secret;
     const reason = `an earlier request with this Idempotency-Key created ${keyId}, and its secret is not known here: use a new Idempotency-Key`;
@@ -111,9 +114,9 @@ function clientOver(session: Session, extra: CallHeaders) {
     ...methods,
 
     getLive: () => call("getLive"),
-    /** Returns the checks, also if the peer is not ready (503). */
+    /** Returns the readiness checks, even if the peer is not ready (503). */
     getReady: () => session.readiness(extra),
-    /** Prometheus text. */
+    /** Returns the metrics in the Prometheus text format. */
     getMetrics: () => session.text("/metrics", extra),
     getToken: () => session.token(),
     getDiscovery: () => call("getDiscovery"),
@@ -123,14 +126,17 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Makes the host a member of a cluster that invited it. */
     join: (body: BodyOf<"join">) => call("join", { body }),
 
-    /** Allows a cluster to take over the peer within an hour: that of the peer with the key `accept_key`, or any. */
+    /**
+     * Allows a cluster to take over the peer within an hour: the cluster of the peer whose key is `accept_key`, or any
+     * cluster with `accept_anybody`.
+     */
     reopen: (body: BodyOf<"reopen"> = {}) => call("reopen", { body }),
 
-    /** The problems of the cluster, and the state of each site, network and service. Needs an agent of 0.5. */
+    /** Returns the cluster's problems and the state of each site, network and service. Requires agent 0.5 or later. */
     getOverview: () => call("getOverview"),
     /** The peer's report about itself. `host` also checks its host, and `texts` adds rules and logs. */
     getReport: (detail?: QueryOf<"getReport">["detail"]) => call("getReport", { query: { detail } }),
-    /** Gives the called agent the client's secret. Returns the address that signs one browser in there. */
+    /** Sends the client's secret to the called agent. Returns a URL that signs one browser in to its dashboard. */
     createDashboardLink: async (read_only: boolean) => {
       const link = await call("createDashboardLink", {
         body: { client_secret: session.credentials.clientSecret, read_only },
@@ -139,18 +145,18 @@ function clientOver(session: Session, extra: CallHeaders) {
     },
     /** The history of the peer's uplinks, or of its path to `peer_id`. `viaPeer` asks another gateway. */
     getLinkHistory: (query: QueryOf<"getLinkHistory"> = {}) => call("getLinkHistory", { query }),
-    /** Follows a connection over the peer. */
+    /** Traces a connection through the peer. */
     trace: (body: BodyOf<"trace">) => call("trace", { body }),
     /** Measures the traffic through the peer for a second, and returns its busiest clients, servers and ports. */
     getTop: (query: QueryOf<"getTop"> = {}) => call("getTop", { query }),
     /** Searches the peer's flow log. */
     listFlows: (query: QueryOf<"listFlows"> = {}) => call("listFlows", { query }),
 
-    /** Has the peer post a test message to its webhook. Throws ApiError `CONFLICT` if it has none. */
+    /** Makes the peer post a test message to its webhook. Throws ApiError `CONFLICT` if it has no webhook. */
     testWebhook: () => call("testWebhook"),
 
     getLicense: () => call("getLicense"),
-    /** Installs a successor of the present license. Installing the same one again changes nothing. */
+    /** Installs a successor of the current license. Installing the same license again changes nothing. */
     putLicense: (license: object) => call("putLicense", { body: { license } }),
 
     listPeers: (query: QueryOf<"listPeers"> = {}) => call("listPeers", { query }),
@@ -158,8 +164,9 @@ function clientOver(session: Session, extra: CallHeaders) {
     allPeers,
     getPeer: (peerId: PeerId) => call("getPeer", { params: { peer_id: peerId } }),
     /**
-     * Adds the peer that answers at the address, and then names it `name`. If `expect_key` is set, the peer must have that key.
-     * @param check gets the found peer before it is admitted, and throws if it is not the right one
+     * Adds the peer that answers at the address, and then names it `name`. If `expect_key` is set, the peer must have
+     * that key.
+     * @param check receives the peer before it is admitted, and throws to reject it
      */
     addPeer: async (
       { name, ...body }: BodyOf<"addPeer">,
@@ -174,18 +181,23 @@ function clientOver(session: Session, extra: CallHeaders) {
       if (name === undefined || name === peer.name) return peer;
       return clientOver(session, { peer: peer.id, idempotencyKey: undefined }).updatePeer(peer.id, { name });
     },
-    /** Signs the admission of a peer whose key its ticket determines. */
+    /** Creates a ticket, and signs the admission of the peer whose key is derived from it. */
     createTicket: (body: BodyOf<"createTicket">) =>
       decided("createTicket", { body }, (by) => admitPeer(by, body.peer_id as PeerId)),
-    /** The open tickets of all peers, as far as the caller may read them. */
+    /** Lists the open tickets of all peers, limited to the tickets that the caller may read. */
     listTickets: () => call("listTickets"),
-    /** Withdraws the ticket for the peer or client with this id. The network that was prepared for it ends, too. */
+    /**
+     * Withdraws the ticket for the peer or credential with this id. Also deletes the network prepared for the ticket.
+     */
     deleteTicket: (id: string) =>
       decided("deleteTicket", { params: { id } }, (by) => revoke(by, id as PeerId, "its ticket was withdrawn")),
     redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
-    /** Revokes a peer everywhere. All members see `reason`, and so does the peer. The query of 0.1 in its place has no effect. */
+    /**
+     * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer. A 0.1 query object
+     * passed in place of `reason` is ignored.
+     */
     deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
       decided("deletePeer", { params: { peer_id: peerId } }, (by) =>
         revoke(by, peerId, typeof reason === "string" ? reason : "deleted by an operator"),
@@ -224,7 +236,7 @@ function clientOver(session: Session, extra: CallHeaders) {
         (cursor) => call("listCredentials", { query: { ...query, ...cursor } }),
         (page) => page.credentials,
       ),
-    /** Creates a client. Its secret is only in the returned value. */
+    /** Creates a credential. Its secret cannot be retrieved later. */
     createCredential: async (body: BodyOf<"createCredential"> = {}, onSecret?: OnSecret) => {
       const secret = newSecret();
       const made = await decided("createCredential", { body }, (by, { scopes }) => {
@@ -234,7 +246,7 @@ function clientOver(session: Session, extra: CallHeaders) {
       });
       return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
-    /** Signs a client that comes into being when somebody redeems the returned ticket. */
+    /** Signs a credential that is created when the returned ticket is redeemed. */
     createLogin: async (terms: BodyOf<"createCredential">) => {
       const login = prepareLogin();
       const key = operatorKeyFrom(crypto, login.clientSecret, { now: systemClock.now() });
@@ -245,11 +257,11 @@ function clientOver(session: Session, extra: CallHeaders) {
       return { ticket: login.textFor(reply), client_id: key.clientId, expires_at: reply.expires_at };
     },
     redeemLogin: (body: BodyOf<"redeemLogin">) => call("redeemLogin", { body }),
-    /** Revokes a client. Its decisions up to `decisions_until` (default: now) still count. */
+    /** Revokes a credential. Its decisions up to `decisions_until` (default: now) remain valid. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
       const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) => {
-        // A client from 0.1 ends with its stand-in, whose id has the same time part.
+        // A 0.1 credential is revoked through its stand-in, whose id has the same timestamp.
         const isStandIn = isId("cli", id) && mintedAt(id) === mintedAt(clientId);
         return revoke(by, isStandIn ? id : clientId, "revoked by an operator", until);
       };
@@ -266,14 +278,15 @@ function clientOver(session: Session, extra: CallHeaders) {
     surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
       call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
     /**
-     * Makes the peer at the endpoint a member again after an upgrade from 0.1. It gets the secret, and confirms with it the
-     * peers, clients and revocations that it knew. `peers` and `ended` add the members and revocations that others know.
+     * Makes the peer at the endpoint a member again after an upgrade from 0.1. The peer receives the secret, and uses
+     * it to confirm the peers, credentials and revocations that it knew. `peers` and `ended` add the members and
+     * revocations that other peers know.
      */
     upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>
       call("upgradeCluster", { body: refounded(old, peers, ended) }),
     sync: () => call("sync"),
     getClusterCredentials: () => call("getClusterCredentials"),
-    /** Gives the shared client a new secret. The previous one works for another 24 hours, or ends at once with `now`. */
+    /** Rotates the shared credential's secret. The previous secret works for another 24 hours, unless `now` is set. */
     rotateClusterCredentials: async (body: BodyOf<"rotateClusterCredentials"> = {}, onSecret?: OnSecret) => {
       const secret = newSecret();
       const graceMs = body.now === true ? 0 : undefined;
@@ -286,14 +299,17 @@ function clientOver(session: Session, extra: CallHeaders) {
       return { ...rotated, client_secret: rotated.client_secret ?? verifiedSecret(client_id, rotation_id, secret) };
     },
 
-    /** Streams changes, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed. */
+    /**
+     * Streams events, `opened` first. Throws ConnectionError if the stream is cut off. Missed events are not replayed.
+     */
     events: (options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<ClusterEvent, void, undefined> =>
       session.events(extra, options.signal),
 
     /**
-     * Streams typed changes of networks, rules, devices and peers. The existing ones come first as `added`, and then `synced`. If the
-     * connection is lost later, it yields `disconnected`, tries all endpoints until one answers, and yields what has changed meanwhile.
-     * Changes in quick succession may arrive as one. Throws if the first attempt fails, or if an agent refuses the caller.
+     * Streams typed changes to networks, rules, devices and peers. Existing resources come first as `added`, followed
+     * by `synced`. If the connection is lost later, the stream yields `disconnected`, tries all endpoints until one
+     * answers, and yields what has changed in the meantime. Changes in quick succession may be coalesced. Throws if the
+     * first attempt fails, or if an agent refuses the caller.
      *
      * @example
      * ```ts
@@ -315,11 +331,17 @@ function clientOver(session: Session, extra: CallHeaders) {
 
     /** A client with the same connections and credentials, whose calls are relayed to another peer. */
     viaPeer: (other: PeerId | undefined) => clientOver(session, { ...extra, peer: other }),
-    /** A client for a single write that is carried out at most once under this key. 16 to 64 letters, digits, _ and -. */
+    /**
+     * A client for a single write, which is carried out at most once under this key. The key has 16 to 64 letters,
+     * digits, `_` and `-`.
+     */
     withIdempotencyKey: (key: string) => clientOver(session, { ...extra, idempotencyKey: key }),
     /** A client that changes a service, network or rule only if it still has this `etag`. Otherwise calls fail with `PRECONDITION_FAILED`. */
     ifMatch: (etag: string | undefined) => clientOver(session, { ...extra, ifMatch: etag }),
-    /** A client that creates a service only if its source peer has none of that name, and a network or rule only if its name is free. */
+    /**
+     * A client that creates a service only if its source peer has no service with that name, and a network or rule only
+     * if its name is unused.
+     */
     ifNew: () => clientOver(session, { ...extra, ifNoneMatch: "*" }),
     /** The endpoint that answered last. */
     currentEndpoint: () => session.currentEndpoint,
@@ -335,7 +357,10 @@ export interface FoundPeer {
   readonly public_key: string;
 }
 
-/** A host must be called directly before its bootstrap. Keys and discovery are the same on every peer. */
+/**
+ * Operations that always go to the called agent. A host must be called directly before its bootstrap, and keys and
+ * discovery are the same on every peer.
+ */
 const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "bootstrap",
   "join",

@@ -15,19 +15,19 @@ import type { OldPeer } from "./schema/cluster.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 
-/** An operator's client from before 0.2, or the one that replaced it in the upgrade. */
+/** An operator's credential from before 0.2, or the credential that replaced it in the upgrade. */
 export interface UpgradedClient {
   readonly clientId: string;
   readonly clientSecret: string;
   readonly customerId: string;
 }
 
-/** The client that founds the new cluster. It depends only on the old client's id and secret. */
+/** Returns the id of the credential that founds the new cluster. It depends only on the old id and secret. */
 export function upgradedClientId({ clientId, clientSecret }: UpgradedClient): ClientId {
   return operatorKeyFrom(crypto, clientSecret, { now: mintedAt(clientId) }).clientId;
 }
 
-/** The request that founds the cluster of a 0.1 agent again, with the key that is derived from its operator's secret. */
+/** Builds the request that founds a 0.1 agent's cluster again, with a key derived from its operator's secret. */
 export function refounded(
   { clientId, clientSecret, customerId }: UpgradedClient,
   [first, ...others]: readonly string[],

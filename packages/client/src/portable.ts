@@ -1,4 +1,4 @@
-/** Tickets and texts. They need nothing of Node, so they also run in a browser. */
+/** Tickets and display texts. They use no Node APIs, so they also run in a browser. */
 export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";

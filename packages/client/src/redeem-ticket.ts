@@ -16,13 +16,13 @@ import { createClient } from "./client.ts";
 import { ApiError } from "./http/error.ts";
 import { hostTagOf, invitedIdentity, proofOf, readTicket } from "./portable/ticket.ts";
 
-/** What core's `createClusterNode` needs to start as a member. `identity` contains a secret key. */
+/** The data that core's `createClusterNode` needs to start as a member. `identity` contains a secret key. */
 export interface Membership {
   readonly identity: Identity;
   readonly roots: readonly LicenseRoot[];
   readonly license: License;
   readonly cluster: ClusterId;
-  /** They admit the new member. Pass them as `stored.records`. */
+  /** The records that admit the new member. Pass them as `stored.records`. */
   readonly records: readonly SignedRecord[];
   /** The inviting agent's addresses, for the input `join`. */
   readonly addresses: readonly string[];
@@ -35,8 +35,8 @@ const COMPLAINTS = {
 };
 
 /**
- * Redeems a ticket of `arctic peers invite` at the inviting agent. Throws a TypeError if the text contains no valid ticket, and
- * otherwise the errors of a client.
+ * Redeems a ticket from `arctic peers invite` at the inviting agent. Throws a TypeError if the text contains no valid
+ * ticket. Otherwise it throws the same errors as a client's methods.
  *
  * @param hostKey 32 secret bytes. Only a caller with the same bytes can redeem the ticket again, for example after a lost reply.
  *   They are random by default.

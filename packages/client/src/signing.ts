@@ -1,4 +1,4 @@
-/** What an operator signs, and how. The agent uses the same functions for callers that cannot sign. */
+/** Builds and signs operators' tokens and records. The agent uses the same functions for callers that cannot sign. */
 export * from "./signing/named-client.ts";
 export * from "./signing/secret.ts";
 export * from "./signing/service-grant.ts";

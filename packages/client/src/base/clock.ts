@@ -1,4 +1,4 @@
-/** The longest delay of Node's timers. A longer one would fire at once. */
+/** The longest delay that Node's timers support. A timer with a longer delay fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /** The client's time and timers. */

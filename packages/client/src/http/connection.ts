@@ -1,5 +1,5 @@
 import type { AgentOptions, IncomingMessage } from "node:http";
-// This agent opens plain connections, too. Importing node:http would make Node load its implementation of fetch.
+// The HTTPS agent also opens plain connections here. Importing node:http would make Node load its fetch implementation.
 import { Agent, request } from "node:https";
 import { Duplex } from "node:stream";
 import { systemClock } from "../base/clock.ts";
@@ -20,14 +20,14 @@ export interface WireRequest {
 export interface WireReply {
   readonly status: number;
   readonly text: string;
-  /** The agent's clock, as HTTP writes it. */
+  /** The agent's time, from the HTTP `Date` header. */
   readonly date: string | undefined;
 }
 
-/** A reply whose body still arrives. */
+/** A reply whose body is still arriving. */
 export interface WireStream {
   readonly status: number;
-  /** The agent's clock, as HTTP writes it. */
+  /** The agent's time, from the HTTP `Date` header. */
   readonly date: string | undefined;
   /** Reads the whole body. Only for replies that end. */
   readonly text: () => Promise<string>;
@@ -37,7 +37,7 @@ export interface WireStream {
 /** Event streams send a heartbeat every 15 s, so a stream that is silent for this long is dead. */
 const SILENT_MS = 45_000;
 
-/** Replies beyond this are cut off with an error. */
+/** A larger reply fails with an error. */
 const MAX_REPLY_BYTES = 32 * 1024 * 1024;
 
 /**
@@ -48,7 +48,7 @@ export class ConnectionPool {
   readonly endpoint: Endpoint;
   readonly #kept: Agent;
   readonly #single: Agent;
-  /** Streams stay open for long, so they must not use up the connections for calls. */
+  /** Streams are long-lived, so they have their own pool and cannot exhaust the connections for calls. */
   readonly #streaming: Agent;
 
   constructor(endpoint: Endpoint, trust: Trust | undefined, connectTimeoutMs: number) {
@@ -60,8 +60,10 @@ export class ConnectionPool {
   }
 
   /**
-   * Throws ConnectionError or TlsMismatchError. A reused connection may be dead, and then it is unclear whether the agent
-   * got the request. So only repeatable requests reuse connections, and they are sent again on a new one.
+   * Sends a request. Throws ConnectionError or TlsMismatchError.
+   *
+   * If a reused connection turns out to be dead, it is unclear whether the agent received the request. Therefore only
+   * repeatable requests reuse connections, and they are retried on a new connection.
    */
   async send(wire: WireRequest): Promise<WireReply> {
     if (!wire.isRepeatable) return this.#sendOver(this.#single, wire);
@@ -74,8 +76,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Sends the request and returns the reply while its body still arrives. Throws ConnectionError or TlsMismatchError. The
-   * chunks throw ConnectionError if nothing arrives for 45 s.
+   * Sends the request and returns the reply while its body is still arriving. Throws ConnectionError or
+   * TlsMismatchError. Iterating over the chunks throws ConnectionError if nothing arrives for 45 s.
    */
   stream(wire: WireRequest, signal: AbortSignal | undefined): Promise<WireStream> {
     const { endpoint } = this;
@@ -139,7 +141,7 @@ export class ConnectionPool {
       });
       outgoing.on("error", (error) => {
         cancel();
-        // These errors come from opening the connection and are already complete.
+        // These errors come from opening the connection, and need no wrapping.
         if (error instanceof TlsMismatchError || error instanceof ConnectionError) reject(error);
         else if (outgoing.reusedSocket) reject(new StaleConnectionError(endpoint.text, reasonOf(error), wasSent));
         else fail(reasonOf(error));

@@ -66,7 +66,7 @@ export class TlsMismatchError extends Error {
   }
 }
 
-/** Describes a connection error for a person. */
+/** Returns a human-readable description of a connection error. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = (error as NodeJS.ErrnoException).code;

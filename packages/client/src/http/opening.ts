@@ -11,10 +11,10 @@ export type Trust =
   | { readonly type: "fingerprints"; readonly sha256: readonly string[] }
   | { readonly type: "ca_file"; readonly path: string };
 
-/** Gets the connection once the server is authenticated, or an error. */
+/** Receives the connection once the server is authenticated, or an error. */
 export type Opened = (outcome: Socket | Error) => void;
 
-/** A server's certificate, which nobody has verified. */
+/** A server's certificate that has not been verified. */
 export interface UnverifiedCertificate {
   /** SHA-256, lower-case hex. */
   readonly fingerprint: string;
@@ -33,7 +33,7 @@ export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<U
   return new Promise((resolve, reject) => {
     const socket = openTls(parsed, {}, timeoutMs, (error) => {
       if (error !== undefined) return reject(error);
-      // Node returns it only once.
+      // Node returns the certificate only once.
       const certificate = socket.getPeerX509Certificate();
       const shown = { fingerprint: fingerprintOf(certificate), pem: certificate?.toString() ?? "" };
       socket.destroy();
@@ -42,15 +42,17 @@ export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<U
   });
 }
 
-/** The time in which a working host finishes a handshake, unless it is very far away. */
+/**
+ * How long the first endpoint is tried alone. A working host finishes a handshake sooner, unless it is very far away.
+ */
 const HEAD_START_MS = 750;
 
 /**
- * Finds an endpoint that answers, as in Happy Eyeballs (RFC 8305). Each one that fails passes its turn to the next. If one
- * stays silent for 750 ms, all others are tried at once. It sends a TLS handshake and nothing else, because the kernel also
- * accepts connections for a program that hangs.
- * @param acceptTimeoutMs gives up earlier on the hosts that have not even accepted the connection by then
- * @returns the endpoint, or else the error of each
+ * Finds an endpoint that answers, as in Happy Eyeballs (RFC 8305). When an endpoint fails, the next endpoint is tried.
+ * After 750 ms without an answer, all remaining endpoints are tried at once. The probe is a TLS handshake and nothing
+ * else. A TCP connection is not enough, because the kernel accepts connections even for a program that hangs.
+ * @param acceptTimeoutMs a shorter timeout for hosts that have not accepted the TCP connection
+ * @returns the endpoint that answered, or the error of each endpoint
  */
 export function firstListening(
   endpoints: readonly Endpoint[],
@@ -84,7 +86,7 @@ export function firstListening(
     };
     const timers = [
       systemClock.after(HEAD_START_MS, () => tryNext(waiting.length)),
-      // A busy process first has to notice the connections that were accepted meanwhile.
+      // Defer giving up, so that a busy process first notices the connections that were accepted in the meantime.
       systemClock.after(acceptTimeoutMs, () => setImmediate(giveUp)),
     ];
     tryNext(1);
@@ -129,7 +131,7 @@ function openTls(
     port: endpoint.port,
     minVersion: "TLSv1.3",
     rejectUnauthorized: false,
-    // Only the CAs in `options`. Otherwise Node would parse its more than a hundred built-in ones.
+    // Trust only the CAs in `options`. Otherwise Node would parse more than a hundred built-in CAs.
     ca: [],
     ...(isIP(endpoint.host) === 0 ? { servername: endpoint.host } : {}),
     ...options,

@@ -24,18 +24,21 @@ export type ClientAuth =
   | { readonly type: "recovery"; readonly token: string };
 
 export interface ClientOptions {
-  /** `https://host:port` or `host:port` (TLS), `http://` on loopback only. Tried in order, starting with the last that worked. A silent host delays the others by 750 ms. */
+  /**
+   * `https://host:port` or `host:port` (TLS); `http://` on loopback only. Tried in order, starting with the endpoint
+   * that last worked. An unresponsive host delays the others by 750 ms.
+   */
   readonly endpoints: readonly string[];
   /** Required for endpoints over TLS. */
   readonly trust?: Trust;
   readonly auth?: ClientAuth;
-  /** Has every call except bootstrap and token relayed to this peer (`X-Arctic-Peer`). */
+  /** Relays every call except bootstrap and token to this peer (`X-Arctic-Peer`). */
   readonly peer?: PeerId;
   /** The time limit for a request, including opening its connection. 30 s by default. */
   readonly timeoutMs?: number;
-  /** The time in which some host has to accept the connection. `timeoutMs` by default. */
+  /** The time limit for any host to accept the connection. `timeoutMs` by default. */
   readonly acceptTimeoutMs?: number;
-  /** Makes the changes of this client one entry of the history. See `createBatch`. */
+  /** Groups this client's changes into one history entry. See `createBatch`. */
   readonly batch?: string | undefined;
   /** @deprecated Has no effect. */
   readonly tokens?: TokenStore;
@@ -46,13 +49,13 @@ export interface Parts {
   readonly params?: Readonly<Record<string, unknown>>;
   readonly query?: Readonly<Record<string, unknown>>;
   readonly body?: unknown;
-  /** The caller's signed decision, or several. */
+  /** One or more decisions that the caller has signed. */
   readonly decision?: SignedRecord | readonly SignedRecord[] | undefined;
 }
 
 /** Headers that a client adds to each call. */
 export interface CallHeaders {
-  /** The peer that should answer, if it is not the called one. */
+  /** The peer that should answer, if it is not the peer that is called. */
   readonly peer: PeerId | undefined;
   /** Identifies a write, so that sending it again does not repeat it. */
   readonly idempotencyKey: string | undefined;
@@ -106,7 +109,7 @@ export class Session {
     );
   }
 
-  /** Returns the checks, also if the peer is not ready (503). */
+  /** Returns the readiness checks, even if the peer is not ready (503). */
   async readiness(extra: CallHeaders) {
     const { status, text, endpoint } = await this.#attempt(OPERATIONS.getReady, {}, extra);
     if (status !== 200 && status !== 503) throw problemOf(endpoint, status, text);
@@ -121,7 +124,7 @@ export class Session {
     return text;
   }
 
-  /** Sends the secret to the agent and gets a token that is valid for all requests of an hour, for tools that cannot sign. */
+  /** Sends the secret to the agent, and returns a token for any request within an hour. For tools that cannot sign. */
   async token(): Promise<Token> {
     const { clientId: client_id, clientSecret: client_secret } = this.credentials;
     const form = new URLSearchParams({ grant_type: "client_credentials", client_id, client_secret });
@@ -139,7 +142,7 @@ export class Session {
     return identity.peer_id;
   }
 
-  /** Whether the caller has a secret, and so a key. */
+  /** Whether the caller has a secret, and therefore a signing key. */
   get canSign(): boolean {
     return this.#signer !== undefined;
   }
@@ -216,7 +219,7 @@ export class Session {
     const body = parts.body === undefined ? undefined : JSON.stringify(parts.body);
     const path = pathOf(operation, parts);
     if (isOpen) return this.#send(operation.method, path, jsonHeader(body), body);
-    // A request that concerns the answering peer without naming it is signed for that peer.
+    // If a request concerns the answering peer without naming it, bind the token to that peer.
     const peer = operation.isAboutItself === true ? (extra.peer ?? (await this.answeringPeer())) : extra.peer;
     return this.#sendSigned(operation.method, path, body, extra, { peer, decision: parts.decision });
   }
@@ -246,7 +249,7 @@ export class Session {
     return reply;
   }
 
-  /** Learns from a refusal of its signature. Returns true if another attempt may succeed. */
+  /** Adjusts the signer after the agent has refused its signature. Returns true if a retry may succeed. */
   #adjust(date: string | undefined, text: string): boolean {
     const { details } = problemOf(this.currentEndpoint, 401, text);
     return this.#signer !== undefined && (this.#signer.adjustToUpgrade(details) || this.#signer.adjustClock(date));
@@ -285,7 +288,7 @@ export class Session {
       try {
         const wire = { method, path, headers, body, timeoutMs: this.#timeoutMs, isRepeatable: isSafe };
         const reply = { ...(await connection.send(wire)), endpoint: connection.endpoint.text };
-        // An internal peer refuses before it reads the request, so another peer can still answer it.
+        // An internal-only peer refuses before it reads the request, so it is safe to try the next endpoint.
         if (reply.status === 403 && !("x-arctic-peer" in headers) && isInternal(reply)) {
           internal = reply;
           continue;
@@ -303,7 +306,7 @@ export class Session {
     throw summaryOf(failures);
   }
 
-  /** Removes and returns the connection to try next: the one that worked last, or else one whose host is there. */
+  /** Removes and returns the pool to try next: the pool that last worked, or else the first whose host answers. */
   async #takeNext(left: Map<Endpoint, ConnectionPool>, failures: Error[]): Promise<ConnectionPool | undefined> {
     const [first, ...others] = left.keys();
     if (first === undefined) return undefined;
@@ -317,7 +320,7 @@ export class Session {
   }
 }
 
-/** A signer may have to learn that its client is from 0.1, and then that its clock is wrong. */
+/** A signer may need two adjustments: first to a 0.1 credential, and then to the agent's clock. */
 const ADJUSTMENTS = 2;
 
 const NO_EXTRA: CallHeaders = { peer: undefined, idempotencyKey: undefined };

@@ -1,6 +1,6 @@
-/** Puts changes of settings into words. */
+/** Describes changes to settings in human-readable text. */
 
-/** The settings of a peer, a service or another subject, under the names that the API has for them. */
+/** The settings of a peer, a service or another subject, keyed by their API field names. */
 export type Settings = Readonly<Record<string, unknown>>;
 
 /** One text for each setting that differs, such as `routes: +10.0.0.0/24`. `nameOf` turns ids into names. */
@@ -10,7 +10,7 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
     const [old, next] = [before, after].map((settings) => settings[field] ?? (field === "proxy" || undefined));
     if (JSON.stringify(old) === JSON.stringify(next)) return [];
     const label = labelOf(field);
-    // An empty list of a device overrides the cluster's default, and an absent list does not.
+    // On a device, an empty list overrides the cluster's default, and an absent list does not.
     if ("public_key" in after && Array.isArray(old ?? next) && (old === undefined || next === undefined))
       return `${label}: ${overrideText(field, old)} → ${overrideText(field, next)}`;
     // A rule without ports allows all of them.
@@ -18,7 +18,7 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
       return `${label}: ${old ?? "all"} → ${next ?? "all"}`;
     if (!Array.isArray(old ?? next) || !Array.isArray(next ?? old)) return `${label}: ${textOf(old)} → ${textOf(next)}`;
     const [had = [], has = []] = [old, next].map((list) => ((list ?? []) as unknown[]).map(textOf));
-    // The order of gateways and resolvers says which one is preferred.
+    // Show gateways and resolvers in full, because their order expresses preference.
     if (field === "peer_ids" || field === "dns")
       return `${label}: ${had.join(" ") || "none"} → ${has.join(" ") || "none"}`;
     const removed = had.filter((text) => !has.includes(text)).map((text) => `-${text}`);
@@ -27,7 +27,7 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
   });
 }
 
-/** The settings that say something, such as `target_peer: lyon`. */
+/** One text for each setting that is not empty, such as `target_peer: lyon`. */
 export function settingsText(settings: Settings, nameOf: (id: string) => string): string[] {
   return Object.entries(settings).flatMap(([field, value]) => {
     const texts = [value].flat().filter((one) => one || (one === false && field === "proxy"));

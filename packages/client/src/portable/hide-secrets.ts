@@ -1,6 +1,6 @@
 /**
- * Client secrets (`sec_` and 32 bytes in base64url) and JWTs, also if they are cut short. The text may be JSON: the last character of
- * an escape such as \u001e begins no secret, and must stay.
+ * Matches client secrets (`sec_` and 32 bytes in base64url) and JWTs, even if they are truncated. The text may be JSON,
+ * so a match must not start at the last character of an escape such as \u001e.
  */
 const SECRETS =
   /(?<!\\u[0-9a-f]{3})(?:sec_[A-Za-z0-9_-]{16,}|eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}(?:\.[A-Za-z0-9_-]*)?)/g;

@@ -1,6 +1,9 @@
 import type { DeviceWithTunnel, IssuedFile } from "../schema/device.ts";
 
-/** The content of the file that is made from this reply. Throws a TypeError if the reply lacks it, as those of 0.4 agents do. */
+/**
+ * Returns the content of the WireGuard file that is built from this reply. Throws a TypeError if the reply lacks the
+ * necessary fields, as a 0.4 agent's reply does.
+ */
 export function issuedFileOf({ name, public_key, address, tunnel }: DeviceWithTunnel): IssuedFile {
   if (tunnel?.mtu === undefined)
     throw new TypeError(

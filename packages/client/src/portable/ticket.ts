@@ -11,8 +11,9 @@ import {
 import type { TicketTerms } from "../schema/ticket.ts";
 
 /**
- * The data that a new host needs to join a cluster, as one text. It is secret until it is used. Afterwards it grants
- * no access: the new peer's key also needs a key half that the inviting peer gives to one host only.
+ * The data that a new host needs to join a cluster, passed on as one string. A ticket is secret until it is used.
+ * Afterwards it grants no access: the new peer's key also depends on a key half that the inviting peer gives to only
+ * one host.
  */
 export interface Ticket {
   /** Milliseconds since the epoch. */
@@ -24,7 +25,7 @@ export interface Ticket {
   /** SHA-256 of the inviting agent's certificate, lower-case hex. */
   readonly tlsFingerprint: string;
   readonly clusterId: ClusterId;
-  /** Of the inviting agent: `host:port`. */
+  /** The inviting agent's addresses, as `host:port`. */
   readonly addresses: readonly string[];
 }
 
@@ -44,11 +45,11 @@ interface PreparedTicket {
 }
 
 const PREFIX = "arctic1:";
-/** An operator's ticket is like a host's, but has this in the place of `arctic`. */
+/** An operator's ticket has the same format as a host's, but starts with this prefix instead of `arctic`. */
 export const LOGIN_PREFIX = "arctic-login";
 const CHECK_BYTES = 4;
 
-/** Draws the secrets of a new ticket. */
+/** Generates the secrets of a new ticket for a host. */
 export function prepareTicket(now: number): PreparedTicket {
   const { secret, half, body, textFor } = drawSecrets();
   const peer_id = invitedIdentity(secret, half, now).peerId;
@@ -58,7 +59,7 @@ export function prepareTicket(now: number): PreparedTicket {
   };
 }
 
-/** Draws the secrets of a ticket for an operator. */
+/** Generates the secrets of a new ticket for an operator. */
 export function prepareLogin() {
   const { secret, body, textFor } = drawSecrets();
   return {
@@ -84,7 +85,10 @@ function drawSecrets() {
   return { secret, half, body: { key_half: base64urlFromBytes(half), proof_hash }, textFor };
 }
 
-/** `arctic1:` and base64url of: expiry (u32, seconds), secret, license root, certificate, ULID and addresses, check sum. */
+/**
+ * Encodes a ticket as `arctic1:` followed by the base64url of: expiry (u32, seconds), secret, license root, certificate
+ * fingerprint, cluster ULID and addresses, checksum.
+ */
 export function ticketText({ expiresAt, secret, licenseRoot, tlsFingerprint, clusterId, addresses }: Ticket): string {
   const expiry = new Uint8Array(4);
   new DataView(expiry.buffer).setUint32(0, Math.floor(expiresAt / 1000));
@@ -98,7 +102,7 @@ export function ticketText({ expiresAt, secret, licenseRoot, tlsFingerprint, clu
   return PREFIX + base64urlFromBytes(Uint8Array.of(...body, ...checkSum(body)));
 }
 
-/** Finds the ticket in a text, which a mail program may have wrapped and quoted. Otherwise says why there is none. */
+/** Finds the ticket in a text, even if a mail program has wrapped and quoted it. On failure, returns the reason. */
 export function readTicket(text: string): Ticket | "missing" | "newer" | "damaged" {
   const [, version, rest = ""] = /arctic(\d+):(.{0,8192})/is.exec(text) ?? [];
   if (version === undefined) return "missing";
@@ -117,7 +121,7 @@ export function readTicket(text: string): Ticket | "missing" | "newer" | "damage
   };
 }
 
-/** Joins the pieces of base64url until the check sum is right. So the words after a ticket do not count. */
+/** Concatenates base64url fragments until the checksum matches, so that text after the ticket is ignored. */
 function bodyAtStartOf(text: string): Uint8Array | undefined {
   let joined = "";
   for (const piece of text.match(/[\w-]+/g) ?? []) {
@@ -134,18 +138,18 @@ function checkSum(body: Uint8Array): Uint8Array {
   return nobleCrypto.sha256(body).subarray(0, CHECK_BYTES);
 }
 
-/** The newcomer's identity. It needs both: the ticket's secret, and the half that the inviting peer keeps. */
+/** Derives the new host's identity from the ticket's secret and the key half that the inviting peer keeps. */
 export function invitedIdentity(secret: Uint8Array, keyHalf: Uint8Array, now: number): Identity {
   const seed = derived("peer", secret, keyHalf);
   return createIdentity({ ...nobleCrypto, randomBytes: () => seed }, now);
 }
 
-/** The secret of an invited client. It needs both as well. */
+/** Derives an invited credential's secret from the ticket's secret and the key half. */
 export function clientSecretOf(secret: Uint8Array, keyHalf: string): string {
   return `sec_${base64urlFromBytes(derived("client", secret, bytesFromBase64url(keyHalf)))}`;
 }
 
-/** Proves the ticket to the inviting agent, which cannot compute the secret from it. */
+/** Proves possession of the ticket to the inviting agent, which cannot compute the secret from the proof. */
 export function proofOf(secret: Uint8Array): Uint8Array {
   return derived("proof", secret);
 }

@@ -11,19 +11,19 @@ import { addressOrDevice, deviceEndsSchema } from "./report.ts";
 export const networkInputSchema = z.strictObject({
   /** Renames an existing network. */
   name: policyName.optional(),
-  /** Its addresses at its own site. `0.0.0.0/0` and `::/0` are the internet. */
+  /** The network's addresses at its own site. `0.0.0.0/0` and `::/0` mean the internet. */
   cidr,
-  /** Its addresses for all other sites, if they differ. */
+  /** The addresses that all other sites use for the network, if they differ from `cidr`. */
   as: cidr.optional(),
-  /** Its gateways, the preferred one first. */
+  /** The network's gateways, in order of preference. */
   peer_ids: z.array(peerId).min(1).max(MOST.gateways),
   groups: z.array(policyName).max(MOST.groups).optional(),
-  /** Whether its servers see the gateway's address instead of the client's. */
+  /** Whether the network's servers see the gateway's address instead of the client's. */
   masquerade: yesOrNo.optional(),
 });
 export type NetworkInput = z.infer<typeof networkInputSchema>;
 
-/** What an operator signs for a network. */
+/** Returns the value that an operator signs for a network. */
 export function valueOfNetwork({ cidr, as, peer_ids, groups = [], masquerade = false }: NetworkInput) {
   const mapped = as === undefined || as === cidr ? {} : { as };
   return { cidr, ...mapped, peer_ids: unique(peer_ids), groups: unique(groups), masquerade };
@@ -31,7 +31,7 @@ export function valueOfNetwork({ cidr, as, peer_ids, groups = [], masquerade = f
 
 const networkSchema = z.object({
   name: z.string(),
-  /** Present if it was renamed. The history knows it by this name. */
+  /** The original name, present if the network was renamed. The history uses this name. */
   first_name: z.string().optional(),
   cidr: z.string(),
   as: z.string().optional(),
@@ -39,12 +39,18 @@ const networkSchema = z.object({
   groups: z.array(z.string()),
   masquerade: z.boolean(),
   ...changed,
-  /** Whether the answering peer reaches a gateway of it. `unknown` if no rule leads there from that peer's networks. */
+  /**
+   * Whether the answering peer reaches one of the network's gateways. `unknown` if no rule leads from that peer's
+   * networks to this network.
+   */
   state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
   reason: z.string().optional(),
-  /** The same on every peer: whether other sites reach it, as its gateways report. Absent if no rule leads there. */
+  /**
+   * Whether other sites reach the network, as its gateways report. The same on every peer. Absent if no rule leads to
+   * the network.
+   */
   overall_state: z.enum(["active", "degraded", "inactive"]).optional(),
-  /** Present if gateways report that they refuse it. `problem` then has their reasons. */
+  /** The gateways that report refusing the network, if any. `problem` then contains their reasons. */
   refused_by: z.array(peerId).optional(),
 });
 export type Network = z.infer<typeof networkSchema>;
@@ -57,12 +63,12 @@ export const ruleInputSchema = z.strictObject({
   to: selectors,
   /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. */
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
-  /** False: its TCP takes the tunnel unchanged. Default: true. */
+  /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
 });
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
-/** What an operator signs for a rule. */
+/** Returns the value that an operator signs for a rule. */
 export function valueOfRule({ from, to, ports }: RuleInput) {
   return { from: unique(from), to: unique(to), ports: ports && unique(ports) };
 }
@@ -72,7 +78,7 @@ const ruleSchema = z.object({
   from: z.array(z.string()),
   to: z.array(z.string()),
   ports: z.array(z.string()).optional(),
-  /** Present, and false, if its TCP takes the tunnel unchanged. */
+  /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),
   ...changed,
 });
@@ -81,9 +87,9 @@ export type Rule = z.infer<typeof ruleSchema>;
 const accessSchema = z.object({
   /** Whether services need an operator's approval. False in an upgraded cluster, until an operator turns it on. */
   requires_approval: z.boolean(),
-  /** Members that know neither networks nor approvals. */
+  /** Members that support neither networks nor approvals. */
   outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
-  /** Members that follow the latest record, even if it has a revoked key or undoes a deletion. Absent before 0.5. */
+  /** Members that apply the latest record even if it has a revoked key or undoes a deletion. Absent before 0.5. */
   peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
   /** The first open conflicts between edits, if the caller has the scope `access.read`. */
   faults,
@@ -92,11 +98,11 @@ export type AccessStatus = z.infer<typeof accessSchema>;
 
 const verdictSchema = z.object({
   is_allowed: z.boolean(),
-  /** The networks of the two ends. Absent if an address is in none. */
+  /** The networks of the two ends. Absent if the address is not in any network. */
   from: z.string().optional(),
   to: z.string().optional(),
   rules: z.array(z.string()),
-  /** The services that carry it, whatever the rules say. */
+  /** The services that carry the connection, regardless of the rules. */
   services: z.array(z.string()),
   /** Present if an end is a device. */
   devices: deviceEndsSchema.optional(),
@@ -109,7 +115,10 @@ const routes = z
   .array(z.strictObject({ route_id: z.int().min(1), source_cidr: cidr.optional(), dest_cidr: cidr.optional() }))
   .max(256);
 
-/** What to approve of a service. Absent fields stay as they were approved before. The first approval names source and target. */
+/**
+ * The settings of a service to approve. Absent fields keep their previously approved values. The first approval names
+ * the source and the target.
+ */
 const grantSchema = z.strictObject({
   source_peer_id: peerId.optional(),
   target_peer_id: peerId.optional(),

@@ -15,7 +15,7 @@ import {
   tlsFingerprint,
 } from "./common/fields.ts";
 
-/** Which cluster may take over the peer within an hour. Without either field, none may. */
+/** Which cluster may take over the peer within an hour. If both fields are absent, no cluster may. */
 const takeoverFields = {
   /** Only the cluster of the peer with this key. */
   accept_key: publicKey.optional(),
@@ -26,7 +26,7 @@ const takeoverFields = {
 export const bootstrapSchema = z.strictObject({
   /** The license document; verified under the agent's configured roots. */
   license: z.record(z.string(), z.unknown()),
-  /** Accepted besides the configured roots from now on. Only with the recovery token. */
+  /** A root to accept from now on, in addition to the configured roots. Requires the recovery token. */
   license_root: licenseRoot.optional(),
   name: name.optional(),
   description: description.optional(),

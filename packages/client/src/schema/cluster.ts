@@ -56,20 +56,26 @@ const statusSchema = z.object({
       skew_ms: z.number().optional(),
       /** From its last heartbeat. */
       hashes: hashesSchema.optional(),
-      /** The number of members that report it as reachable, and those that do not. Absent for the answering peer. */
+      /**
+       * The number of members that report the peer as reachable, and the members that report it as unreachable. Absent
+       * for the answering peer.
+       */
       reached_by: z.int().optional(),
       unreached_by: z.array(peerId).optional(),
-      /** The client that revoked it, or `license`. */
+      /** The credential that revoked the peer, or `license`. */
       revoked_by: z.string().optional(),
       reason: z.string().optional(),
     }),
   ),
-  /** Cases since the agent's start where an owner signed two different contents with the same version. */
+  /** Cases since the agent started in which an owner signed two different contents with the same version. */
   equivocations: z.object({
     count: z.int(),
     latest: z.array(z.object({ kind: z.string(), owner: z.string(), id: z.string(), version: z.int() })),
   }),
-  /** Hashes of licenses that linked peers hold and this peer does not: unrelated ones, or a new one that is spreading. */
+  /**
+   * Hashes of licenses that linked peers hold and this peer does not: unrelated licenses, or a new license that is
+   * still propagating.
+   */
   other_license_hashes: z.array(z.string()),
   /** True if `differences` is empty. */
   converged: z.boolean(),
@@ -77,7 +83,7 @@ const statusSchema = z.object({
   differences: z.array(z.object({ peer_id: peerId, reason: z.string() })),
   /** Until when a cluster may take over this peer. */
   open_until: instant.optional(),
-  /** Whether the answering peer itself is a member, and the client that revoked it, or `license`. */
+  /** Whether the answering peer itself is a member. `revoked_by` is the credential that revoked it, or `license`. */
   standing: z.enum(["member", "left", "revoked", "unknown"]),
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
@@ -96,7 +102,7 @@ const statusSchema = z.object({
 export type ClusterStatus = z.infer<typeof statusSchema>;
 
 const initClusterSchema = z.strictObject({
-  /** Replaces the present cluster: a new id, a new shared client, and no client of the old one. */
+  /** Replaces the current cluster. The new cluster has a new id, a new shared credential, and no old credentials. */
   force: z.boolean().optional(),
 });
 export type InitCluster = z.infer<typeof initClusterSchema>;
@@ -104,14 +110,17 @@ export type InitCluster = z.infer<typeof initClusterSchema>;
 const initiatedClusterSchema = z.object({
   cluster_id: clusterId,
   client_id: clientId,
-  /** The secret of a new shared client, only in this reply. Absent if nothing was changed. */
+  /** The secret of a new shared credential, returned only in this reply. Absent if nothing was changed. */
   client_secret: z.string().optional(),
 });
 export type InitiatedCluster = z.infer<typeof initiatedClusterSchema>;
 
 const syncSchema = z.object({ linked_peers: z.int() });
 
-/** `client_secret` is from before the upgrade. The records found a cluster with its key, and make this peer a member. */
+/**
+ * `client_secret` is the secret from before the upgrade. The records use the key derived from it to found a cluster and
+ * admit this peer.
+ */
 const upgradeClusterSchema = z.strictObject({
   client_secret: z.string().max(256),
   cluster_id: clusterId,

@@ -34,25 +34,25 @@ const scopeList = z
     }
   });
 
-/** `scopes` defaults to the caller's own, also if it is empty. */
+/** If `scopes` is absent or empty, it defaults to the caller's own scopes. */
 const createCredentialSchema = z.strictObject({ name: name.optional(), scopes: scopeList.optional() });
 export type CreateCredential = z.infer<typeof createCredentialSchema>;
 
 const credentialSchema = z.object({
   client_id: clientId,
-  /** Given when the client was created. It need not be unique. */
+  /** The name given when the credential was created. It need not be unique. */
   name: z.string().optional(),
   /** Full scope names. */
   scopes: z.array(z.string()),
   created_at: instant,
-  /** The client that created this one. Absent for the client that founded the cluster. */
+  /** The credential that created this credential. Absent for the credential that founded the cluster. */
   created_by: clientId.optional(),
-  /** True for the client that founded the cluster. Its operators may share it. */
+  /** True for the credential that founded the cluster. The cluster's operators may share it. */
   is_shared: z.boolean(),
   /** True for the caller. */
   is_current: z.boolean(),
   revoked_at: instant.optional(),
-  /** The client that revoked it, or `license`. */
+  /** The credential that revoked this credential, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
   ...OLD_FIELDS.credential,
@@ -60,10 +60,13 @@ const credentialSchema = z.object({
 export type Credential = z.infer<typeof credentialSchema>;
 
 const credentialListSchema = z.object({ credentials: z.array(credentialSchema), next_cursor: nextCursor });
-/** The list contains revoked clients only with `include_revoked`. */
+/** The list contains revoked credentials only with `include_revoked`. */
 const credentialListQuery = z.strictObject({ include_revoked: queryFlag.optional(), ...pageQuery });
 
-/** The client's decisions up to `decisions_until` still count. It defaults to now. With `1970-01-01T00:00:00Z`, none count. */
+/**
+ * The credential's decisions up to `decisions_until` (default: now) remain valid. `1970-01-01T00:00:00Z` invalidates
+ * all of them.
+ */
 const deleteCredentialQuery = z.strictObject({ decisions_until: z.iso.datetime().optional() });
 
 const createdCredentialSchema = z.object({
@@ -74,10 +77,10 @@ const createdCredentialSchema = z.object({
 export type CreatedCredential = z.infer<typeof createdCredentialSchema>;
 
 const secretSchema = z.object({
-  /** The id of the key that is derived from it: the client's id for the first secret, else the rotation's id. */
+  /** The id of the key derived from the secret: the credential's id for the first secret, else the rotation's id. */
   secret_id: z.string(),
   is_current: z.boolean(),
-  /** Absent if the secret has no end. */
+  /** Absent if the secret does not expire. */
   accepted_until: instant.optional(),
   ...OLD_FIELDS.secret,
 });
@@ -87,13 +90,15 @@ const clusterCredentialsSchema = z.object({
   cluster_id: clusterId,
   scopes: z.array(z.string()),
   created_at: instant,
-  /** The secrets that are accepted now, the current one first. The entries do not contain the secrets. */
+  /**
+   * The currently accepted secrets, with the current secret first. The entries do not contain the secrets themselves.
+   */
   secrets: z.array(secretSchema),
   ...OLD_FIELDS.clusterCredentials,
 });
 export type ClusterCredentials = z.infer<typeof clusterCredentialsSchema>;
 
-/** `now`: the previous secret ends at once instead of after 24 hours. */
+/** `now`: the previous secret expires immediately instead of after 24 hours. */
 const rotateSchema = z.strictObject({ now: z.boolean().optional() });
 
 const rotatedSchema = z.object({
@@ -108,7 +113,7 @@ const rotatedSchema = z.object({
 export type Rotated = z.infer<typeof rotatedSchema>;
 
 const createLoginSchema = createCredentialSchema.extend({
-  /** The new client's id. Its secret follows from `key_half` and from a secret that only the ticket contains. */
+  /** The new credential's id. Its secret is derived from `key_half` and a secret that only the ticket contains. */
   client_id: clientId,
   key_half: bytes32,
   /** SHA-256 of the proof. */
@@ -127,7 +132,7 @@ const redeemedLoginSchema = z.object({
 
 const oneClient = z.strictObject({ client_id: clientId });
 
-/** Operations on clients of the API and their secrets. */
+/** Operations on credentials and their secrets. */
 export const credentialOperations = {
   listCredentials: {
     ...base,
@@ -245,19 +250,19 @@ export const jwksSchema = z.object({
 });
 
 export const createDashboardLinkSchema = z.strictObject({
-  /** The caller's own. The agent keeps it in memory and signs the browser's requests with it. */
+  /** The caller's own secret. The agent keeps it in memory and signs the browser's requests with it. */
   client_secret: z.string().max(256),
-  /** The browser may look at everything that the client may, and change nothing. */
+  /** If true, the browser may read everything that the credential may read, but change nothing. */
   read_only: yesOrNo.optional(),
 });
 
 export const dashboardLinkSchema = z.object({
-  /** Opens the dashboard at this agent, signed in. Works once. */
+  /** The path that opens this agent's dashboard and signs the browser in. It works once. */
   path: z.string(),
   expires_at: instant,
 });
 
-/** The code of a link. */
+/** The code from a dashboard link. */
 export const signInSchema = z.strictObject({ code: z.string().max(256) });
 
 /** The permissions of a signed-in browser. */

@@ -1,4 +1,4 @@
-/** Devices, the settings of their WireGuard files, and whether the file that a device has is still good. */
+/** Devices, the settings of their WireGuard files, and whether a device's file is still current. */
 import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
 import { foldedWord, hostPortReader, momentReader, type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
@@ -13,16 +13,16 @@ const endpoint = readBy(hostPortReader(), z.string().max(260));
 const searchDomains = z.array(readBy(readDomain, z.string())).max(MOST.searchDomains);
 const mtu = integer(MTU_RANGE.least, MTU_RANGE.most);
 
-/** The cluster's defaults, or the settings by which one device overrides them. */
+/** The cluster's device defaults, or one device's overrides of them. */
 export const deviceSettingsSchema = z.strictObject({
   /** IPv4 networks for `AllowedIPs`. `0.0.0.0/0` is a full tunnel. Empty: Arctic derives them from the networks and rules. */
   routes: z
     .array(cidr.refine((text) => !text.includes(":"), "is not an IPv4 network"))
     .max(MOST.routes)
     .optional(),
-  /** The resolvers. Empty: the device keeps those of its local network. */
+  /** The DNS resolvers. If empty, the device keeps the resolvers of its local network. */
   dns: z.array(resolver).max(MOST.resolvers).optional(),
-  /** They have an effect only together with a resolver. */
+  /** Search domains take effect only together with a resolver. */
   search_domains: searchDomains.optional(),
   /** The `host:port` at which a device reaches its gateway. Default: the gateway's announced name or address. */
   endpoint: endpoint.optional(),
@@ -43,19 +43,19 @@ const deviceSettingsReply = {
 const deviceDefaultsSchema = z.object({ ...deviceSettingsReply, etag: z.string() });
 export type DeviceDefaults = z.infer<typeof deviceDefaultsSchema>;
 
-/** What an operator signs for the defaults. An empty list is the same as no default. */
+/** Returns the value that an operator signs for the defaults. An empty list is the same as no default. */
 export function valueOfDefaults({ routes, dns, search_domains, endpoint, mtu }: DeviceSettings): DeviceSettings {
   const filled = (list: string[] | undefined) => (list?.length ? list : undefined);
   return { routes: filled(routes), dns: filled(dns), search_domains: filled(search_domains), endpoint, mtu };
 }
 
-/** The parts of a fresh file that the agent derives. Agents before 0.5 send only the first four. */
+/** The parts of a new WireGuard file that the agent derives. Agents before 0.5 send only the first four fields. */
 const deviceTunnelSchema = z.object({
   gateway_key: z.string(),
   endpoint: z.string(),
   /** For `AllowedIPs`. */
   routes: z.array(z.string()),
-  /** What the rules let it reach. Without `ports`, every protocol. */
+  /** The destinations that the rules allow the device to reach. Without `ports`, every protocol is allowed. */
   reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
   dns: z.array(z.string()).optional(),
   search_domains: z.array(z.string()).optional(),
@@ -67,7 +67,7 @@ export type DeviceTunnel = z.infer<typeof deviceTunnelSchema>;
 
 const key = z.string().regex(/^[\w-]{43}$/, "is not a key in base64url");
 
-/** The content of a file that was handed over, without its private key. */
+/** The content of an issued WireGuard file, without its private key. */
 const issuedFileSchema = z.strictObject({
   public_key: key,
   address: z.ipv4(),
@@ -80,7 +80,7 @@ const issuedFileSchema = z.strictObject({
 });
 export type IssuedFile = z.infer<typeof issuedFileSchema>;
 
-/** Why a file no longer works as a fresh file would. */
+/** The reasons why an issued file no longer behaves like a new file. */
 export const OUTDATED_CODES = [
   "gateway_key_changed",
   "endpoint_changed",
@@ -92,7 +92,7 @@ export const OUTDATED_CODES = [
   "mtu_lowered",
 ] as const;
 
-/** What would go wrong with a fresh file. */
+/** The problems that even a new file would have. */
 export const FILE_WARNING_CODES = [
   "endpoint_private",
   "endpoint_shared",
@@ -103,24 +103,24 @@ export const FILE_WARNING_CODES = [
   "routes_not_allowed",
 ] as const;
 
-/** A reason or a warning. `message` says the same for a person, and is equal for all devices with the same finding. */
+/** A reason or a warning. `message` is its human-readable form, and is identical for all devices with that finding. */
 const fileFindingSchema = faultSchema.extend({ message: z.string() });
 export type FileFinding = z.infer<typeof fileFindingSchema>;
 
 const fileStatusSchema = z.object({
-  /** `unrecorded`: no file is on record for the device's present key. Releases before 0.5 recorded none. */
+  /** `unrecorded`: no file is on record for the device's current key. Releases before 0.5 did not record files. */
   state: z.enum(["current", "outdated", "unrecorded"]),
   issued_at: instant.optional(),
-  /** Why the file is outdated, by {@link OUTDATED_CODES}. */
+  /** Why the file is outdated. The codes are in {@link OUTDATED_CODES}. */
   reasons: z.array(fileFindingSchema),
-  /** By {@link FILE_WARNING_CODES}. */
+  /** The codes are in {@link FILE_WARNING_CODES}. */
   warnings: z.array(fileFindingSchema),
-  /** Changes whenever the device needs something else from its file. An unrecorded file may then be outdated. */
+  /** Changes whenever the device needs different content in its file. An unrecorded file may then be outdated. */
   revision: z.string(),
 });
 export type FileStatus = z.infer<typeof fileStatusSchema>;
 
-/** WireGuard's own programs write base64. */
+/** A public key, normalized to base64url. WireGuard's own tools print standard base64. */
 const wireguardKey = z
   .string()
   .regex(/^[\w+/-]{42}[AEIMQUYcgkosw048]=?$/, "is not a WireGuard public key: use the output of wg pubkey")
@@ -128,28 +128,31 @@ const wireguardKey = z
 
 const ipv4Network = cidr.refine((text) => !text.includes(":") && !text.endsWith("/0"), "is not an IPv4 network");
 
-/** Refuses spans such as `30d`: the signer and the agent must read the same time, and so must each apply of a compose file. */
+/**
+ * Parses an expiry time. Refuses durations such as `30d`, because the signer, the agent and every apply of a compose
+ * file must arrive at the same time.
+ */
 function readExpiry(given: unknown): Reading<string | undefined> {
   return foldedWord(given) === "never" ? { ok: true, value: undefined } : momentReader("expiry", {})(given);
 }
 
 export const deviceInputSchema = z.strictObject({
-  /** Its gateway. */
+  /** The device's gateway. */
   peer_id: peerId,
   public_key: wireguardKey,
-  /** Default: the one that it has, or else a free one of the range. */
+  /** Default: the device's current address, or else a free address from the device range. */
   address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
-  /** The LAN behind it. */
+  /** The LAN behind the device. */
   network: ipv4Network.optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
-  /** A time with its offset, a day that ends in UTC, or `never`. */
+  /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
   // Each of these overrides the cluster's default.
   ...deviceSettingsSchema.shape,
 });
 export type DeviceInput = z.infer<typeof deviceInputSchema>;
 
-/** What an operator signs for a device. */
+/** Returns the value that an operator signs for a device. */
 export function valueOfDevice({ groups = [], expires_at, ...rest }: DeviceInput, address: string) {
   return { ...rest, address, groups: unique(groups), expires_at: expires_at && new Date(expires_at).toISOString() };
 }
@@ -166,14 +169,17 @@ const deviceSchema = z.object({
   is_expired: z.boolean(),
   ...deviceSettingsReply,
   ...changed,
-  /** Absent before 0.5, if the device has expired, and if its gateway serves no devices. */
+  /** Absent before 0.5, for an expired device, and if the device's gateway serves no devices. */
   file_status: fileStatusSchema.optional(),
-  /** The clients that added the device, and that gave it its present key. Absent before 0.5. */
+  /** The credentials that added the device and that set its current key. Absent before 0.5. */
   added_by: clientId.optional(),
   key_set_by: clientId.optional(),
-  /** Present while another gateway of its failover has its session. */
+  /** Present while another gateway of the failover group holds the device's session. */
   session_peer_id: peerId.optional(),
-  /** Only in the list of the gateway that has its session, since the start of that data plane. `bytes_in` came from the device. */
+  /**
+   * Present only in the list from the gateway that holds the device's session. Covers the time since that data plane
+   * started. `bytes_in` counts the bytes from the device.
+   */
   status: z
     .object({
       handshake_at: instant.optional(),
@@ -191,7 +197,7 @@ export function inputOfDevice(device: Device): DeviceInput {
   return Object.fromEntries(fields) as DeviceInput;
 }
 
-/** `tunnel` has the rest of its file. It is absent if its gateway serves no devices. */
+/** `tunnel` holds the rest of the device's WireGuard file. It is absent if the gateway serves no devices. */
 const deviceWithTunnelSchema = deviceSchema.extend({ tunnel: deviceTunnelSchema.optional() });
 export type DeviceWithTunnel = z.infer<typeof deviceWithTunnelSchema>;
 
@@ -274,9 +280,9 @@ export const deviceOperations = {
 
 /** Gateways that serve each other's devices with one key. */
 const failoverInputSchema = z.strictObject({
-  /** Each of these gateways gets the private key, and keeps knowing it. */
+  /** Each of these gateways receives the private key, and may retain it afterwards. */
   peer_ids: z.array(peerId).min(1).max(MOST.gateways),
-  /** base64url. Default: the key that the failover has, or else the first gateway's own key. */
+  /** base64url. Default: the failover group's current key, or else the first gateway's own key. */
   public_key: z
     .string()
     .regex(/^[\w-]{42}[AEIMQUYcgkosw048]$/, "is not a public key in base64url")
@@ -284,7 +290,7 @@ const failoverInputSchema = z.strictObject({
 });
 export type FailoverInput = z.infer<typeof failoverInputSchema>;
 
-/** What an operator signs for a failover. */
+/** Returns the value that an operator signs for a failover group. */
 export function valueOfFailover({ peer_ids, public_key }: FailoverInput, defaultKey: string | undefined) {
   return { public_key: public_key ?? defaultKey ?? "", peer_ids: [...new Set(peer_ids)] };
 }
@@ -293,7 +299,7 @@ const failoverSchema = z.object({
   name: z.string(),
   public_key: z.string(),
   peer_ids: z.array(peerId),
-  /** The listed gateway whose own key this is. Absent if that gateway was removed or replaced. */
+  /** The listed gateway that the key originally belongs to. Absent if that gateway was removed or replaced. */
   key_owner_id: peerId.optional(),
   /** The listed gateways that do not serve devices with the key, and why. */
   without_key: z.array(z.object({ peer_id: peerId, reason: z.string() })),
@@ -317,7 +323,7 @@ export const failoverOperations = {
     ...failoverWrite,
     method: "PUT",
     summary: "Lets gateways serve each other's devices, and gives them all the same private key",
-    /** Whether to accept that a gateway's present devices need new files. Default: false. */
+    /** Whether to proceed even if a gateway's existing devices would need new files. Default: false. */
     query: z.strictObject({ force: z.enum(["true", "false"]).optional() }),
     body: failoverInputSchema,
     reply: failoverSchema,

@@ -14,7 +14,7 @@ const signedRecord = z
 
 /** A server-sent event. Its name is `type`, and its data is the whole object. */
 export const eventSchema = z.discriminatedUnion("type", [
-  /** The first event. No older ones follow, so a client reads the lists after it. */
+  /** The first event. Earlier events are not replayed, so a client should read the lists after receiving it. */
   z.object({
     type: z.literal("opened"),
     peer_id: peerId,
@@ -22,7 +22,7 @@ export const eventSchema = z.discriminatedUnion("type", [
     at: instant,
     replays: z.literal(false),
   }),
-  /** A record has changed. Records of services need `services.read`, records of clients `credentials.read`. */
+  /** A record has changed. Service records require `services.read`, and credential records `credentials.read`. */
   z.object({ type: z.literal("record"), record: signedRecord }),
   /** This peer no longer holds the record, because its owner has left or was revoked, or because the record is too old. */
   z.object({ type: z.literal("record_dropped"), kind: z.string(), owner: z.string(), id: z.string() }),
@@ -54,39 +54,44 @@ const changeSchema = z.object({
   /** The same on every peer. */
   id: z.string(),
   at: instant,
-  /** The time by the clock of its author, if that differs from `at`. */
+  /** The time by the author's clock, if it differs from `at`. */
   signed_at: instant.optional(),
-  /** The client that made the change, or `root` for a host's recovery token. Absent if no record says so. */
+  /**
+   * The credential that made the change, or `root` for a host's recovery token. Absent if no record names an author.
+   */
   by: z.string().optional(),
-  /** For a person: the client's name, or its id if it has none. */
+  /** For display: the credential's name, or its id if it has no name. */
   by_name: z.string(),
   /** `peer`, `service`, `network`, `device`, `range`, `defaults`, `rule`, `approval`, `setting`, `client` or `license`. */
   type: z.string(),
   subject_id: z.string(),
   name: z.string(),
   action: z.enum(["created", "changed", "deleted"]),
-  /** The command that it is a step of. All steps of one command have the same `id`. */
+  /** The command that this change is a step of. All steps of one command have the same `id`. */
   batch: z.object({ id: z.string(), command: z.string() }).optional(),
   /** The change in one line. */
   summary: z.string(),
-  /** The subject's settings, under the names that the API has for them. */
+  /** The subject's settings, keyed by their API field names. */
   before: settingsSchema.optional(),
   after: settingsSchema.optional(),
-  /** The peer or client whose revocation caused the change, or `license`. */
+  /** The peer or credential whose revocation caused the change, or `license`. */
   revoked: z.string().optional(),
   /** Present if a service that ended with its source peer lacked an approval. */
   was_blocked: z.boolean().optional(),
-  /** The rule had `proxy: false`. `before` lacks that field, because the command of 0.3 could not roll back to it. */
+  /** The rule had `proxy: false`. `before` omits that field, because the 0.3 CLI could not roll back to it. */
   was_unproxied: z.boolean().optional(),
 });
 export type Change = z.infer<typeof changeSchema>;
 
 const historySchema = z.object({
-  /** The newest first, and only those whose subject the caller may read. */
+  /** Newest first. Contains only the changes whose subject the caller may read. */
   changes: z.array(changeSchema),
   /** The answering peer may lack changes from before this time. */
   since: instant,
-  /** Later periods whose changes it has missed, the newest first. Without `from` the start is unknown. Without `until` the gap lasts. */
+  /**
+   * Later periods whose changes the answering peer missed, newest first. If `from` is absent, the start is unknown. If
+   * `until` is absent, the gap is ongoing.
+   */
   gaps: z.array(z.object({ from: instant.optional(), until: instant.optional() })).optional(),
   next_cursor: nextCursor,
 });

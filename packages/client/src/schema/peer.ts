@@ -33,34 +33,37 @@ const peerSchema = z.object({
   public_key: publicKey.optional(),
   /** True for the answering peer. */
   is_local: z.boolean(),
-  /** The address to try first: the last one that worked, or else the first that the peer announces. */
+  /** The address to try first: the last address that worked, or else the first that the peer announces. */
   address: z.string().optional(),
   addresses: z.array(z.string()),
   api_access: apiAccess,
   entry: roleClaimSchema.optional(),
-  /** Whether it relays traffic between members that cannot reach each other. */
+  /** Whether the peer relays traffic between members that cannot reach each other. */
   is_relay: z.boolean(),
-  /** Present if its agent has `ARCTIC_METERED=on`. */
+  /** Present if the peer's agent has `ARCTIC_METERED=on`. */
   is_metered: z.boolean().optional(),
   /** How traffic passes between this host and the peer, whichever of them opens the connections. Absent without a link. */
   path: z.enum(["direct", "relayed"]).optional(),
   /** The peer that relays this path. */
   relay_id: peerId.optional(),
-  /** Whether the links carry UDP and other protocols to the peer, too, because UDP does not pass between the hosts. */
+  /** Whether the TCP links also carry UDP and other protocols to the peer, because UDP is blocked between the hosts. */
   udp_over_tcp: z.boolean().optional(),
   state: peerStateSchema,
-  /** Present if no member reaches the peer. One that is only `unreachable` is up, but has no line to the answering peer. */
+  /**
+   * Present if no member reaches the peer. A peer that is merely `unreachable` is up, but has no path to the answering
+   * peer.
+   */
   is_down: z.boolean().optional(),
-  /** Present if it is down, but its data plane still answers other peers. */
+  /** Present if the peer is down, but its data plane still answers other peers. */
   is_agent_down: z.boolean().optional(),
   /** Present for a program that embeds core and runs no agent. It has no API, carries no traffic, and never counts as down. */
   is_follower: z.boolean().optional(),
-  /** Some faults of its site as texts. `faults` has all of them. */
+  /** Some of the faults at the peer's site, as text. `faults` lists all of them. */
   problems: z.array(z.string()).optional(),
-  /** What is wrong on its host and on its paths, as the peer last reported it. */
+  /** The faults on the peer's host and paths, as the peer last reported them. */
   faults,
   last_seen_at: instant.optional(),
-  /** The client that revoked it, or `license`. */
+  /** The credential that revoked the peer, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
   created_at: instant.optional(),
@@ -69,9 +72,9 @@ const peerSchema = z.object({
   tls_fingerprint: tlsFingerprint.optional(),
   /** Whether browsers can use the dashboard of this peer. */
   dashboard: z.boolean().optional(),
-  /** Whether its data plane has announced the keys that traffic needs. */
+  /** Whether the peer's data plane has announced the keys that are needed to carry traffic. */
   has_dataplane: z.boolean(),
-  /** For `If-Match`. It changes with the peer's settings, but not with its addresses, which change by themselves. */
+  /** For `If-Match`. It changes with the peer's settings, but not with its addresses, which change automatically. */
   etag: z.string().optional(),
   ...OLD_FIELDS.peer,
 });
@@ -92,7 +95,7 @@ export type AddPeer = z.infer<typeof addPeerSchema>;
 export const updatePeerSchema = z.strictObject({
   name: name.optional(),
   description: description.optional(),
-  /** Announced instead of the configured or detected addresses. An empty list goes back to those. */
+  /** Announced instead of the configured or detected addresses. An empty list removes this override. */
   addresses: z.array(address).max(16).optional(),
   api_access: apiAccess.optional(),
   entry: z.strictObject({ role: choice(["server", "fallback", "none"]) }).optional(),
@@ -156,7 +159,7 @@ export const peerOperations = {
     summary: "The open tickets of the cluster: for hosts with peers.read, for clients with credentials.read",
     reply: z.object({
       tickets: z.array(listedTicketSchema),
-      /** These peers have more open tickets than they can tell others of. Ask them for the rest. */
+      /** These peers have more open tickets than they can announce. Query them directly for the rest. */
       partial_at: z.array(peerId),
     }),
   },

@@ -15,13 +15,16 @@ export const addressOrDevice = readBy(readAddressOrName, z.string());
 /** `host` also checks the host's settings, which takes a second or two. `texts` adds plans, rules and logs, and needs all read scopes. */
 const reportQuery = z.strictObject({ detail: choice(["state", "host", "texts"]).optional() });
 
-/** One of the links that a host's data plane uses side by side. */
+/** One of the uplinks that a host's data plane uses in parallel. */
 const uplinkSchema = z.object({
   name: z.string(),
   is_backup: z.boolean(),
-  /** `tcp_only`: it blocks UDP. `unknown`: no peer answers on any uplink. `missing`: no link, carrier, address or route. */
+  /**
+   * `tcp_only`: the uplink blocks UDP. `unknown`: no peer answers on any uplink. `missing`: no interface, carrier,
+   * address or route.
+   */
   state: z.enum(["up", "tcp_only", "unknown", "down", "missing"]),
-  /** Present unless it is up: what is wrong and what to do. */
+  /** What is wrong and what to do. Absent if the uplink is up. */
   reason: z.string().optional(),
   /** `all`: the best uplink, which carries TCP and everything else. `tcp`: it carries a share of TCP. */
   carries: z.enum(["all", "tcp", "nothing"]),
@@ -29,7 +32,7 @@ const uplinkSchema = z.object({
   rtt_ms: z.number().optional(),
   /** The share of recent probes that got no answer, from 0 to 1. */
   loss: z.number().optional(),
-  /** The kernel's counters of the link. They include other programs' traffic. */
+  /** The kernel's interface counters. They include other programs' traffic. */
   bytes_in: count,
   bytes_out: count,
   /** Bits per second, over the last two seconds. */
@@ -55,28 +58,30 @@ const reportSchema = z.object({
       state: peerStateSchema,
       rtt_ms: z.number().optional(),
       /**
-       * The line's own loss, from 0 to 1: the share of TCP segments that had to be sent again, or of the probes while copies hide
-       * the loss from TCP. Absent if no traffic leads there.
+       * The path's own loss rate, from 0 to 1: the share of TCP segments that were retransmitted. While packet
+       * duplication masks retransmissions, it is the probes' loss rate. Absent if no traffic goes to the peer.
        */
       loss: z.number().optional(),
-      /** Present while small packets to the peer are sent twice: the copies' bits per second. */
+      /** The bit rate of the duplicates. Present while small packets to the peer are duplicated. */
       repair_bps: count.optional(),
-      /** Of all services between the two peers, since the data plane started. */
+      /** Totals over all services between the two peers, since the data plane started. */
       bytes_sent: count,
       bytes_received: count,
       flows_open: count,
       /** Bits per second over the last few seconds, whichever end opened the connections. Absent before 0.5. */
       rate_sent_bps: count.optional(),
       rate_received_bps: count.optional(),
-      /** `broken`: the peer is down, or nothing reaches it from here. `lossy`: its loss counts as a fault. Absent before 0.5. */
+      /**
+       * `broken`: the peer is down, or unreachable from here. `lossy`: the loss counts as a fault. Absent before 0.5.
+       */
       condition: z.enum(["idle", "busy", "lossy", "broken"]).optional(),
     }),
   ),
-  /** Services with an end here that are not active. Needs `services.read`. */
+  /** The services that have an end on this peer and are not active. Requires `services.read`. */
   faults: z.array(
     z.object({ service_id: serviceId, name: z.string(), state: serviceStateSchema, reason: z.string().optional() }),
   ),
-  /** What is wrong on this host and on its paths, with the notes that it does not gossip. */
+  /** The faults on this host and its paths, including the notes that the peer does not gossip. */
   problems: faults,
   /** Problems that block services on this host, and their remedies. Absent with `state`, or without a data plane. */
   findings: z.array(z.object({ part: z.string(), text: z.string() })).optional(),
@@ -93,12 +98,12 @@ const gateway = z.string();
 const deviceStateSchema = z.discriminatedUnion("code", [
   stateWith("connected", { gateway, handshake_at: instant }),
   stateWith("disconnected", { gateway, handshake_at: instant }),
-  /** Its gateway has run since the device got its key, and has had no handshake with that key. */
+  /** The gateway has been running since the device got its key, and has seen no handshake with that key. */
   stateWith("never_connected", { gateway }),
-  /** Its gateway knows no handshake, but may have missed or forgotten one before `since`. */
+  /** The gateway knows of no handshake, but may have missed or forgotten a handshake before `since`. */
   stateWith("not_seen", { gateway, since: instant }),
   stateWith("expired", { expires_at: instant, handshake_at: instant.optional() }),
-  /** An older network or device has its name or its address. */
+  /** An older network or device has the same name or address. */
   stateWith("in_conflict", { conflict: z.string(), handshake_at: instant.optional() }),
   stateWith("unknown", { gateway, cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
 ]);
@@ -108,7 +113,7 @@ export type DeviceState = z.infer<typeof deviceStateSchema>;
 export const deviceEndsSchema = z.object({
   source: deviceStateSchema.optional(),
   destination: deviceStateSchema.optional(),
-  /** Present if the file on record for the source device does not send the destination into the tunnel. */
+  /** Present if the source device's recorded file does not route the destination into the tunnel. */
   file_warning: z
     .object({
       code: z.literal("route_missing"),
@@ -125,14 +130,16 @@ const traceRequestSchema = z.strictObject({
   destination: addressOrDevice,
   port: integer(1, 65535).optional(),
   protocol: choice(["tcp", "udp", "icmp"]),
-  /** The answering peer checks its end of this service. Default: the service that takes the connection there. */
+  /**
+   * The answering peer checks its end of this service. Default: the service that carries the connection on that peer.
+   */
   service_id: serviceId.optional(),
 });
 export type TraceRequest = z.infer<typeof traceRequestSchema>;
 
 const hopSchema = z.object({
   name: z.enum(["service", "entry", "link", "tunnel", "exit", "destination"]),
-  /** `unknown`: the answering peer could not try it. */
+  /** `unknown`: the answering peer could not test the hop. */
   status: z.enum(["ok", "failing", "unknown"]),
   /** The finding and, after a failure, the remedy. */
   text: z.string(),
@@ -146,9 +153,9 @@ const traceSchema = z.object({
   /** Present at the entry if an end is a device, and if the caller has the scope `access.read`. */
   devices: deviceEndsSchema.optional(),
   service_id: serviceId.optional(),
-  /** The gateway that the connection leaves at, if an access rule takes it. Its service has no record. */
+  /** The exit gateway, if an access rule carries the connection. The service derived from a rule has no record. */
   exit: z.object({ id: peerId, name: z.string() }).optional(),
-  /** In order, up to the first that fails. */
+  /** In order, up to the first hop that fails. */
   hops: z.array(hopSchema),
 });
 export type Trace = z.infer<typeof traceSchema>;

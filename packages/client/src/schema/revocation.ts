@@ -35,7 +35,7 @@ const conflictSchema = z.object({
 });
 export type Conflict = z.infer<typeof conflictSchema>;
 
-/** Commands that remove access read these lists, so every license state allows them. */
+/** The CLI reads these lists before it removes access, so every license state allows them. */
 const list = {
   ...base,
   method: "GET",

@@ -1,4 +1,4 @@
-/** The body of a service's record, from a request. The command uses it to refuse what an agent would refuse. */
+/** Builds the body of a service record from a request. The CLI uses it to reject what an agent would reject. */
 
 import { LIMITS, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { CreateService, RouteInput } from "./service.ts";
@@ -22,7 +22,7 @@ export function newBody(body: CreateService, id: ServiceId, createdAt: string): 
   };
 }
 
-/** Completes a sentence about a service that does not fit into a record. `undefined` if it fits. */
+/** Returns the end of an error sentence if the service does not fit into a record, or `undefined` if it fits. */
 export function sizeProblemOf(body: ServiceBody): string | undefined {
   const bytesWith = (count: number) =>
     Buffer.byteLength(JSON.stringify({ ...body, routes: body.routes.slice(0, count) }));
@@ -32,7 +32,9 @@ export function sizeProblemOf(body: ServiceBody): string | undefined {
   return `is larger than a record may be (8 KiB): ${fitting} of its ${body.routes.length} routes fit, so move the others to another service`;
 }
 
-/** The same for a service that does not exist yet. All ids and all times have the same length. */
+/**
+ * Like `sizeProblemOf`, for a service that does not exist yet. Placeholders work, as ids and times have fixed lengths.
+ */
 export function sizeProblemOfNew(service: Omit<CreateService, "target_peer_id">): string | undefined {
   const ulid = "0".repeat(26);
   return sizeProblemOf(

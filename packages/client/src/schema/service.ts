@@ -69,7 +69,7 @@ const serviceSchema = z.object({
   requires_interface: z.boolean(),
   desired_ipv4_cidr: z.string().optional(),
   desired_ipv6_cidr: z.string().optional(),
-  /** The source host's link under the interface. If absent, the data plane chooses it. */
+  /** The parent of the service's interface on the source host. If absent, the data plane chooses it. */
   interface_parent: z.string().optional(),
   fully_transparent: z.boolean(),
   /** The limit for each direction. 0 means no limit. */
@@ -78,10 +78,10 @@ const serviceSchema = z.object({
   created_at: instant,
   /** For `If-Match`, with its quotes. It changes with the settings and the routes. Absent before 0.3. */
   etag: z.string().optional(),
-  /** `missing`: an operator has not approved it, or not all of it. Absent before 0.3. */
+  /** `missing`: an operator has not approved the service, or only part of it. Absent before 0.3. */
   approval: z.enum(["approved", "missing"]).optional(),
   local_role: localRoleSchema,
-  /** The same on every peer: that of the worse end, and `inactive` if the host of an end is down. */
+  /** The state of the worse end, or `inactive` if the host of either end is down. The same on every peer. */
   state: serviceStateSchema,
   /** The state of the end on the answering peer, if there is one. */
   local_state: serviceStateSchema.optional(),
@@ -104,7 +104,7 @@ const serviceListQuery = z.strictObject({
 
 const settings = {
   name: name.optional(),
-  /** Tillered Arctic also has `kcp`. Here one transport carries both. */
+  /** Accepts Tillered Arctic's `kcp` as a synonym for `tcp`, because one transport serves both here. */
   transport_type: readBy(choiceReader(["tcp"], { kcp: "tcp" }), z.literal("tcp")).optional(),
   requires_interface: yesOrNo.optional(),
   fully_transparent: yesOrNo.optional(),

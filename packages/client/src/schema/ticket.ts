@@ -15,9 +15,9 @@ const license = z.record(z.string(), z.unknown());
 const records = z.array(z.record(z.string(), z.unknown())).max(1024);
 
 export const createTicketSchema = z.strictObject({
-  /** The newcomer's id. Its key follows from `key_half` and from a secret that only the ticket contains. */
+  /** The new peer's id. Its key is derived from `key_half` and a secret that only the ticket contains. */
   peer_id: peerId,
-  /** Given to the one host that shows the proof. */
+  /** Given to the one host that presents the proof. */
   key_half: bytes32,
   /** SHA-256 of the proof. */
   proof_hash: bytes32,
@@ -33,16 +33,16 @@ export const ticketSchema = z.object({
 });
 export type TicketTerms = z.infer<typeof ticketSchema>;
 
-/** An open ticket, without anything that would redeem it. */
+/** An open ticket, without the data needed to redeem it. */
 export const listedTicketSchema = z.object({
   /** The id that the new peer or client will have. */
   id: z.string(),
   type: z.enum(["peer", "client"]),
-  /** Of a client. */
+  /** The credential's name and scopes, if `type` is `client`. */
   name: z.string().optional(),
   scopes: z.array(z.string()).optional(),
   created_by: clientId,
-  /** The peer that keeps it. */
+  /** The peer that stores the ticket. */
   issued_by: peerId,
   expires_at: instant,
 });
@@ -51,9 +51,9 @@ export type ListedTicket = z.infer<typeof listedTicketSchema>;
 export const redeemSchema = z.strictObject({
   /** Derived from the ticket's secret. */
   proof: bytes32,
-  /** Secret, and the same whenever this host asks again: the first host that asks is the only one that gets an answer. */
+  /** A secret tag that stays the same when this host retries. Only the first host to ask gets an answer. */
   host: bytes32,
-  /** The newcomer's clock. Records of a host whose clock is wrong would be refused. */
+  /** The new host's current time. Peers would refuse the records of a host whose clock is wrong. */
   time: instant,
 });
 
@@ -64,7 +64,7 @@ export const redeemedSchema = z.object({
   cluster_id: clusterId,
   license,
   license_root: licenseRoot,
-  /** They make the newcomer a member. */
+  /** The records that make the new host a member. */
   records,
 });
 export type Redeemed = z.infer<typeof redeemedSchema>;

@@ -1,4 +1,4 @@
-/** A client's name is a field of the record that created it, which core does not know. */
+/** Stores a credential's name as an extra field in the record that creates the credential. Core ignores the field. */
 import {
   createClient,
   type Decider,
@@ -9,7 +9,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 
-/** As core's `createClient`, with a name. */
+/** Like core's `createClient`, but with a name. */
 export function createNamedClient(
   by: Decider,
   key: OperatorKey,

@@ -11,12 +11,12 @@ export function hashSecret(secret: string): Uint8Array {
   return new Uint8Array(createHash("sha256").update(secret, "utf8").digest());
 }
 
-/** The form in which 0.1 stored a secret. Every peer of that time knows it, so it must not grant anything. */
+/** Returns the hash that 0.1 stored for a secret. Every 0.1 peer knows this hash, so it must not grant any access. */
 export function oldHashOf(secret: string): string {
   return base64urlFromBytes(hashSecret(secret));
 }
 
-/** Shows that a client or an agent knows the hash of a secret from 0.1, without revealing the hash. */
+/** Proves that a client or an agent knows the hash of a 0.1 secret, without revealing the hash. */
 export function proofOfOldHash(prover: "client" | "agent", hash: string): string {
   return oldHashOf(`arctic/old-secret/${prover}\u0000${hash}`);
 }

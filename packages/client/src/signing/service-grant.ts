@@ -1,6 +1,6 @@
 /**
- * What an operator approves by changing a service: that which the request names, and nothing that the source peer adds. The
- * client and the agent both use it, whichever of them has the operator's key.
+ * Computes what an operator approves by changing a service: the settings that the request names, and nothing that the
+ * source peer adds. Both the client and the agent use it, depending on which of them has the operator's key.
  */
 import type { ServiceId } from "@arctic/core";
 import type { Grant } from "../schema/access.ts";
@@ -11,7 +11,7 @@ import type { RouteInput } from "../schema/service.ts";
 export interface ServiceWrite {
   readonly name: OperationName;
   readonly params?: Readonly<Record<string, unknown>> | undefined;
-  /** As it was sent. */
+  /** The request body as it was sent. */
   readonly body?: unknown;
   readonly reply: unknown;
 }
@@ -23,7 +23,7 @@ export function grantOf(write: ServiceWrite): { readonly serviceId: ServiceId; r
   return { serviceId: (write.params?.service_id ?? (write.reply as { id: string }).id) as ServiceId, grant };
 }
 
-/** The reply of a write whose approval has followed. `isApproved`: whether the changed service is now approved as a whole. */
+/** Updates a write's reply after its approval. `isApproved`: whether the changed service is now fully approved. */
 export function withApproval({ name, reply }: ServiceWrite, isApproved: boolean): unknown {
   const isCovered = name === "createService" || (name === "updateService" && isApproved);
   return isCovered ? { ...(reply as object), approval: "approved" } : reply;
@@ -62,7 +62,7 @@ function settingsOf(request: BodyOf<"updateService">, service: ReplyOf<"updateSe
   return { target_peer_id, requires_interface, fully_transparent, desired_ipv4_cidr, desired_ipv6_cidr, routes };
 }
 
-/** The approval of a whole service, as it is now. */
+/** Returns the grant that approves the whole service in its current state. */
 export function grantOfWhole(service: ReplyOf<"getService">): Grant {
   const { source_peer_id, desired_ipv4_cidr = null, desired_ipv6_cidr = null } = service;
   return { ...settingsOf(service, service), source_peer_id, desired_ipv4_cidr, desired_ipv6_cidr };

@@ -9,9 +9,9 @@ import {
   scopeName,
 } from "@arctic/core";
 
-/** The life of a token for one request. */
+/** The lifetime of a token for one request. */
 export const REQUEST_TTL_SECONDS = 60;
-/** An event stream ends with its token, so that token lives longer. */
+/** The lifetime of a token for an event stream. It is longer, because the stream ends when its token expires. */
 export const STREAM_TTL_SECONDS = 3600;
 
 export interface TokenTerms {
@@ -24,9 +24,9 @@ export interface TokenTerms {
   readonly request?: string;
   /** The only peer that may carry the request out. */
   readonly peer?: PeerId | undefined;
-  /** The command that the request is a step of. A token passes through relays, and a header would not. */
+  /** The command that the request is a step of. It is in the token because relays would not forward a header. */
   readonly batch?: string | undefined;
-  /** The secret of a client from 0.1. Peers know no key of such a client, only this secret's hash. */
+  /** The secret of a 0.1 credential. Peers have no key for such a credential, only the hash of this secret. */
   readonly oldSecret?: string | undefined;
 }
 

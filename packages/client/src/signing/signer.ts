@@ -15,7 +15,7 @@ import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "
 
 export interface RequestToSign {
   readonly method: string;
-  /** With its query. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly body: string;
   readonly peer: PeerId | undefined;
@@ -53,7 +53,7 @@ export class Signer {
     return { crypto: this.#crypto, operator: this.#operator, customerId, now: this.#now(), batch: this.#batch };
   }
 
-  /** True once an agent has shown that this client is from 0.1. */
+  /** True once an agent has proven that this credential is from 0.1. */
   get isOld(): boolean {
     return this.#isOld;
   }
@@ -68,8 +68,9 @@ export class Signer {
   }
 
   /**
-   * Follows a refusal's details if the client id is from 0.1. Returns false if they say nothing of it. The secret goes only to
-   * an agent that proves to hold its hash, and agents get no hash of a later secret.
+   * Adapts to a 0.1 credential, based on the details of a refusal. Returns false if the details do not apply. The
+   * secret is sent only to an agent that proves that it holds the secret's hash, and agents never get the hash of a
+   * later secret.
    */
   adjustToUpgrade(details: unknown): boolean {
     // An id that commits to its key is from 0.2 or later.

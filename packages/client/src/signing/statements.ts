@@ -1,6 +1,7 @@
 /**
- * The policy records that a request needs. The agent and the client both build them here: the agent from its records, and the client
- * from its own request and a few facts that the agent tells it. So an operator never signs what an agent has made up.
+ * Builds the policy records that a request needs. The agent builds them from its records. The client builds them from
+ * its own request and a few facts that the agent supplies, so an operator never signs content that an agent has made
+ * up.
  */
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import {
@@ -29,7 +30,7 @@ export interface Statement {
   readonly value: object | undefined;
   /** Further fields of the record's body. */
   readonly notes?: object | undefined;
-  /** The agent keeps the record until a ticket ends unused. */
+  /** The agent holds the record back until a ticket ends without being used. */
   readonly is_for_later?: true;
   readonly basis?: Basis | undefined;
   /** The operator accepts the device's key although it was revoked. */
@@ -51,25 +52,25 @@ const knowledgeSchema = z.object({
       key_set_by: z.string().optional(),
     }),
   ),
-  /** The keys that the request takes from its device. */
+  /** The keys that the request removes from its device. */
   ended_keys: z.array(z.string().regex(/^[\w-]{43}$/)),
 });
 export type Knowledge = z.infer<typeof knowledgeSchema>;
 
-/** What only the agent knows. */
+/** The facts that signing needs and that only the agent knows. */
 export const signingFactsSchema = z.object({
-  /** The first names of the renamed networks that the request names. Every peer checks them. */
+  /** The original names of the renamed networks that the request mentions. Every peer verifies them. */
   typed: z.record(z.string(), z.string()).optional(),
-  /** Present if the network's record of names has to be written: its first name, and the names that it has had. */
+  /** The network's original name and its former names. Present if its name record has to be written. */
   naming: z.object({ first_name: z.string(), former: z.array(z.string()) }).optional(),
   /** Only the name changes. */
   is_unchanged: z.boolean().optional(),
-  /** Its only gateway is a host that an open ticket invites. */
+  /** The network's only gateway is a host that an open ticket invites. */
   ends_with_ticket: z.boolean().optional(),
-  /** Of a device: its address unless the request names one, and whether it had a LAN behind it. */
+  /** For a device: the address to use unless the request names one, and whether the device had a LAN behind it. */
   address: z.ipv4().optional(),
   had_network: z.boolean().optional(),
-  /** Of a failover: its key unless the request names one. */
+  /** For a failover group: the key to use unless the request names one. */
   public_key: z.string().optional(),
   knowledge: knowledgeSchema.optional(),
 });
@@ -77,14 +78,20 @@ export type SigningFacts = z.infer<typeof signingFactsSchema>;
 
 const notesOf = (typed: Readonly<Record<string, string>>) => (Object.keys(typed).length > 0 ? { typed } : undefined);
 
-/** A rule without the proxy has a second record, whose value {@link completed} derives from the signed rule. */
+/**
+ * Returns a rule's statements. A rule that bypasses the proxy has a second record, whose value {@link completed}
+ * derives from the signed rule.
+ */
 export function ruleStatements(name: string, body: RuleInput, { typed = {} }: SigningFacts): Statement[] {
   const value = withNames(valueOfRule(body), new Map(Object.entries(typed)));
   const rule: Statement = { subject: `rule:${name}`, value, notes: notesOf(typed) };
   return body.proxy === false ? [rule, { subject: `proxy:${name}`, value: {} }] : [rule];
 }
 
-/** Without a body, the network is deleted. Throws a TypeError if the facts would rename another network. */
+/**
+ * Returns a network's statements. Without a body, they delete the network. Throws a TypeError if the facts would rename
+ * another network.
+ */
 export function networkStatements(name: string, body: NetworkInput | undefined, facts: SigningFacts): Statement[] {
   const { naming, is_unchanged, ends_with_ticket } = facts;
   const typed = new Map(Object.entries(facts.typed ?? {}));
@@ -101,7 +108,10 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
   ];
 }
 
-/** Without a body, the device is deleted. Peers of 0.3 know no devices, so they get its networks as such. */
+/**
+ * Returns a device's statements. Without a body, they delete the device. 0.3 peers do not support devices, so the
+ * device's networks are also written as ordinary network records.
+ */
 export function deviceStatements(name: string, body: DeviceInput | undefined, facts: SigningFacts): Statement[] {
   const value = body && valueOfDevice(body, body.address ?? facts.address ?? "");
   const networks = value === undefined ? [] : networksOfDevice({ ...value, name });
@@ -122,12 +132,15 @@ export function dismissalStatements(subject: Subject, value: object | undefined,
   return [{ subject, value }];
 }
 
-/** Whether the statement is a version of its subject. The others only accompany a rule or a device, and never conflict. */
+/**
+ * Whether the statement is a version of its subject. Other statements only accompany a rule or a device, and never
+ * conflict.
+ */
 export function isVersion({ subject, notes = {} }: Statement): boolean {
   return !/^(proxy|issued):/.test(subject) && !("for_device" in notes);
 }
 
-/** Gives the statements their basis, and appends the removals for a deletion and for the keys that end. */
+/** Adds the basis to each statement, and appends the removals for a deletion and for the keys being revoked. */
 export function withKnowledge(
   statements: readonly Statement[],
   knowledge: Knowledge | undefined,
@@ -156,7 +169,10 @@ export function completed(statement: Statement, signed: readonly SignedRecord[])
   return earlier && basis ? { ...statement, basis: { replaces: [versionIdOf(earlier)] } } : statement;
 }
 
-/** Signs a request's next statement. Its records share one date, but a second record about a subject is dated just after the first. */
+/**
+ * Signs a request's next statement. All records of a request share one timestamp, except that a second record about the
+ * same subject is dated just after the first.
+ */
 export function signStatement(by: Decider, statement: Statement, signed: readonly SignedRecord[]): SignedRecord {
   const { subject, value, notes, basis } = completed(statement, signed);
   const [first] = signed;

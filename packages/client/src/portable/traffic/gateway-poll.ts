@@ -1,4 +1,4 @@
-/** Asks all gateways the same question, and says which of them could not be asked. */
+/** Sends the same query to all gateways, and reports which gateways did not answer. */
 import type { Peer } from "../../schema/peer.ts";
 
 export type GatewayPeer = Pick<Peer, "id" | "name" | "is_down" | "is_agent_down" | "has_dataplane">;
@@ -13,29 +13,33 @@ export interface GatewayStatus {
   readonly peer_id: Peer["id"];
   readonly name: string;
   readonly state: GatewayReply<unknown>["state"];
-  /** Why it did not answer, and what to do. */
+  /** Why the gateway did not answer, and what to do. */
   readonly reason?: string;
 }
 
 export interface GatewayPollOptions<T> {
   /** Rejects with an Error. If an agent refused the request, the error has the HTTP `status`. */
   readonly ask: (peer: GatewayPeer) => Promise<T>;
-  /** The most gateways to wait for at a time. */
+  /** The maximum number of gateways to wait for at a time. */
   readonly concurrency: number;
   /** After this time, a round continues without the gateway. */
   readonly patienceMs: number;
 }
 
 /**
- * Runs one round, and returns a reply for each peer, in their order. `onProgress` gets the replies so far.
- * If no gateway answers and one has found fault with the request or the caller, the round rejects with that error.
+ * Runs one round, and returns one reply per peer, in the order of `peers`. `onProgress` receives the replies so far. If
+ * no gateway answers and at least one refuses the request or the caller (400, 401 or 403), the round rejects with that
+ * error.
  */
 export type GatewayPoll<T> = (
   peers: readonly GatewayPeer[],
   onProgress?: (replies: readonly GatewayReply<T>[]) => void,
 ) => Promise<GatewayReply<T>[]>;
 
-/** A late request stays open. Later rounds neither repeat it nor wait for it, but take its answer once it has come. */
+/**
+ * Creates a poll. A request that misses its round stays open. Later rounds neither repeat it nor wait for it, but use
+ * its answer once it has arrived.
+ */
 export function createGatewayPoll<T>({ ask, concurrency, patienceMs }: GatewayPollOptions<T>): GatewayPoll<T> {
   const requestByPeer = new Map<string, Promise<GatewayReply<T>>>();
   const replyInTime = async (peer: GatewayPeer): Promise<GatewayReply<T>> => {
@@ -97,7 +101,7 @@ export function gatewayStatuses<T, Details extends object>(
   replies: readonly GatewayReply<T>[],
   detailsOf: (value: T) => Details,
 ): (GatewayStatus & Partial<Details>)[] {
-  // An old agent refuses to relay a route that it does not know, so only an answer proves that the called agent is current.
+  // An old agent refuses to relay a route that it does not know, so only an answer proves the called agent up to date.
   const isRelayCurrent = replies.some(({ state }) => state === "answered");
   return replies.map((reply) => {
     const status = { peer_id: reply.peer.id, name: reply.peer.name, state: reply.state };
@@ -121,7 +125,7 @@ function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, 
   }
 }
 
-/** True for a gateway that may have data which the result lacks. */
+/** True if the result may lack data from this gateway. */
 export function isMissing({ state }: GatewayStatus): boolean {
   return state !== "answered" && state !== "no_dataplane";
 }

@@ -3,21 +3,21 @@ import type { FlowList, FlowLog, LoggedFlow } from "../../schema/monitoring/flow
 import { type GatewayReply, type GatewayStatus, gatewayStatuses } from "./gateway-poll.ts";
 import { isEntry } from "./merge-top.ts";
 
-/** A flow as the gateway nearest to its client has logged it. */
+/** A flow as logged by the gateway nearest to its client. */
 export interface MergedFlow extends Omit<LoggedFlow, "side"> {
   /** The names of the gateways that have logged the flow, from the client's side to the server's. */
   readonly gateways: readonly string[];
 }
 
 export interface FlowsView {
-  /** The flow that began last comes first. */
+  /** Sorted by start time, newest first. */
   readonly flows: readonly MergedFlow[];
   /** Whether the limit ended the search. */
   readonly has_more: boolean;
   readonly gateways: readonly (GatewayStatus & { readonly log?: FlowLog })[];
 }
 
-/** Gateways whose clocks differ by more than this do not accept the same token, so they cannot both have answered. */
+/** The maximum clock skew between answering gateways. With a larger skew, they would not accept the same token. */
 const CLOCK_TOLERANCE_MS = 120_000;
 
 const PATH_ORDER = ["entry", "both", "transit", "exit"];
@@ -32,7 +32,7 @@ export function mergeFlows(replies: readonly GatewayReply<FlowList>[], limit: nu
   const flows = [...byEnds.values()]
     .flatMap((group) => {
       const paths = group.map((record): Path => [record]);
-      // The proxy at the exit takes another source port if the client's port is in use there.
+      // The exit's proxy uses another source port if the client's port is taken there, so TCP gets a second pass.
       return joinPaths(joinPaths(paths, hasSameClientPort), isTcp);
     })
     .sort((a, b) => b[0].start - a[0].start);
@@ -61,7 +61,7 @@ function recordOf(flow: LoggedFlow, gateway: FlowRecord["gateway"]): FlowRecord 
 const hasSameClientPort = (one: LoggedFlow, other: LoggedFlow): boolean => one.client_port === other.client_port;
 const isTcp = ({ port }: LoggedFlow): boolean => port.startsWith("tcp/");
 
-/** Appends each path that lacks its entry to the earlier path that fits it, and whose start is the nearest. */
+/** Appends each path that lacks an entry record to a matching earlier path. The nearest start time wins. */
 function joinPaths(paths: readonly Path[], fits: (one: LoggedFlow, other: LoggedFlow) => boolean): Path[] {
   const joined: Path[] = [];
   for (const path of paths) {

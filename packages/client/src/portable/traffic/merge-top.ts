@@ -29,7 +29,10 @@ export interface TopView {
   readonly gateways: readonly (GatewayStatus & Partial<Pick<Top, "started_at" | "uncounted_flows" | "is_complete">>)[];
 }
 
-/** The rows to request from each gateway. A server may lead the cluster's list without leading that of any gateway. */
+/**
+ * Returns how many rows to request from each gateway. This exceeds the limit, because a server may top the cluster's
+ * list without topping any gateway's list.
+ */
 export function topRowsToAsk(limit: number): number {
   return Math.min(100, 3 * limit);
 }

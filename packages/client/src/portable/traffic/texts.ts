@@ -1,17 +1,17 @@
-/** The words that the CLI and the dashboard both use for traffic and flows. */
+/** The texts about traffic and flows that the CLI and the dashboard share. */
 import type { FlowLog } from "../../schema/monitoring/flows.ts";
 import type { Machine } from "../../schema/monitoring/top.ts";
 import { type GatewayStatus, isMissing } from "./gateway-poll.ts";
 import type { FlowsView, MergedFlow } from "./merge-flows.ts";
 import type { TopView } from "./merge-top.ts";
 
-/** A sentence about the completeness of a result. A warning means that the result lacks something, or may do so. */
+/** A sentence about the completeness of a result. A warning means that the result is or may be incomplete. */
 export interface TrafficNote {
   readonly isWarning: boolean;
   readonly text: string;
 }
 
-/** The address, and in brackets the one at the machine's own site. */
+/** The machine's address, followed in parentheses by its address at its own site if that differs. */
 export function machineAddressText({ address, local_address }: Machine): string {
   return local_address === undefined ? address : `${address} (${local_address})`;
 }
@@ -43,7 +43,9 @@ export function topNotes({ scope, gateways }: TopView): TrafficNote[] {
   });
 }
 
-/** Says for each gateway since when its log is complete, and what the log lacks. `timeText` formats an RFC 3339 time. */
+/**
+ * Describes for each gateway since when its log is complete, and what is missing. `timeText` formats an RFC 3339 time.
+ */
 export function flowNotes({ gateways }: FlowsView, timeText: (at: string) => string): TrafficNote[] {
   return notesOf(gateways, (gateway) =>
     gateway.log === undefined ? [silenceNote(gateway, "Its log was not searched")] : logNotes(gateway.log, timeText),

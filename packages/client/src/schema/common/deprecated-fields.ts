@@ -1,6 +1,6 @@
 /**
- * The fields of version 0.1's API. Those of replies are optional, because agents of 0.2.0 do not send them.
- * `resources/deprecated.ts` computes their values.
+ * The deprecated fields of the 0.1 API. They are optional in replies, because 0.2.0 agents do not send them. The
+ * agent's `resources/deprecated.ts` computes their values.
  */
 import { type ClientId, type ClusterId, isId, type LicenseId, type PeerId } from "@arctic/core";
 import * as z from "zod";

@@ -1,6 +1,9 @@
 import * as z from "zod";
 
-/** A problem as its host or its subject reports it. `problems/catalog.ts` has the severity and the words for each code. */
+/**
+ * A problem as reported by its host or its subject. The agent's `problems/catalog.ts` has the severity and the message
+ * for each code.
+ */
 export const faultSchema = z.object({ code: z.string(), facts: z.record(z.string(), z.string()) });
 export type Fault = z.infer<typeof faultSchema>;
 

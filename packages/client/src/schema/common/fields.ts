@@ -61,7 +61,7 @@ export const pageQuery = {
 };
 export const nextCursor = z.string().optional();
 
-/** A yes or no in a query string. */
+/** A boolean in a query string. */
 export const queryFlag = choice(["true", "false"], {
   yes: "true",
   on: "true",
@@ -72,8 +72,8 @@ export const queryFlag = choice(["true", "false"], {
 });
 
 /**
- * A field that takes each spelling that the reader accepts. `canonical` describes the result, for types and for OpenAPI.
- * `code` is the API's code for a wrong value.
+ * A field that accepts every spelling that the reader accepts. `canonical` describes the parsed result, for types and
+ * for OpenAPI. `code` is the API's error code for an invalid value.
  */
 export function readBy<T>(reader: Reader<T>, canonical: z.ZodType<NoInfer<T>>, code?: string): z.ZodType<T> {
   return z.preprocess((given, context) => {
@@ -86,8 +86,8 @@ export function readBy<T>(reader: Reader<T>, canonical: z.ZodType<NoInfer<T>>, c
 }
 
 /**
- * A moment in a query, such as `24h`, `yesterday` or a time with an offset. The result is RFC 3339 in UTC.
- * The agent does not know the caller's time zone, so days are in UTC.
+ * A point in time in a query, such as `24h`, `yesterday` or a time with an offset. The result is RFC 3339 in UTC. The
+ * agent does not know the caller's time zone, so days are in UTC.
  */
 export function momentQuery(use: "since" | "until"): z.ZodType<string> {
   return readBy((given) => {

@@ -1,7 +1,7 @@
 import type { Scope } from "@arctic/core";
 import * as z from "zod";
 
-/** The access rule. It requires nothing, any valid token, a token with the scope, or what the operation's own rule demands. */
+/** What an operation requires: nothing, any valid token, a check of its own, or a token with this scope. */
 export type Access = "public" | "any_token" | "own_rule" | Scope;
 
 /** An operation of the API. `{name}` in the path is a parameter. */
@@ -9,13 +9,13 @@ export interface Operation {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   readonly path: string;
   readonly access: Access;
-  /** `always`: answered before the bootstrap, too. */
+  /** `always`: available even before the bootstrap. */
   readonly before: "always" | "bootstrapped";
   /** `write`: may change stored state. Writes are logged, and a repeated one is answered but not carried out again. */
   readonly effect: "read" | "write";
   /**
-   * `needed`: reads end when suspended, writes when read-only. `exempt`: answered in every license state. Operations that remove
-   * access are exempt, and so are the lists that the CLI reads before them.
+   * `needed`: reads are refused while the license is suspended, and writes once it is read-only. `exempt`: available in
+   * every license state. Operations that remove access are exempt, and so are the lists that the CLI reads before them.
    */
   readonly license: "needed" | "exempt";
   /** `primary`: a central operation. The primary carries it out, if the cluster has one. */
@@ -37,7 +37,7 @@ export interface Operation {
 
 const none = z.strictObject({});
 
-/** Defaults for the rows. */
+/** Defaults for the rows of the operation table. */
 export const base = {
   params: none,
   query: none,

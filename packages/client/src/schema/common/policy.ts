@@ -1,4 +1,4 @@
-/** What the schemas and operations of networks, devices and rules share. */
+/** The fields and defaults that the schemas and operations of networks, devices and rules share. */
 import { readName } from "@arctic/core/access";
 import * as z from "zod";
 import { faults } from "./fault.ts";
@@ -13,9 +13,9 @@ export const changed = {
   changed_by: clientId,
   /** For `If-Match`, with its quotes. */
   etag: z.string(),
-  /** Why it is not in force, or not wholly. */
+  /** Why the resource is not in force, or only partly. */
   problem: z.string().optional(),
-  /** The same by codes. */
+  /** The same information as `problem`, as fault codes. */
   faults,
 };
 

@@ -6,7 +6,7 @@ import { flowSideSchema, machineSchema } from "./top.ts";
 const count = z.int().min(0);
 const list = z.string().min(1).max(1_000);
 
-/** A flow must meet all given conditions, and one item of each list. Commas separate the items. */
+/** A flow must match all given conditions, and at least one item of each comma-separated list. */
 const flowFilterSchema = z.strictObject({
   /** The clients: addresses, CIDRs, or names of devices, networks and groups. */
   from: list.optional(),
@@ -17,7 +17,7 @@ const flowFilterSchema = z.strictObject({
   /** The flow was open at some time between `since` and `until`. */
   since: momentQuery("since").optional(),
   until: momentQuery("until").optional(),
-  /** Default: 50. A relayed answer has room for the maximum. */
+  /** Default: 50. The maximum still fits into a relayed reply. */
   limit: integer(1, 500).optional(),
 });
 export type FlowFilter = z.infer<typeof flowFilterSchema>;
@@ -32,12 +32,12 @@ const loggedFlowSchema = z.object({
   /** The address that the client dialled, if the gateway's destination NAT changed it. */
   dialled: z.string().optional(),
   started_at: instant,
-  /** Absent while the flow is open. A flow without a close, such as UDP, ends when conntrack forgets it. */
+  /** Absent while the flow is open. A flow without a close, such as UDP, ends when its conntrack entry expires. */
   ended_at: instant.optional(),
   /** From the client to the server, in whole IP packets. */
   bytes_sent: count,
   bytes_received: count,
-  /** Whether any packet came back. A TCP reset is such a packet. */
+  /** Whether any packet came back, including a TCP reset. */
   is_answered: z.boolean(),
 });
 export type LoggedFlow = z.infer<typeof loggedFlowSchema>;
@@ -49,7 +49,7 @@ const flowLogSchema = z.object({
   problem: z.string().optional(),
   /** From this time on, the log has every flow except in its gaps. Absent if nothing was ever recorded. */
   complete_since: instant.optional(),
-  /** The latest 100 gaps in the requested time, the oldest first. */
+  /** The latest 100 gaps in the requested period, oldest first. */
   gaps: z.array(
     z.object({
       from: instant,
@@ -60,7 +60,7 @@ const flowLogSchema = z.object({
       dropped: count.optional(),
     }),
   ),
-  /** The records that all gaps in the requested time are known to have lost. */
+  /** The number of records known to be lost, over all gaps in the requested period. */
   dropped: count,
   size_bytes: count,
   size_limit_bytes: count,
@@ -68,7 +68,7 @@ const flowLogSchema = z.object({
 export type FlowLog = z.infer<typeof flowLogSchema>;
 
 const flowListSchema = z.object({
-  /** The flow that began last comes first. */
+  /** Sorted by start time, newest first. */
   flows: z.array(loggedFlowSchema),
   /** Whether the limit ended the search. */
   has_more: z.boolean(),

@@ -12,7 +12,7 @@ const figuresSchema = z.object({
   /** In a point, the mean. In a summary, the median of the steps' means. */
   rtt_ms: amount.optional(),
   worst_rtt_ms: amount.optional(),
-  /** From 0 to 1: the share of TCP segments that the gateway sent again, or of its probes that got no answer. */
+  /** From 0 to 1: the share of TCP segments that the gateway retransmitted, or of its probes that went unanswered. */
   loss: amount.optional(),
   /** Mean bits per second. An uplink's rates include other programs' traffic. */
   sent_bps: count.optional(),
@@ -20,7 +20,7 @@ const figuresSchema = z.object({
 });
 export type LinkFigures = z.infer<typeof figuresSchema>;
 
-/** These add up to the length of the period. During a gap, the link's state is unknown. */
+/** The three durations add up to the length of the period. During a gap, the link's state is unknown. */
 const seconds = { up_seconds: amount, down_seconds: amount, gap_seconds: amount };
 
 const pointSchema = figuresSchema.extend({
@@ -58,11 +58,11 @@ const summarySchema = figuresSchema.extend({
 });
 export type LinkSummary = z.infer<typeof summarySchema>;
 
-/** It has either `peer_id` or `uplink`. */
+/** One link's history. It has either `peer_id` or `uplink`. */
 const recordSchema = summarySchema.extend({
   peer_id: peerId.optional(),
   uplink: z.string().optional(),
-  /** At most 360, if the query asks for them. */
+  /** At most 360 points. Present only if the query asks for them. */
   points: z.array(pointSchema).optional(),
 });
 export type LinkRecord = z.infer<typeof recordSchema>;
@@ -75,7 +75,7 @@ const historySchema = z.object({
   step_seconds: count,
   /** A link without any data in the period is left out. */
   links: z.array(recordSchema),
-  /** Present while the gateway cannot write its history: the reason. */
+  /** Why the gateway cannot write its history. Absent while recording works. */
   recording_error: z.string().optional(),
 });
 export type LinkHistory = z.infer<typeof historySchema>;

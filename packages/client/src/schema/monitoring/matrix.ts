@@ -6,10 +6,10 @@ import { read } from "../common/policy.ts";
 const search = z.string().max(256).optional();
 
 const matrixQuery = z.strictObject({
-  /** Keeps the rows, or the columns, that have this text in a name, a group or an address. */
+  /** Keeps only the rows (`from`) or columns (`to`) that contain this text in a name, a group or an address. */
   from: search,
   to: search,
-  /** The most rows, and the most columns. Default: 120. */
+  /** The maximum number of rows, and of columns. Default: 120. */
   limit: integer(1, 120).optional(),
 });
 export type MatrixQuery = z.infer<typeof matrixQuery>;
@@ -21,17 +21,20 @@ const partySchema = z.object({
 });
 
 const cellSchema = z.object({
-  /** The names of its row and its column. */
+  /** The names of the cell's row and column. */
   from: z.string(),
   to: z.string(),
-  /** `whole`: every host reaches every port. `part`: some ports or hosts. `refused`: the gateways refuse what is allowed. */
+  /**
+   * `whole`: every host reaches every port. `part`: only some ports or hosts. `refused`: the access is allowed, but the
+   * gateways refuse it.
+   */
   state: z.enum(["whole", "part", "refused"]),
-  /** For a person: the allowed ports. */
+  /** The allowed ports, for display. */
   text: z.string(),
-  /** The names of the rules and services that allow it. */
+  /** The names of the rules and services that allow the access. */
   rules: z.array(z.string()),
   services: z.array(z.string()),
-  /** Present if it is refused: a sample connection, and the reason. */
+  /** A sample connection and the reason for its refusal. Present if `state` is `refused`. */
   refusal: z.string().optional(),
 });
 

@@ -11,7 +11,7 @@ const problemSchema = faultSchema.extend({
     id: z.string(),
     name: z.string(),
   }),
-  /** For a person. Programs read the code and the facts. */
+  /** For display. Programs should read the code and the facts. */
   text: z.string(),
 });
 
@@ -20,7 +20,7 @@ const siteSchema = z.object({
   name: z.string(),
   /** `down`: no member reaches the site. */
   state: z.enum(["up", "down"]),
-  /** For a person: how traffic passes between the answering peer and the site. */
+  /** For display: how traffic passes between the answering peer and the site. */
   line: z.string(),
   rtt_ms: z.number().optional(),
   /** From 0 to 1. */
@@ -40,10 +40,10 @@ const overviewSchema = z.object({
   networks: z.array(
     z.object({
       name: z.string(),
-      /** Its addresses as other sites use them. */
+      /** The network's addresses as other sites see them. */
       cidr: z.string(),
       gateways: z.array(z.string()),
-      /** `local` and `unknown` mean that no rule leads there. */
+      /** `local` and `unknown` mean that no rule leads to the network. */
       state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
     }),
   ),

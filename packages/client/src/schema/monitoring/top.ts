@@ -5,8 +5,9 @@ import { base, type Operation } from "../common/operation.ts";
 const count = z.int().min(0);
 
 /**
- * The answering gateway's part in a flow. It is `both` entry and exit for a device and its own site, and `transit` on a hub.
- * A sum over the cluster takes only `entry` and `both`, because each flow has one such gateway.
+ * The answering gateway's role in a flow. It is `both` entry and exit for a flow between a device and the gateway's own
+ * site, and `transit` on a hub. A cluster-wide sum counts only `entry` and `both`, because each flow has one such
+ * gateway.
  */
 export const flowSideSchema = z.enum(["entry", "exit", "both", "transit"]);
 export type FlowSide = z.infer<typeof flowSideSchema>;
@@ -15,10 +16,10 @@ export type FlowSide = z.infer<typeof flowSideSchema>;
 export const machineSchema = z.object({
   /** The address that other sites and rules use. */
   address: z.string(),
-  /** Its address at its own site. Present if its network is mapped. */
+  /** The machine's address at its own site. Present if its network is mapped. */
   local_address: z.string().optional(),
   network: z.string().optional(),
-  /** The device that has the address, or that has the machine in the LAN behind it. */
+  /** The device that has this address, or whose LAN contains the machine. */
   device: z.string().optional(),
 });
 export type Machine = z.infer<typeof machineSchema>;
@@ -58,7 +59,7 @@ export const topOperations = {
     path: "/v1/traffic/top",
     access: "access.read",
     summary: "The busiest clients, servers and ports at the answering gateway; it measures for one second",
-    /** `limit`: the most rows in each list, for each side. Default: 10. */
+    /** `limit`: the maximum number of rows in each list, per side. Default: 10. */
     query: z.strictObject({ limit: integer(1, 100).optional() }),
     reply: topSchema,
   },
