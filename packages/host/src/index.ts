@@ -6,8 +6,8 @@ import type { ListenOptions } from "./transport/web-socket-server.ts";
 export * from "./types.ts";
 
 /**
- * Opens a node. The first start founds a cluster, or joins one by an invite. Later starts continue from the store. The program runs until
- * it closes the node. Rejects with HostError.
+ * Opens a node. The first start founds a cluster, or joins one with an invite. Later starts resume from the store. The
+ * process keeps running until the node is closed. Rejects with HostError.
  * @example
  * ```ts
  * const services = defineKind("service", z.object({ host: z.string(), port: z.number() }));

@@ -1,4 +1,4 @@
-/** The parts on which @arctic/team is built. They are not for applications, and may change with any version. */
+/** The internals on which @arctic/team is built. They are not for applications, and may change in any version. */
 export { clock } from "./base/clock.ts";
 export { stable } from "./base/frozen.ts";
 export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-error.ts";

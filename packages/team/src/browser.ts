@@ -7,8 +7,8 @@ import { openTeamOn } from "./team/open-team.ts";
 export * from "./types.ts";
 
 /**
- * Opens a team in this page. The first start founds a team, or joins one by an invite. Later starts continue. `listen` accepts
- * connections from other pages of this origin.
+ * Opens a team in this page. The first start founds a team, or joins one with an invite. Later starts resume from the
+ * store. `listen` accepts connections from other pages of this origin.
  */
 export function openTeam<const C extends Collections>(
   options: TeamOptions<C, number | ListenOptions>,

@@ -7,8 +7,8 @@ import { openTeamOn } from "./team/open-team.ts";
 export * from "./types.ts";
 
 /**
- * Opens a team on this device. The first start founds a team, or joins one by an invite. Later starts continue. The program runs until
- * it closes its teams. Rejects with TeamError.
+ * Opens a team on this device. The first start founds a team, or joins one with an invite. Later starts resume from the
+ * store. The process keeps running until its teams are closed. Rejects with TeamError.
  * @example
  * ```ts
  * const collections = { items: z.object({ name: z.string(), count: z.number() }) };

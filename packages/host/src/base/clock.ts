@@ -1,6 +1,6 @@
 import type { Clock } from "@arctic/core/host";
 
-/** The longest delay of the runtimes' timers. A longer one would fire at once. */
+/** The longest delay that the runtimes' timers support. A timer with a longer delay fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /** The runtime's clocks and timers. */
@@ -13,7 +13,7 @@ export const clock: Clock = {
   },
 };
 
-/** How often a wait for the node's state looks at that state. */
+/** The polling interval when waiting for a change in the node's state. */
 export const POLL_MS = 20;
 
 export function sleep(delayMs: number): Promise<void> {

@@ -1,12 +1,12 @@
 /** Makes snapshots read-only, so that a reader can return the same object again without checking it. */
 
 /**
- * Freezes a value in place, with the arrays, plain objects, dates, maps and sets in it. Instances of other classes stay as they are,
- * because their own methods may need to change them.
+ * Freezes a value in place, including the arrays, plain objects, dates, maps and sets in it. Instances of other classes
+ * are not frozen, because their own methods may need to change them.
  */
 export function frozen<T>(value: T): T {
   const objects = new Set<unknown>([value]);
-  // The loop also visits the objects that it adds. A value may nest too deep for recursion.
+  // The loop also visits the objects that it adds. Recursion could overflow the stack on a deeply nested value.
   for (const object of objects) {
     if (typeof object !== "object" || object === null) continue;
     const prototype: unknown = Object.getPrototypeOf(object);
@@ -20,7 +20,7 @@ export function frozen<T>(value: T): T {
   return value;
 }
 
-/** `Object.freeze` does not stop the methods of dates, maps and sets. These prototypes do. */
+/** Prototypes that disable the mutating methods of dates, maps and sets, which `Object.freeze` does not block. */
 const READ_ONLY_BY_PROTOTYPE = new Map<unknown, object>(
   [Date.prototype, Map.prototype, Set.prototype].map((prototype) => [prototype, withoutMutators(prototype)]),
 );

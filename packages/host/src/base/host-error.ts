@@ -1,9 +1,9 @@
 import type { Rejection, RejectionCode } from "@arctic/core";
 
-/** What kind of failure an error reports. The codes that are not listed here are core's. */
+/** The kind of failure that an error reports. `RejectionCode` contributes core's codes. */
 export type HostErrorCode =
   | RejectionCode
-  /** A value does not fit its schema, or its id is not allowed. */
+  /** A value does not match its schema, or its id is not allowed. */
   | "value_refused"
   | "invite_invalid"
   /** A join failed. The error's `reason` says why. */
@@ -15,16 +15,16 @@ export type HostErrorCode =
 
 /** Why a join failed. */
 export type JoinFailure =
-  /** No member answered, or the connection broke. The same invite and store can try again. */
+  /** No member answered, or the connection broke. The join can be retried with the same invite and store. */
   | "unreachable"
-  /** Somebody else has joined by the invite. */
+  /** Another node has already joined with the invite. */
   | "used"
-  /** The invite was removed, or the member that made it was. */
+  /** The invite, or the member that created it, was removed. */
   | "withdrawn"
-  /** A member answered, but gave no reason. Members of version 0.4 and older never give one. */
+  /** A member answered, but gave no reason. Members running 0.4 or older do not give reasons. */
   | "refused";
 
-/** What went wrong, and what to do next. Nothing was changed, unless the message says so. */
+/** An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so. */
 export class HostError extends Error {
   override readonly name: string = "HostError";
   readonly code: HostErrorCode;
@@ -38,7 +38,7 @@ export class HostError extends Error {
   }
 }
 
-/** The words that a library's messages use. */
+/** The terms that a library uses in its messages. */
 export interface Terms {
   /** The name of the package. */
   readonly library: string;

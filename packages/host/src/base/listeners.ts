@@ -9,7 +9,9 @@ export class Listeners {
     return () => void this.#all.delete(own);
   }
 
-  /** Calls all listeners. If a listener throws, the others still run, and its error is rethrown as an uncaught one. */
+  /**
+   * Calls all listeners. If a listener throws, the others still run, and its error is rethrown as an uncaught error.
+   */
   call(): void {
     for (const listener of [...this.#all])
       try {

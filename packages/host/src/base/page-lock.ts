@@ -1,11 +1,11 @@
 import { HostError } from "./host-error.ts";
 
 /**
- * Holds a Web Lock for this origin until the returned function is called or the page ends. `undefined` if another page
- * holds it in a mode that excludes this one. Rejects with HostError if the browser has no locks.
+ * Holds a Web Lock for this origin until the returned function is called or the page ends. Resolves to `undefined` if
+ * another page holds the lock in a conflicting mode. Rejects with HostError if the browser does not support Web Locks.
  */
 export async function lockPage(name: string, mode: LockMode = "exclusive"): Promise<(() => void) | undefined> {
-  // Browsers have them in secure contexts only.
+  // Browsers provide Web Locks only in secure contexts.
   if (navigator.locks === undefined)
     throw new HostError(
       "option_invalid",

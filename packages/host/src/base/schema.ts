@@ -4,18 +4,22 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { HostError } from "./host-error.ts";
 
 /**
- * A copy of a value as JSON, after the check that every reader will make of that JSON. Throws HostError if the schema refuses it.
+ * Returns a JSON copy of a value, after validating that JSON as every reader will. Throws HostError if the schema
+ * rejects it.
  */
 export function checkedJson(schema: StandardSchemaV1, input: unknown): JsonValue {
   const text = textOf(input);
-  // The schema gets a copy of its own, because it may change what it checks.
+  // The schema gets its own copy, because it may mutate its input.
   const result = validate(schema, text === undefined ? undefined : JSON.parse(text));
   if ("complaint" in result) throw new HostError("value_refused", result.complaint);
   if (text === undefined) throw new HostError("value_refused", "the value is undefined");
   return JSON.parse(text);
 }
 
-/** The value as the schema returns it, or the reason why the schema refuses it. Never throws, because others choose the value. */
+/**
+ * Returns the schema's output for a value, or the reason why the schema rejects it. Does not throw, because the value
+ * may come from another node.
+ */
 export function validate(
   schema: StandardSchemaV1,
   value: unknown,

@@ -1,4 +1,4 @@
-/** A sorted, frozen list of values that are kept under keys. It reads only the keys that were invalidated. */
+/** A sorted, frozen list of keyed values. It rereads only the keys that were invalidated. */
 export class SortedView<T> {
   readonly #read: (key: string) => T | undefined;
   readonly #compare: (a: T, b: T) => number;
@@ -6,7 +6,7 @@ export class SortedView<T> {
   readonly #outdated = new Set<string>();
   #list: readonly T[] = Object.freeze([]);
 
-  /** @param read the present value of a key: the same object as long as it has not changed */
+  /** @param read returns a key's current value, which must be the same object as long as it has not changed */
   constructor(read: (key: string) => T | undefined, compare: (a: T, b: T) => number) {
     this.#read = read;
     this.#compare = compare;
@@ -34,14 +34,14 @@ export class SortedView<T> {
     }
     this.#outdated.clear();
     if (removed.size + added.length === 0) return this.#list;
-    // The kept values are in order already, which the runtimes' sort makes use of.
+    // The kept values are already in order, and the runtimes' sort takes advantage of that.
     const kept = this.#list.filter((value) => !removed.has(value));
     this.#list = Object.freeze(kept.concat(added).sort(this.#compare));
     return this.#list;
   }
 }
 
-/** Orders texts by their code units, which is the same on every device. */
+/** Orders strings by their code units, so that the order is the same on every device. */
 export function compareTexts(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

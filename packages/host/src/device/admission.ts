@@ -1,19 +1,19 @@
-/** Waits for the other members' answer to a device that brings an invite. */
+/** Waits for the other members to admit or refuse a device that joins with an invite. */
 import { type Crypto, operatorKeyFrom } from "@arctic/core";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
 import { endOfInvite } from "../membership/invite.ts";
 import type { Device } from "./device.ts";
 
-/** How long a newcomer waits until a member lets it in. */
+/** How long a joining device waits for a member to admit it. */
 const ADMISSION_MS = 10_000;
-/** How long a member with a new invite waits to learn that it was removed. */
+/** How long a member that starts with a new invite waits to learn whether it was removed. */
 const REMOVAL_NOTICE_MS = 2_000;
 const PING_EVERY_MS = 1_000;
-/** A link that was silent for this long is broken. */
+/** A link that has been silent for this long is considered broken. */
 const SILENT_MS = 3_000;
 
-/** Resolves to `undefined` once a member has let the newcomer in, or to the reason why none has. */
+/** Resolves to `undefined` once a member has admitted the device, or to the reason why the join failed. */
 export async function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
   const { member, invite = "" } = device.profile;
   const inviteKey = operatorKeyFrom(crypto, invite, { clientId: member.clientId });
@@ -57,7 +57,7 @@ export function joinError({ device, team }: Terms, reason: JoinFailure): HostErr
   return new HostError("not_admitted", messages[reason], reason);
 }
 
-/** Members send their hashes only to members. */
+/** True once a member has accepted this device, as shown by its hashes: members send hashes only to other members. */
 function isGreeted({ node }: Device): boolean {
   return node.peers.list().some(({ hashes }) => hashes !== undefined);
 }

@@ -8,33 +8,37 @@ export interface HostOptions<Listen = never> {
   /** The store for the records and keys: a file, or a database that the tabs of a browser share. Default: memory. */
   readonly store?: string | Backend | undefined;
   /**
-   * Another member's invite. Needed once: afterwards the store knows the others. Without it the first start founds a new cluster. A member
-   * takes only the addresses from a later invite.
+   * An invite from another member. It is needed only once: afterwards the store knows the other members. Without an
+   * invite, the first start founds a new cluster. A node that is already a member uses only the addresses in a later
+   * invite.
    */
   readonly invite?: string | undefined;
-  /** Accepts connections of other members, on a port. At least one member does. */
+  /** Accepts connections from other members on a port. At least one member must listen. */
   readonly listen?: Listen | undefined;
-  /** A name for people. Later starts may omit it. */
+  /** A display name. Later starts may omit it. */
   readonly name?: string | undefined;
   /** A member's `host:port`, or an open connection to a member, besides the addresses that are known already. */
   readonly connection?: Connection | string | undefined;
-  /** Called if something happens that a person has to put right. Default: `console.warn` of the message. */
+  /** Called for a problem that a person has to fix. Default: prints the message with `console.warn`. */
   readonly onWarning?: ((warning: HostWarning) => void) | undefined;
 }
 
-/** Something that a person has to put right. The node goes on as well as it can. */
+/** A problem that a person has to fix. The node keeps running as well as it can. */
 export interface HostWarning {
-  /** `clock_differs` from the connected members' clocks. `duplicate_device`: a copy of this store runs, too. */
+  /**
+   * `clock_differs`: the clock differs from the connected members' clocks. `duplicate_device`: a copy of this store is
+   * also running.
+   */
   readonly code: "clock_differs" | "duplicate_device" | "store_failed";
   /** What is wrong, and what to do. */
   readonly message: string;
 }
 
-/** Whom an invite admits. */
+/** The role that an invite grants. */
 export interface InviteOptions {
   /**
-   * `member` (default): another person or program. `device`: another device of yours. `admin`: a member who may invite and remove others.
-   * An admin whom the founder invites can also remove the founder's devices.
+   * `member` (default): another person or program. `device`: another of your own devices. `admin`: a member who may
+   * invite and remove others. An admin whom the founder invites can also remove the founder's devices.
    */
   readonly as?: "member" | "admin" | "device" | undefined;
 }
@@ -42,7 +46,7 @@ export interface InviteOptions {
 /** Membership, connections and the store. */
 export interface HostMethods {
   /**
-   * A text by which one node can join, once. Send it over a channel that you trust.
+   * Returns an invite, with which one node can join once. Send it over a channel that you trust.
    * @example
    * ```ts
    * console.log(node.invite({ as: "admin" }));
@@ -50,8 +54,8 @@ export interface HostMethods {
    */
   invite(options?: InviteOptions): string;
   /**
-   * Removes a node or a member by its id, or an invite that nobody has used by its text. A member's devices and unused invites end, too.
-   * Resolves once the removal is saved and sent to the connected nodes.
+   * Removes a node or a member by its id, or an unused invite by its text. Removing a member also removes its devices
+   * and unused invites. Resolves once the removal is saved and sent to the connected nodes.
    */
   remove(id: string, reason?: string): Promise<void>;
   /**
@@ -63,22 +67,25 @@ export interface HostMethods {
    * ```
    */
   connect(connection: Connection | string): void;
-  /** Takes the other end of a connection that a member passed to `connect`, or as the option `connection`. */
+  /** Accepts the other end of a connection that a member passed to `connect` or as the option `connection`. */
   accept(connection: Connection): void;
   /**
    * Resolves to true once there is a connection, and all directly connected members hold the same records. Resolves to false if that
    * takes longer than `withinMs` (default: 30 seconds).
    */
   synced(withinMs?: number): Promise<boolean>;
-  /** `false`: disconnects, and works offline until `true`. Pass connections of your own to `connect` again. */
+  /**
+   * `false` disconnects, and the node works offline until it is called with `true`. Afterwards, pass your own
+   * connections to `connect` again.
+   */
   setOnline(isOnline: boolean): void;
   /**
-   * Copies the store, with its keys, while it is open. The option `store` opens the copy. Replaces an earlier backup of this store, and
-   * refuses to replace anything else.
+   * Copies the open store, including its keys. Pass the copy as the option `store` to open it. Replaces an earlier
+   * backup of this store, and refuses to replace anything else.
    */
   backup(store: string | Backend): Promise<void>;
   /** Saves everything and disconnects. */
   close(): Promise<void>;
-  /** The engine, for what this API leaves out: see @arctic/core. */
+  /** Direct access to core, for features that this API does not expose. See @arctic/core. */
   readonly core: { readonly node: ClusterNode; feed(input: Input): SignedRecord | undefined };
 }

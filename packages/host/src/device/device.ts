@@ -20,7 +20,7 @@ import { Warnings } from "./warnings.ts";
 
 export interface DeviceParts {
   readonly crypto: Crypto;
-  /** Absent if signature checks take no time that a user notices. */
+  /** Absent if signature checks are too fast for a user to notice. */
   readonly checks: SignatureChecks | undefined;
   readonly store: EntryStore;
   /** Absent unless other tabs may share the store. */
@@ -30,11 +30,11 @@ export interface DeviceParts {
   readonly rules: RecordRules;
   readonly options: Pick<HostOptions, "name" | "connection" | "onWarning">;
   readonly platform: Pick<Platform, "connect" | "onResume" | "openBackend">;
-  /** Ends the device and all that it uses. */
+  /** Stops the device and releases its resources. */
   readonly close: () => Promise<void>;
 }
 
-/** The library that shows a device's records to the application. */
+/** The callbacks of the library that presents a device's records to the application. */
 export interface Observer {
   /** These records became current, and are saved. */
   onRecords(records: readonly SignedRecord[]): void;
@@ -50,7 +50,7 @@ const SYNCED_WITHIN_MS = 30_000;
 const REMOVAL_DELIVERY_MS = 2_000;
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
 
-/** A running member of a cluster, without the meaning of its records. `openNode` and `openTeam` add that meaning. */
+/** A running member of a cluster. It does not interpret its records: `openNode` and `openTeam` do that. */
 export class Device {
   readonly id: PeerId;
   readonly profile: Profile;
@@ -95,7 +95,7 @@ export class Device {
       onNotice: (notice) => this.#onNotice(notice),
       onStorage: (failure) => {
         if (failure !== undefined) this.#warnings.warn("store_failed", failure.message);
-        // The node is about to forget what was not saved.
+        // Reset in a microtask, because the node is about to drop its unsaved changes.
         queueMicrotask(() => this.#reset());
       },
     });
@@ -133,7 +133,7 @@ export class Device {
     return this.#firstLinkedAt;
   }
 
-  /** Whether the node holds this very record. */
+  /** Whether the node holds exactly this record. */
   holds({ kind, owner, id, signature }: SignedRecord): boolean {
     return this.node.registry.get(kind, owner, id)?.signature === signature;
   }
@@ -150,8 +150,8 @@ export class Device {
   }
 
   /**
-   * Connects with the others. Throws HostError, and then has to be stopped.
-   * @param addresses where others reach this device
+   * Connects to the other members. If it throws HostError, the caller must stop the device.
+   * @param addresses where other members reach this device
    */
   start(addresses: readonly string[]): void {
     const { options, platform, tabs } = this.#parts;
@@ -170,13 +170,13 @@ export class Device {
     this.#stopWatching = platform.onResume?.(() => this.engine.tryFeed({ type: "sync" }));
   }
 
-  /** Learns the members and addresses that an invite names, if they are newer than the known ones. */
+  /** Merges the members and addresses in an invite, if they are newer than the stored records. */
   learnFrom({ records }: Invite): void {
     const unknown = records.filter((record) => !this.holds(record));
     this.engine.tryFeed({ type: "merge", records: unknown });
     for (const record of unknown) {
       if (record.kind !== "peer" || !("body" in record) || !this.holds(record)) continue;
-      // The node would first try the addresses that once worked.
+      // Dial the new addresses explicitly. Otherwise the node would first try the addresses that worked before.
       for (const address of record.body.addresses as readonly string[]) this.engine.tryFeed({ type: "join", address });
     }
   }
@@ -218,7 +218,7 @@ export class Device {
     void close();
   }
 
-  /** Only the leading tab is ever online. */
+  /** Sets the online state. A tab goes online only if it is the leader. */
   #setOnline(isWanted: boolean): void {
     const { store, tabs } = this.#parts;
     const isLeader = tabs?.isLeader ?? true;
@@ -235,7 +235,7 @@ export class Device {
         "option_invalid",
         `${connection} is not an address: write host:port, such as example.com:443`,
       );
-    // The connection belongs to this tab.
+    // Become the leader, because the connection belongs to this tab.
     this.#parts.tabs?.lead();
     if (typeof connection === "string") {
       this.engine.dial(connection);
@@ -249,7 +249,7 @@ export class Device {
     const { tabs } = this.#parts;
     if (tabs === undefined) return this.engine.synced(withinMs);
     const until = clock.elapsedMs() + withinMs;
-    // The leader may change meanwhile, so each try is short.
+    // Each attempt is short, because the leader may change in the meantime.
     for (let leftMs = withinMs; leftMs > 0; leftMs = until - clock.elapsedMs()) {
       this.engine.checkRunning();
       await this.engine.saved();
@@ -260,7 +260,7 @@ export class Device {
 
   async #backup(target: string | Backend): Promise<void> {
     const { store, platform } = this.#parts;
-    // If this device's disk is full, a backup of what it has saved is all the more useful.
+    // Ignore a failed flush. If the disk is full, a backup of the data saved so far is all the more useful.
     await store.flush().catch(() => undefined);
     const backend = typeof target === "string" ? await platform.openBackend(target) : target;
     await writeBackup(backend, typeof target === "string" ? target : "the backup", store.entries());

@@ -19,7 +19,7 @@ import { errorFrom, HostError, removedError, type Terms, unsavedError } from "..
 import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
-/** The records that a library keeps, and how. */
+/** The kinds of records that a library stores, and the rules for them. */
 export type RecordRules = Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce">;
 
 export interface EngineOptions {
@@ -31,21 +31,21 @@ export interface EngineOptions {
   readonly store: EntryStore;
   readonly transport: Transport;
   readonly onNotice: (notice: Notice) => void;
-  /** The store has failed, or works again. The node is created anew from what is saved. */
+  /** Called when the store fails or recovers. The node is then recreated from the saved state. */
   readonly onStorage: (failure: HostError | undefined) => void;
 }
 
 const HEARTBEAT_MS = 60_000;
-/** How often a device without a connection tries the others: a user sees that they are back within three seconds. */
+/** The redial interval without any connection. A user sees a returning member within three seconds. */
 const RETRY_MS = 1_000;
-/** How often a device with a connection tries those that it does not reach. */
+/** The redial interval for unreachable members while the device has a connection. */
 const RETRY_UNREACHABLE_MS = 30_000;
 
-/** A node of core, driven by its store and its connections. */
+/** Runs a core node on a store and a transport. */
 export class Engine {
   readonly #options: EngineOptions;
   readonly #driver: Driver;
-  /** Addresses that the application has named, and at which no member has answered yet. */
+  /** The addresses that the application has given, and at which no member has answered yet. */
   readonly #addressesToTry = new Set<string>();
   #isMergingSaved = false;
   #isClosed = false;
@@ -110,7 +110,7 @@ export class Engine {
     }
   }
 
-  /** Feeds an input whose result nobody waits for. It has no effect while the store fails, and after `stop`. */
+  /** Feeds an input and ignores the result. Does nothing while the store is failing, or after `stop`. */
   tryFeed(input: Input): void {
     if (!this.#isClosed && this.#driver.storageError === undefined) this.#driver.feed(input);
   }
@@ -136,13 +136,17 @@ export class Engine {
     } finally {
       this.#isMergingSaved = false;
     }
-    // If two tabs wrote one record at the same time, the loser may have been saved last. The store skips the other records.
+    // Save the current versions. If two tabs wrote the same record concurrently, the losing version may have been saved
+    // last. The store skips records that are already saved.
     const { store } = this.#options;
     store.write({ records: records.flatMap(({ kind, owner, id }) => this.node.registry.get(kind, owner, id) ?? []) });
     store.flush().catch(() => undefined);
   }
 
-  /** Resolves once everything so far is saved. Rejects with HostError, once the node has forgotten what was not saved. */
+  /**
+   * Resolves once all changes so far are saved. On failure, rejects with HostError after the node has dropped the
+   * unsaved changes.
+   */
   async saved(): Promise<void> {
     try {
       await this.#options.store.flush();
@@ -152,7 +156,7 @@ export class Engine {
     }
   }
 
-  /** True once the connected members hold the same records as this node. False if that takes longer. */
+  /** Resolves to true once the connected members hold the same records as this node, or to false after `withinMs`. */
   async synced(withinMs: number): Promise<boolean> {
     const until = clock.elapsedMs() + withinMs;
     let waitMs = POLL_MS;
@@ -164,7 +168,7 @@ export class Engine {
       if (!isSame) await sleep(waitMs);
       waitMs = Math.min(2 * waitMs, RETRY_MS);
     }
-    // Received records are shown once they are on disk.
+    // Wait for the store, because the application sees received records only once they are on disk.
     await this.saved();
     await sleep(POLL_MS);
     return true;
@@ -174,14 +178,17 @@ export class Engine {
     this.#isClosed = true;
     this.#cancelRetry?.();
     const { store } = this.#options;
-    // A removal that could not be saved gets a last try.
+    // Try once more to save the removals that could not be saved.
     if (this.#driver.storageError !== undefined)
       store.write({ records: [...this.node.registry.all()].filter(isRestriction) });
     await store.flush().catch(() => undefined);
     this.#driver.stop();
   }
 
-  /** Asks the connected members, again after a second. `undefined` if they have not all answered by then. */
+  /**
+   * Compares hashes with the connected members, repeating the request every second. Resolves to `undefined` if they
+   * have not all answered by `until`.
+   */
   async #isSameAsOthers(until: number): Promise<boolean | undefined> {
     const before = new Map(this.node.peers.hashes());
     for (let polls = 0; clock.elapsedMs() < until; polls += 1) {
@@ -196,7 +203,7 @@ export class Engine {
     return undefined;
   }
 
-  /** Dials the other members again and again, until one is connected and none is missing. */
+  /** Keeps redialling the other members until at least one is connected and none is unreachable. */
   #scheduleRedial(): void {
     this.#cancelRetry?.();
     if (this.#isClosed) return;
@@ -216,7 +223,7 @@ export class Engine {
     return this.node.peers.list().every(({ link }) => link === undefined);
   }
 
-  /** True if a member cannot be reached that this device has reached by an address before. */
+  /** True if a member that this device once reached at an address is now unreachable. */
   #hasUnreachableMember(): boolean {
     const members = this.node.peers.list().filter(({ standing }) => standing === "member");
     return members.some(
@@ -224,7 +231,7 @@ export class Engine {
     );
   }
 
-  /** Writes the record by which others find this device, if it has changed. */
+  /** Writes this device's peer record, by which other members find it, if the record has changed. */
   #writePeerRecord(newName: string | undefined, addresses: readonly string[]): void {
     const { identity } = this.#options;
     const record = this.node.registry.get("peer", identity.peerId, identity.peerId) as LiveRecord | undefined;

@@ -1,21 +1,22 @@
 /**
- * A device's first start in its store. The new keys are saved before any member sees them, and stay until the outcome is known. So a join
- * that is cut at any point can be repeated, although its invite works only once.
+ * Stores the state of a device's first start. The new keys are saved before any member sees them, and are kept until
+ * the outcome is known. A join that is interrupted at any point can therefore be repeated, although its invite works
+ * only once.
  */
 import { recordKey } from "@arctic/core";
 import { unsavedError } from "../base/host-error.ts";
 import type { NewProfile, Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
-/** What it takes to undo a first start. */
+/** The data needed to undo a first start. */
 interface Undo {
-  /** The profile of a removed device that returns. Absent if the store was empty. */
+  /** The old profile of a removed device that is rejoining. Absent if the store was empty. */
   readonly previous: Profile | undefined;
   /** The keys of the records that were added to such a device's store. */
   readonly added: readonly string[];
 }
 
-/** The store has this entry until a member has let the device in. */
+/** The store has this entry until a member has admitted the device. */
 const UNFINISHED = "joining";
 
 export function storedProfile(store: EntryStore): Profile | undefined {
@@ -43,7 +44,7 @@ export function finishJoin(store: EntryStore): Promise<void> {
   return save(store);
 }
 
-/** Removes the new profile and its records, which would make the next attempt void. Rejects with HostError. */
+/** Removes the new profile and its records, which would invalidate the next attempt. Rejects with HostError. */
 export function undoFirstStart(store: EntryStore): Promise<void> {
   const undo = store.get(UNFINISHED) as Undo | undefined;
   if (undo?.previous === undefined) store.clear();

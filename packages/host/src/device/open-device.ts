@@ -21,10 +21,13 @@ export interface Library {
   readonly rules: RecordRules;
 }
 
-/** The keys of interrupted joins that had no store, by the invite's secret. The same program can repeat such a join. */
+/** The in-memory stores of interrupted joins, keyed by the invite's secret. The same process can resume such a join. */
 const unfinishedByInvite = new Map<string, Backend>();
 
-/** Opens a device on a platform: founds a cluster, joins one, or continues. Rejects with HostError, and then nothing is left running. */
+/**
+ * Opens a device on a platform: founds a cluster, joins a cluster, or resumes from the store. On failure, rejects with
+ * HostError and leaves nothing running.
+ */
 export async function openDevice<Listen>(
   platform: Platform<Listen>,
   library: Library,
@@ -87,7 +90,7 @@ class Opening<Listen> {
   }
 
   async open(invite: Invite | undefined): Promise<Device> {
-    // The first use of the curve computes its tables. No signature check should wait for that.
+    // Precompute the curve's tables, so that the first signature check does not wait for them.
     this.#crypto.publicKeyOf(new Uint8Array(32));
     await this.#platform.pause?.();
     const resumed = isJoinUnfinished(this.#store) ? await this.#resumeJoin(invite) : undefined;
@@ -99,7 +102,7 @@ class Opening<Listen> {
       const { team } = this.#library.terms;
       throw new HostError("store_in_use", `the store belongs to another ${team}: use a new one for this invite`);
     }
-    // A removed device needs the new invite. A member takes only its addresses.
+    // A removed device rejoins with the new invite. A device that is still a member uses only the invite's addresses.
     this.#tabs?.lead();
     const device = await this.#start(stored);
     device.learnFrom(invite);
@@ -125,12 +128,15 @@ class Opening<Listen> {
     const device = await this.#startNew(joiningProfile(this.#crypto, clock.now(), invite));
     const failure = await this.#admit(device);
     if (failure === undefined) return device;
-    // After a link, a member may have admitted these keys although its answer was lost.
+    // If there was a link, keep the keys: a member may have admitted them, and its answer may have been lost.
     if (isFinal(failure) || device.firstLinkedAt === undefined) await this.#undo();
     throw joinError(this.#library.terms, failure);
   }
 
-  /** Goes on with the keys of an interrupted join. Resolves to `undefined` if it has given them up, and another invite is to be tried. */
+  /**
+   * Resumes an interrupted join with its keys. Resolves to `undefined` if the keys were discarded in favour of another
+   * invite.
+   */
   async #resumeJoin(invite: Invite | undefined): Promise<Device | undefined> {
     const stored = storedProfile(this.#store) as Profile;
     const hasOtherInvite = invite !== undefined && invite.secret !== stored.invite;
@@ -171,7 +177,8 @@ class Opening<Listen> {
     await this.#listen(profile);
     await this.#checks?.prepareConsents(this.#store.load().records);
     const { terms, rules } = this.#library;
-    // A restored store may lack own records. A new device has none, and a further tab leaves that concern to the leader.
+    // Writes normally wait, because a restored store may lack some of the device's own records. A new device has no
+    // such records, and other tabs leave this check to the leader.
     const writesAtOnce = rules.writesAtOnce === true || isNew || this.#tabs?.isLeader === false;
     const device = new Device({
       crypto: this.#crypto,

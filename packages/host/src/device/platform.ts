@@ -6,9 +6,9 @@ import type { Acceptor, Listener, Pipe } from "../transport/pipe.ts";
 /** The functions that differ between runtimes. */
 export interface Platform<Listen = never> {
   readonly crypto: Crypto;
-  /** Opens the store with this name for this program alone: a file or a database. */
+  /** Opens the named store, a file or a database, for exclusive use. */
   openBackend(name: string): Promise<Backend>;
-  /** Opens the store with this name together with the other tabs of a browser. */
+  /** Opens the named store for shared use with the browser's other tabs. */
   openTabs?(name: string): Promise<Tabs>;
   connect(address: string, cluster: string): Promise<Pipe>;
   /** Accepts connections. Absent if the runtime cannot. */

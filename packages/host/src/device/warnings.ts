@@ -10,12 +10,15 @@ export interface WarningsOptions {
   readonly onWarning: ((warning: HostWarning) => void) | undefined;
 }
 
-/** After a sleep, or after a clock was put right, the clocks seem to differ until the others have answered. */
+/**
+ * How long to wait before warning of clock skew. After a suspend or a clock correction, the clocks seem to differ until
+ * the other members have answered.
+ */
 const CLOCK_SETTLES_MS = 3_000;
-/** The shortest time between two warnings with one code. */
+/** The minimum interval between two warnings with the same code. */
 const WARNED_EVERY_MS = 600_000;
 
-/** Tells the application what a person has to put right. */
+/** Reports problems that a person has to fix to the application. */
 export class Warnings {
   readonly #options: WarningsOptions;
   readonly #warnedAtByCode = new Map<string, number>();
@@ -43,7 +46,7 @@ export class Warnings {
     const now = clock.elapsedMs();
     if (now < (this.#warnedAtByCode.get(code) ?? Number.NEGATIVE_INFINITY) + WARNED_EVERY_MS) return;
     this.#warnedAtByCode.set(code, now);
-    // The node may be in the middle of a step.
+    // Defer the callback, because the node may be in the middle of a step.
     queueMicrotask(() => onWarning({ code, message }));
   }
 

@@ -26,14 +26,17 @@ import {
 } from "./keys.ts";
 import { secretFrom } from "./profile.ts";
 
-/** A new invite's secret and member, with the decisions that make the secret a key. */
+/** A new invite's secret and member, with the decisions that register the key derived from the secret. */
 export interface Invitation {
   readonly client: ClientId;
   readonly secret: string;
   readonly records: readonly SignedRecord[];
 }
 
-/** The founder's admins are deputies, and so are their further devices. Throws HostError if this member may not invite. */
+/**
+ * Creates an invitation. Admins whom the founder invites are deputies, and so are their additional devices (see
+ * keys.ts). Throws HostError if this member may not invite.
+ */
 export function invitationBy(signer: Signer, as: "member" | "admin" | "device"): Invitation {
   const { crypto, node, profile } = signer;
   const me = profile.member.clientId;
@@ -57,7 +60,7 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device"):
   return { client: key.clientId, secret, records: [credential, ...twins] };
 }
 
-/** What a removal ends. */
+/** The members, devices and keys that a removal revokes. */
 interface Target {
   readonly member: ClientId | undefined;
   /** The member and the devices to revoke. */
@@ -66,9 +69,9 @@ interface Target {
 }
 
 /**
- * The decisions that remove a member with all its devices, one device, or an unused invite. Their keys end, too, and so do the invites
- * that were made there and are unused. So nobody can admit another device with them. None if it was removed before. Throws HostError if
- * there never was such a member.
+ * Returns the decisions that remove a member with all its devices, a single device, or an unused invite. The decisions
+ * also revoke the target's keys and the unused invites that it created, so that those cannot admit another device.
+ * Returns no decisions if the target was already removed. Throws HostError if the target is unknown.
  */
 export function removalBy(signer: Signer, id: string, reason: string): readonly SignedRecord[] {
   const { crypto, profile } = signer;
@@ -79,7 +82,7 @@ export function removalBy(signer: Signer, id: string, reason: string): readonly 
   const founders = holdsFoundersKey(signer) ? deciderOf(signer, founder, subjects) : own;
   const by = member === founder || actsAsFounder(signer) ? founders : own;
   const endKey = ({ keyId, clientId }: ClientKey) => {
-    // Nobody keeps the secret of the key that takes its place.
+    // Revoke the key by rotating it to a key whose secret is discarded.
     const throwaway = operatorKeyFrom(crypto, secretFrom(crypto), { clientId });
     return rotateKey(clientId === founder ? founders : by, throwaway, [keyId], 0);
   };
@@ -98,7 +101,7 @@ function memberOrDevice({ node, profile, terms }: Signer, id: string): Target {
   const member = client.clientId;
   if (client.ended !== undefined) return { member, ids: [], keys: [] };
   const devices = otherDevicesOf(node, member);
-  // The founder's client has to stay, because the deputies' twin keys belong to it.
+  // Do not revoke the founder's credential, because the deputies' twin keys belong to it.
   if (member === founderOf(profile.cluster) && member !== profile.member.clientId)
     return { member, ids: devices, keys: withUnusedKeys(node, keysOfDevices(node, devices)) };
   const keys = withUnusedKeys(node, client.keys).filter(({ clientId }) => clientId !== member);

@@ -22,7 +22,7 @@ export interface Invite {
   readonly cluster: ClusterId;
   readonly license: License;
   readonly root: LicenseRoot;
-  /** The decisions that lead to the newcomer, and the members to connect to. */
+  /** The decisions that authorize the new member, and the records of the members to connect to. */
   readonly records: readonly SignedRecord[];
 }
 
@@ -38,15 +38,15 @@ export function inviteFrom(text: string): Invite {
     if (isJsonObject(value) && isId("cli", value.client) && isId("clu", value.cluster) && Array.isArray(value.records))
       return value as unknown as Invite;
   } catch {
-    // The same as a text that contains something else.
+    // Reported below, like any other text that is not an invite.
   }
   throw new HostError("invite_invalid", "this is not a whole invite: copy all of the text that invite() returned");
 }
 
 /**
- * How an invite's key has ended, as far as the node knows. A newcomer replaces the key with the key itself, and a removal replaces it with
- * another key.
- * @param ownKeyId the key by which this node tries to replace the invite's
+ * Returns whether an invite was used or withdrawn, as far as the node knows. A joining device signs the rotation of the
+ * invite's key with that key itself, whereas a removal signs the rotation with another key.
+ * @param ownKeyId the key with which this node tries to replace the invite's key
  */
 export function endOfInvite(
   { registry, cluster }: ClusterNode,

@@ -1,6 +1,7 @@
 /**
- * The keys with which a device decides. A deputy's secret gives two: one of its own member, and a twin with the same public key that
- * belongs to the founder. With the twin it can end the keys of the founder's devices, although clients form a tree.
+ * The keys with which a device signs decisions. A deputy, an admin invited by the founder, derives two keys from its
+ * secret: a key of its own member, and a twin with the same public key that belongs to the founder. The twin lets a
+ * deputy revoke the keys of the founder's devices, which the tree of credentials would otherwise forbid.
  */
 import {
   type ClientId,
@@ -27,8 +28,8 @@ export interface Signer {
 }
 
 /**
- * The device's key of a client. Decisions count in the order of their times. So this one comes after the known ones of that client
- * and its subjects, even if the clock is behind.
+ * Returns a Decider with this device's key for a credential. Decisions apply in timestamp order, so the timestamp is
+ * later than all known decisions of that credential and of `subjects`, even if the clock is behind.
  */
 export function deciderOf(signer: Signer, clientId: ClientId, subjects: readonly ClientId[] = []): Decider {
   const { crypto, node, profile } = signer;
@@ -68,7 +69,7 @@ export function keysOfDevices(node: ClusterNode, devices: readonly PeerId[]): re
   });
 }
 
-/** These keys, their twins, and the unused invite keys that descend from them. Keys that have ended are left out. */
+/** Returns these keys, their twins, and the unused invite keys that descend from them, except for revoked keys. */
 export function withUnusedKeys(node: ClusterNode, from: readonly ClientKey[]): readonly ClientKey[] {
   const { registry, peers, cluster } = node;
   const keyOf = (id: string) => cluster.clients.key(id as OperatorKeyId);

@@ -28,7 +28,7 @@ import type { Invite } from "./invite.ts";
 /** A device's stored data about itself and its cluster. It contains the device's secrets. */
 export interface Profile {
   readonly device: { readonly peerId: PeerId; readonly secretKey: string };
-  /** The person: a client of the cluster. The secret is this device's own. */
+  /** The person that the device belongs to: a credential of the cluster. The secret is specific to this device. */
   readonly member: { readonly clientId: ClientId; readonly secret: string };
   readonly cluster: ClusterId;
   readonly root: LicenseRoot;
@@ -43,7 +43,7 @@ export interface NewProfile {
   readonly records: readonly SignedRecord[];
 }
 
-/** A license that never ends: the members decide about the cluster, nobody else. */
+/** The license does not expire, so that only the members control the cluster. */
 const NEVER = "9999-12-31T23:59:59Z";
 const MAX_DEVICES = 1_000_000;
 
@@ -74,14 +74,14 @@ export function foundingProfile(crypto: Crypto, now: Millis): NewProfile {
 }
 
 /**
- * Joins a cluster by an invite. The device draws a secret of its own, which replaces the invite's, so that nobody can use the invite
- * again. With that secret the member admits the device.
+ * Creates the profile for joining a cluster with an invite. The device generates its own secret, which replaces the
+ * invite's secret, so that the invite cannot be used again. The device's admission is signed with the new secret.
  */
 export function joiningProfile(crypto: Crypto, now: Millis, invite: Invite): NewProfile {
   const { license, root, cluster, client: clientId } = invite;
   const identity = createIdentity(crypto, now);
   const secret = secretFrom(crypto);
-  // Decisions count in the order of their times, and this clock may be behind the inviter's.
+  // Date the decisions after the invite's: they apply in timestamp order, and this clock may be behind the inviter's.
   const decidedAt = Math.max(now, ...invite.records.filter(isByOperator).map(({ version }) => versionAt(version) + 1));
   const by: Omit<Decider, "operator"> = { crypto, customerId: license.customer_id, now: decidedAt };
   // A deputy's invite is also a key of the founder.

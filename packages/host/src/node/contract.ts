@@ -2,7 +2,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { HostMethods, HostOptions } from "../device/contract.ts";
 import type { Kind } from "./kind.ts";
 
-/** A node's kinds, each under the name of the property that the node gets for it. */
+/** A node's kinds, keyed by the name of the property that the node gets for each kind. */
 export type Kinds = Readonly<Record<string, Kind>>;
 
 /** The options of `openNode`. */
@@ -19,11 +19,11 @@ export interface Entry<Value> {
   readonly owner: string;
 }
 
-/** The records of one kind, of all nodes. The methods need no `this`, so they can be passed on. */
+/** The records of one kind, from all nodes. The methods do not use `this`, so they can be passed as callbacks. */
 export interface Records<Input, Output> {
   /**
-   * Adds or replaces this node's record with this id. Resolves once it is saved here. After a restart, writes wait until the node has
-   * compared its records with another node's, for ten seconds at most. Rejects with HostError.
+   * Adds or replaces this node's record with this id. Resolves once the record is saved locally. After a restart,
+   * writes wait up to ten seconds until the node has compared its records with another node's. Rejects with HostError.
    * @example
    * ```ts
    * await node.services.put("web", { host: "10.0.0.5", port: 443 });
@@ -34,10 +34,13 @@ export interface Records<Input, Output> {
   readonly delete: (id: string) => Promise<void>;
   /** The value of a node's record. Without `owner`, the value of this node's record. */
   readonly get: (id: string, owner?: string) => Output | undefined;
-  /** The records of all nodes that fit the schema, by id and owner. Returns the same frozen list until something changes. */
+  /**
+   * All nodes' records that match the schema, sorted by id and owner. Returns the same frozen list until something
+   * changes.
+   */
   readonly list: () => readonly Entry<Output>[];
   /**
-   * Calls back with the list, at once and after each change. Returns a function that unsubscribes.
+   * Calls the listener with the list, immediately and after each change. Returns a function that unsubscribes.
    * @example
    * ```ts
    * const stop = node.services.subscribe((services) => console.table(services));
@@ -51,7 +54,7 @@ export interface Peer {
   readonly id: string;
   readonly name: string;
   readonly isSelf: boolean;
-  /** True for this node, for a connected node, and for a node that others report as connected with them. */
+  /** True for this node, for a connected node, and for a node that other nodes report as connected to them. */
   readonly isAlive: boolean;
 }
 
@@ -62,7 +65,8 @@ export interface NodeMethods extends HostMethods {
   /** All nodes, this one included, in the order in which they joined. Returns the same frozen list until something changes. */
   readonly peers: () => readonly Peer[];
   /**
-   * Calls back with the nodes, at once and whenever one joins, is removed, dies or returns. Returns a function that unsubscribes.
+   * Calls the listener with the nodes, immediately and whenever a node joins, is removed, goes down or comes back.
+   * Returns a function that unsubscribes.
    * @example
    * ```ts
    * node.onPeers((peers) => console.log(peers.filter(({ isAlive }) => isAlive)));

@@ -2,19 +2,20 @@ import type { KindDefinition } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { HostError } from "../base/host-error.ts";
 
-/** A kind of record: its name among all nodes, and the schema of its values. `defineKind` makes one. */
+/** A kind of record: its cluster-wide name, and the schema of its values. Create it with `defineKind`. */
 export interface Kind<Schema extends StandardSchemaV1 = StandardSchemaV1> {
   readonly name: string;
   readonly schema: Schema;
 }
 
-/** Every node applies these limits, even to kinds that it does not list. So nodes with different kinds hold the same records. */
+/** Every node applies these limits even to kinds that it does not list, so all nodes hold the same records. */
 export const RECORD_LIMITS = { limitPerOwner: 100_000, recordBytes: 64 * 1024 } as const;
 
 /**
  * Defines a kind of record. Throws HostError if the name is not allowed.
- * @param name small letters, digits, `.`, `_` and `-`: at most 50. All nodes use the same name for this kind
- * @param schema validates the values: a schema of zod, valibot, arktype or another library that follows standardschema.dev
+ * @param name at most 50 lower-case letters, digits, `.`, `_` and `-`. All nodes use the same name for this kind
+ * @param schema validates the values: a schema of zod, valibot, arktype or another library that follows
+ * standardschema.dev
  * @example
  * ```ts
  * const services = defineKind("service", z.object({ host: z.string(), port: z.number() }));
@@ -30,8 +31,8 @@ export function defineKind<Schema extends StandardSchemaV1>(name: string, schema
 }
 
 /**
- * The kind as core knows it. A body holds the application's id and value as JSON text, so that core accepts any of them. The record's own
- * id is random: core never uses a deleted id again, but the application may.
+ * Returns core's definition of a kind. A body holds the application's id and value as JSON text, so that core accepts
+ * any id and value. The record's own id is random, because core does not reuse a deleted id, but the application may.
  */
 export function definitionOf({ name }: Kind): KindDefinition {
   return {
@@ -45,13 +46,13 @@ export function definitionOf({ name }: Kind): KindDefinition {
   };
 }
 
-/** What the body of a record says. */
+/** The application's id and value in a record's body. */
 export interface Content {
   readonly id: string;
   readonly value: unknown;
 }
 
-/** A new copy of the content. `undefined` if another program wrote something else. */
+/** Parses a new copy of the content. Returns `undefined` if another program wrote the body in another format. */
 export function contentIn(json: unknown): Content | undefined {
   try {
     const content = JSON.parse(String(json));

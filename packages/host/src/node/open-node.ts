@@ -10,7 +10,7 @@ import { openRecords } from "./records.ts";
 
 const TERMS: Terms = { library: "@arctic/host", device: "node", team: "cluster" };
 
-/** The names that a kind cannot have. A node with a property `then` would count as a promise. */
+/** The property names that a kind cannot use. A node with a `then` property would be treated as a promise. */
 const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
   id: true,
   peers: true,
@@ -36,7 +36,7 @@ export async function openNodeOn<K extends Kinds, Listen>(
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
   const rules = { kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS };
-  // An environment variable that is set but empty holds no invite.
+  // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
   const device = await openDevice(
     platform,
     { terms: TERMS, rules },
@@ -80,8 +80,9 @@ function checkKinds(kinds: Kinds): void {
 }
 
 /**
- * A restarted node first learns which of its records the others hold, because its store may be an old copy. The returned function gives
- * the promise that writes have to wait for, or `undefined` once they may proceed.
+ * Delays writes until a restarted node has learned which of its records the other nodes hold, because its store may be
+ * an old copy. The returned function returns the promise that writes must wait for, or `undefined` once they may
+ * proceed.
  */
 function writeGateOf(device: Device): () => Promise<void> | undefined {
   let waiting: Promise<void> | undefined;

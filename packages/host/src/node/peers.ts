@@ -6,7 +6,7 @@ import type { Device } from "../device/device.ts";
 import type { Peer } from "./contract.ts";
 import { subscribeTo } from "./subscribe.ts";
 
-/** Core has no notice for the reports of other nodes, so the list is read this often. */
+/** The polling interval for the peer list. Core emits no notice when another node's report changes. */
 const CHECK_EVERY_MS = 1_000;
 /** A node renews its report of its links at most every five seconds, and sends the report with its next heartbeat. */
 const REPORT_AFTER_MS = 5_100;
@@ -17,7 +17,7 @@ export class PeerWatch {
   readonly #device: Device;
   readonly #listeners = new Listeners();
   #linked = "";
-  /** When to send the heartbeats that tell the others of changed links. Monotonic. */
+  /** When to send the heartbeats that announce changed links, by the monotonic clock. */
   #reportAt: number | undefined;
   #cancelCheck: (() => void) | undefined;
 
@@ -59,7 +59,7 @@ function peersOf(device: Device): readonly Peer[] {
   const linked = new Set(device.linked());
   const others = node.peers.list().filter(({ standing }) => standing === "member");
   const peers = others.map(({ peerId: id, reachedBy, unreachedBy }) => {
-    // Without a link, the reports of others are out of date.
+    // Without a link, the other nodes' reports are stale.
     const isReported = linked.size > 0 && reachedBy > 0 && unreachedBy.length === 0;
     return { id, name: nameOf(node, id), isSelf: false, isAlive: linked.has(id) || isReported };
   });

@@ -6,7 +6,7 @@ import { compareTexts, SortedView } from "../base/sorted-view.ts";
 import type { Entry } from "./contract.ts";
 import { contentIn } from "./kind.ts";
 
-/** A live record, with the entry that the application sees of it. */
+/** A live record, with the entry that the application sees for it. */
 interface Indexed {
   readonly record: LiveRecord;
   readonly id: string;
@@ -19,7 +19,10 @@ export class RecordIndex {
   readonly #schema: StandardSchemaV1;
   /** By owner and record id. */
   readonly #byRecord = new Map<string, Indexed>();
-  /** By owner and application's id, the latest first. There are several if a restored node has used an id that it had forgotten. */
+  /**
+   * By owner and application id, newest first. A key has several records if a restored node reused an id that it had
+   * forgotten.
+   */
   readonly #byId = new Map<string, readonly Indexed[]>();
   readonly #view = new SortedView(
     (key) => this.#byId.get(key)?.[0]?.entry,
@@ -30,13 +33,13 @@ export class RecordIndex {
     this.#schema = schema;
   }
 
-  /** Takes the current record of its owner and record id. */
+  /** Indexes a record as the current version for its owner and record id. */
   apply(record: SignedRecord): void {
     const before = this.#byRecord.get(keyOf(record.owner, record.id));
     if (before?.record === record) return;
     if (before !== undefined) this.#remove(before);
     if (isTombstone(record)) return;
-    // A renewal has the same content.
+    // A renewed record has the same content, so it is not parsed again.
     const isSame = before !== undefined && before.record.body.json === record.body.json;
     const indexed = isSame ? { ...before, record } : this.#read(record);
     if (indexed !== undefined) this.#add(indexed);

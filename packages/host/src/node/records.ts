@@ -11,19 +11,23 @@ import { subscribeTo } from "./subscribe.ts";
 /** The records of a kind, with the methods by which the node updates them. */
 export interface OpenRecords {
   readonly records: Records<unknown, unknown>;
-  /** Takes note of changed records. Ignores those of other kinds. */
+  /** Applies changed records. Ignores records of other kinds. */
   apply(records: readonly SignedRecord[]): void;
   reload(): void;
 }
 
-/** @param whenWritable `undefined` if the node accepts writes now. Otherwise a promise that all waiting writes share, in their order */
+/**
+ * Opens the records of a kind on a device.
+ * @param whenWritable returns `undefined` if the node accepts writes now. Otherwise it returns a promise that all
+ * waiting writes share, which keeps them in order
+ */
 export function openRecords(kind: Kind, device: Device, whenWritable: () => Promise<void> | undefined): OpenRecords {
   const { name } = definitionOf(kind);
   const index = new RecordIndex(kind.schema);
   const listeners = new Listeners();
 
   function apply(records: readonly SignedRecord[]): void {
-    // The news of a record may come after that of its successor, so the registry decides.
+    // Read the current version from the registry, because a record's notice may arrive after its successor's.
     const current = records.flatMap(
       ({ kind, owner, id }) => (kind === name && device.node.registry.get(kind, owner, id)) || [],
     );
@@ -40,7 +44,7 @@ export function openRecords(kind: Kind, device: Device, whenWritable: () => Prom
   function inputsFor(id: string, json: string | undefined): readonly Input[] {
     const held = index.recordsOf(device.id, id).map((record) => record.id);
     const deletion = (recordId: string): Input => ({ type: "delete", kind: name, id: recordId });
-    // The latest record goes last, so that an older value never shows.
+    // Delete the newest record last, so that an older value does not become visible.
     if (json === undefined) return held.toReversed().map(deletion);
     const [latest = base64urlFromBytes(crypto.getRandomValues(new Uint8Array(12))), ...older] = held;
     return [{ type: "write", kind: name, id: latest, body: { json } }, ...older.map(deletion)];

@@ -1,6 +1,9 @@
 import type { Listeners } from "../base/listeners.ts";
 
-/** Calls a listener with a snapshot, at once and whenever an event has replaced the snapshot. Returns a function that unsubscribes. */
+/**
+ * Calls a listener with a snapshot, immediately and whenever an event has replaced the snapshot. Returns a function
+ * that unsubscribes.
+ */
 export function subscribeTo<T>(events: Listeners, read: () => T, listener: (snapshot: T) => void): () => void {
   let last: T | undefined;
   const update = () => {

@@ -14,7 +14,7 @@ export const pagePlatform: Platform<number | ListenOptions> = {
   connect: (address, cluster) => (isPageAddress(address) ? connectPage(address) : connectWebSocket(address, cluster)),
   listen: (options, acceptor) => listenPages((typeof options === "number" ? options : options.port) ?? 0, acceptor),
   pause() {
-    // Pages in the background delay timers, but not messages.
+    // Yield through a message, because browsers throttle the timers of background pages, but not their messages.
     const { port1, port2 } = new MessageChannel();
     return new Promise((resolve) => {
       port1.onmessage = () => {
@@ -24,7 +24,8 @@ export const pagePlatform: Platform<number | ListenOptions> = {
       port2.postMessage("");
     });
   },
-  // The Web Cryptography API prescribes the cofactorless equation, too. Pages without TLS do not have it, except on localhost.
+  // The Web Cryptography API also prescribes the cofactorless equation. It is unavailable to pages without TLS, except
+  // on localhost.
   async verifyAsync(publicKey, message, signature) {
     const key = await importedKey(publicKey);
     return crypto.subtle.verify("Ed25519", key, signature as BufferSource, message as BufferSource);
@@ -38,7 +39,7 @@ export const pagePlatform: Platform<number | ListenOptions> = {
   },
 };
 
-/** Records arrive in long runs of one author, so the last key is worth keeping. */
+/** Caches the last imported key, because records arrive in long runs from one author. */
 let lastKey: { readonly text: string; readonly imported: Promise<CryptoKey> } | undefined;
 
 function importedKey(publicKey: Uint8Array): Promise<CryptoKey> {

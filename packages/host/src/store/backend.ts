@@ -1,10 +1,10 @@
-/** The changed entries of a store by key. `undefined` deletes. */
+/** The changed entries of a store, by key. `undefined` deletes the entry. */
 export type Entries = ReadonlyMap<string, string | undefined>;
 
-/** Keeps texts under keys: a file, a database or nothing at all. Only one program may use it at a time. */
+/** A key-value store for strings: a file, a database or memory. Only one program may use it at a time. */
 export interface Backend {
   read(): Promise<ReadonlyMap<string, string>>;
-  /** Resolves once all entries would survive a power cut. Rejects if none was changed. One call at a time. */
+  /** Resolves once all entries would survive a power cut. If it rejects, no entry was changed. Calls do not overlap. */
   write(entries: Entries): Promise<void>;
   close(): Promise<void>;
 }
@@ -24,5 +24,5 @@ export function memoryBackend(): Backend {
   };
 }
 
-/** The keys of entries that say where other devices were last found. */
+/** The key prefix of hints: entries that record where other devices were last reached. */
 export const HINT_PREFIX = "peer ";

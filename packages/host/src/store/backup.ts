@@ -2,8 +2,8 @@ import { HostError, unsavedError } from "../base/host-error.ts";
 import type { Backend } from "./backend.ts";
 
 /**
- * Makes a backend hold exactly these entries, in one write, and closes it. Rejects with HostError, and changes nothing, if it holds
- * another device's store.
+ * Replaces a backend's contents with these entries in one write, and closes the backend. Rejects with HostError, and
+ * changes nothing, if the backend holds another device's store.
  */
 export async function writeBackup(target: Backend, name: string, entries: ReadonlyMap<string, string>): Promise<void> {
   try {

@@ -28,18 +28,21 @@ export function inTransaction(database: Database, change: () => void): void {
     try {
       database.exec("ROLLBACK");
     } catch {
-      // SQLite has rolled back by itself, as it does on a full disk. The first error says why.
+      // SQLite has already rolled back, as it does on a full disk. The original error has the cause.
     }
     throw error;
   }
 }
 
-/** True for SQLite's error that another connection holds the file. */
+/** True for SQLITE_BUSY: another connection has locked the file. */
 export function isBusy(error: unknown): boolean {
   return resultCodeOf(error) === SQLITE.busy;
 }
 
-/** True if SQLite cannot read the file as a store. The statements are fixed, so a plain error means that a table or a column is missing. */
+/**
+ * True if SQLite cannot read the file as a store. The statements are fixed, so a generic SQLITE_ERROR means that a
+ * table or a column is missing.
+ */
 export function isDamaged(error: unknown): boolean {
   const code = resultCodeOf(error);
   return code === SQLITE.corrupt || code === SQLITE.notADatabase || code === SQLITE.error;

@@ -5,12 +5,12 @@ import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 
 const RECORD_PREFIX = "record ";
 
-/** A node's state in the entries of a backend: one for each record and known peer, and a few single ones. */
+/** Stores a node's state in a backend: one entry per record, one per known peer, and a few named values. */
 export class EntryStore implements Store {
   readonly refusal = undefined;
   /** The store's name in messages. */
   readonly name: string;
-  /** True while another tab has the connections. That tab keeps the node's other state, and this store writes only records. */
+  /** True while another tab has the connections. That tab saves the node's other state, and this store only records. */
   writesOnlyRecords = false;
   readonly #backend: Backend;
   /** The parsed entries of the backend. The node shares these objects. */
@@ -48,12 +48,12 @@ export class EntryStore implements Store {
     }
   }
 
-  /** A single value that `set` has kept. */
+  /** Returns a named value that was saved with `set`. */
   get(name: string): unknown {
     return this.#saved.get(name);
   }
 
-  /** Keeps a single value beside the node's state, or deletes it if it is `undefined`. The change is saved with the next `flush`. */
+  /** Sets a named value alongside the node's state. `undefined` deletes it. The next `flush` saves the change. */
   set(name: string, value: unknown): void {
     this.#pending.set(name, value);
   }
@@ -73,7 +73,7 @@ export class EntryStore implements Store {
     this.#pending = new Map([...this.#saved.keys()].map((key) => [key, undefined]));
   }
 
-  /** Takes note of entries that another tab has saved in the same backend. Returns the records among them. */
+  /** Updates the cache with entries that another tab has saved in the same backend. Returns the records among them. */
   adopt(entries: Entries): readonly SignedRecord[] {
     const records: SignedRecord[] = [];
     for (const [key, text] of entries) {
@@ -86,7 +86,9 @@ export class EntryStore implements Store {
     return records;
   }
 
-  /** The saved state. After a failure it drops the changes that were not saved, and the store accepts new ones. */
+  /**
+   * Returns the saved state. After a failure, it also drops the unsaved changes, so that the store accepts new changes.
+   */
   load(): StoredState {
     if (this.#hasFailed) {
       this.#hasFailed = false;
@@ -94,7 +96,8 @@ export class EntryStore implements Store {
       this.#queued = undefined;
       this.#writing = Promise.resolve();
     }
-    // The driver writes removals again after a failure, and then loads. Its next flush tells it the result.
+    // After a failure, the driver rewrites the removals and then calls `load`. Start saving them now; the driver's next
+    // flush reports the result.
     this.flush().catch(() => undefined);
     const under = (prefix: string) =>
       [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
@@ -118,7 +121,10 @@ export class EntryStore implements Store {
     if (flags !== undefined) this.#pending.set("flags", flags);
   }
 
-  /** After a failure it rejects until the next `load`, because later changes may follow from the lost ones. */
+  /**
+   * Saves the pending changes. After a failure it rejects until the next `load`, because later changes may depend on
+   * the lost changes.
+   */
   flush(): Promise<void> {
     const entries = this.#pending;
     this.#pending = new Map();
@@ -142,7 +148,7 @@ export class EntryStore implements Store {
     await this.#backend.close();
   }
 
-  /** True if the backend has this very record, and no change that waits will replace it. */
+  /** True if the backend has exactly this record, and no pending change will replace it. */
   #isSettled(key: string, { signature }: SignedRecord): boolean {
     if ((this.#saved.get(key) as SignedRecord | undefined)?.signature !== signature) return false;
     return ![this.#pending, this.#queued, this.#saving].some((changes) => changes?.has(key));

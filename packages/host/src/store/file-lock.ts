@@ -5,11 +5,12 @@ import { basename, dirname } from "node:path";
 import { type Database, inUseError, isBusy } from "./database.ts";
 
 /**
- * Reserves a path until the returned function is called or the process ends. Rejects with HostError if it is reserved already.
+ * Locks a path until the returned function is called or the process ends. Rejects with HostError if the path is already
+ * locked.
  *
- * The lock is SQLite's, on the empty file `PATH.lock`, and reaches all that share the folder. But a process loses a POSIX lock when it
- * closes any descriptor of the file, as a copy of the folder does (fcntl(2)). So on Linux the process also binds an abstract socket
- * (unix(7)), which no file operation releases.
+ * The lock is a SQLite lock on the empty file `PATH.lock`, which all processes that share the folder can see. However,
+ * a process loses a POSIX lock when it closes any descriptor of the file (fcntl(2)), for example by copying the folder.
+ * On Linux the process therefore also binds an abstract socket (unix(7)), which no file operation releases.
  */
 export async function lockFile(path: string, open: (path: string) => Database): Promise<() => Promise<void>> {
   const unbind = await bindName(path);
@@ -19,7 +20,7 @@ export async function lockFile(path: string, open: (path: string) => Database): 
       try {
         rmSync(`${path}.lock`, { force: true });
       } catch {
-        // Windows keeps open files. The next start uses this one again.
+        // Windows cannot delete an open file. The next start reuses it.
       }
       lock.close();
       await unbind();
@@ -32,11 +33,11 @@ export async function lockFile(path: string, open: (path: string) => Database): 
 
 function takeLock(path: string, open: (path: string) => Database): Database {
   const name = `${path}.lock`;
-  // Writing closes a descriptor, so a file that may be locked is left alone.
+  // Do not rewrite an existing empty file: that would close a descriptor, and release any lock of this process on it.
   if (statSync(name, { throwIfNoEntry: false })?.size !== 0) writeFileSync(name, "", { mode: 0o600 });
   const lock = open(name);
   try {
-    // The transaction never ends and writes nothing, so it also begins on a full disk.
+    // The transaction stays open and writes nothing, so it works even on a full disk.
     lock.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
     return lock;
   } catch (error) {
@@ -47,7 +48,7 @@ function takeLock(path: string, open: (path: string) => Database): Database {
 
 async function bindName(path: string): Promise<() => Promise<void>> {
   if (process.platform !== "linux") return () => Promise.resolve();
-  // Containers may have one path for different folders.
+  // Identify the folder by device and inode, because the same path may mean different folders in different containers.
   const { dev, ino } = statSync(dirname(path), { bigint: true });
   const name = createHash("sha256").update(`${dev} ${ino} ${basename(path)}`);
   const server = createServer((socket) => socket.destroy()).unref();
@@ -56,7 +57,7 @@ async function bindName(path: string): Promise<() => Promise<void>> {
     server.listen({ path: `\0arctic-team-${name.digest("hex")}`, exclusive: true }, () => resolve(undefined));
   }).catch((error: NodeJS.ErrnoException) => error);
   if (failure?.code === "EADDRINUSE") throw inUseError(path);
-  // In a sandbox without sockets the lock on the file has to do.
+  // In a sandbox without sockets, rely on the file lock alone.
   if (failure !== undefined) return () => Promise.resolve();
   return () => new Promise((resolve) => server.close(() => resolve()));
 }

@@ -4,17 +4,18 @@ import { lockPage } from "../base/page-lock.ts";
 import type { Backend, Entries } from "./backend.ts";
 
 export interface IndexedDbBackend extends Backend {
-  /** Reads some entries, after all writes that any tab has begun. */
+  /** Reads the given entries, after all writes that any tab has begun. */
   readKeys(keys: readonly string[]): Promise<Entries>;
 }
 
 const TABLE = "entries";
 
 /**
- * A backend in a database of the browser. It opens the database again if the browser has closed the connection, as it does for
- * suspended tabs.
- * @param announce lets several tabs share the database. It is called with the keys of each write while that write holds the table and
- * has not been committed. So other tabs hear of every saved change, even if this tab ends. Without it, no other tab can open the database.
+ * A backend in an IndexedDB database. It reopens the database if the browser has closed the connection, as browsers do
+ * for suspended tabs.
+ * @param announce lets several tabs share the database. It is called with the keys of each write while that write holds
+ * the table, before the commit. Other tabs therefore learn of every saved change, even if this tab is closed. Without
+ * `announce`, no other tab can open the database.
  */
 export async function indexedDbBackend(
   name: string,
@@ -23,7 +24,7 @@ export async function indexedDbBackend(
   const release = await lockPage(`arctic-team ${name}`, announce === undefined ? "exclusive" : "shared");
   if (release === undefined)
     throw new HostError("store_in_use", `${name} is open in another tab: close it there, or use another name`);
-  // Without this the browser may evict the database. It may ask its user, so nothing waits for the answer.
+  // Ask the browser not to evict the database. The browser may prompt its user, so do not wait for the answer.
   void navigator.storage?.persist?.().catch(() => undefined);
   let database = await openDatabase(name, true).catch((error: unknown) => {
     release();
@@ -67,7 +68,11 @@ export async function indexedDbBackend(
   };
 }
 
-/** @param mayCreate false if the database must exist: a new one would get only the later changes, and not the keys */
+/**
+ * Opens the database.
+ * @param mayCreate false if the database must exist, because a new database would get only the later changes, and would
+ * lack the device's keys
+ */
 function openDatabase(name: string, mayCreate: boolean): Promise<IDBDatabase> {
   const opening = indexedDB.open(name, 1);
   return new Promise((resolve, reject) => {

@@ -14,8 +14,9 @@ type Open = (path: string) => Database;
 const READER_WAIT_MS = 5_000;
 
 /**
- * A backend in one SQLite file, which only its owner can read (0600). Makes its folder if there is none. The first write makes the
- * file, so a file without entries is never a new store. Rejects with HostError if the file is in use or damaged.
+ * A backend in one SQLite file, which only its owner can read (0600). Creates the folder if necessary. The first write
+ * creates the file, so an existing file without entries is not a new store. Rejects with HostError if the file is in
+ * use or damaged.
  */
 export async function sqliteBackend(name: string): Promise<Backend> {
   const open = await databaseOpener();
@@ -30,7 +31,7 @@ export async function sqliteBackend(name: string): Promise<Backend> {
     return {
       read: async () => file?.read() ?? new Map(),
       async write(entries) {
-        // A write blocks. Messages that have arrived go first, so that their records share the next one.
+        // A write blocks, so first handle the messages that have arrived. Their records then share the next write.
         await setImmediate();
         if (file === undefined) file = createFile(path, open, entries);
         else file.write(entries);
@@ -51,31 +52,32 @@ export async function sqliteBackend(name: string): Promise<Backend> {
 }
 
 /**
- * The entries in a file, with the sum of their checksums. The sum shows changed bytes, a copy that was made during a write, and
- * another writer. The file has a rollback journal, so that it is complete by itself after each write.
+ * The entries in a file, with the sum of their checksums. The sum detects corrupted bytes, a copy that was made during
+ * a write, and another writer. The file uses a rollback journal, so that it is self-contained after each write.
  */
 class StoreFile {
   readonly #path: string;
   readonly #database: Database;
   #sum: number;
-  /** The entries that the check has read, until `read` takes them or they change. */
+  /** The entries that the integrity check has read, cached until the first `read` or `write`. */
   #checked: ReadonlyMap<string, string> | undefined;
 
-  /** Throws if the file is damaged, and then has not changed it. */
+  /** Throws if the file is damaged, without changing it. */
   constructor(path: string, open: Open) {
     this.#path = path;
     if (fs.statSync(path).size === 0) throw damagedError(path, "it is empty");
     const database = open(path);
     this.#database = database;
     try {
-      // Version 0.2 writes a log and keeps no sum.
+      // Version 0.2 uses a write-ahead log and stores no sum.
       const hasSum = this.#valueOf("PRAGMA journal_mode") !== "wal" && this.#valueOf(HAS_CHECKSUM) === 1;
       if (!hasSum && this.#valueOf("PRAGMA quick_check(1)") !== "ok") throw damagedError(path, "its pages do not fit");
       this.#checked = this.read();
       this.#sum = sumOf(this.#checked);
       if (hasSum && this.#sum !== this.#valueOf(READ_SUM)) throw damagedError(path, "its checksum does not match");
       database.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; PRAGMA synchronous = FULL`);
-      // The sum comes before the journal: after a crash between them, the next start still takes the file for an old one.
+      // Write the sum before switching the journal mode. After a crash in between, the next start still treats the file
+      // as a 0.2 file.
       if (!hasSum) inTransaction(database, () => writeSum(database, this.#sum));
       database.exec("PRAGMA journal_mode = TRUNCATE");
     } catch (error) {
@@ -125,7 +127,7 @@ class StoreFile {
 const HAS_CHECKSUM = "SELECT count(*) FROM sqlite_master WHERE name = 'checksum'";
 const READ_SUM = "SELECT sum FROM checksum";
 
-/** Makes a file with its first entries. It has its name only once it is complete. */
+/** Creates a file with its first entries. The file gets its final name only once it is complete. */
 function createFile(path: string, open: Open, entries: Entries): StoreFile {
   const draft = `${path}.${crypto.randomUUID()}`;
   try {
@@ -140,7 +142,7 @@ function createFile(path: string, open: Open, entries: Entries): StoreFile {
     } finally {
       database.close();
     }
-    // SQLite would apply the journal of a deleted store to this one.
+    // Remove any journal left by a deleted store, because SQLite would apply it to the new file.
     fs.rmSync(`${path}-journal`, { force: true });
     fs.renameSync(draft, path);
   } finally {
@@ -177,17 +179,17 @@ function sumOf(entries: ReadonlyMap<string, string>): number {
   return sum;
 }
 
-/** Hints do not count, because the device can do without a damaged one. */
+/** Returns an entry's checksum. Hints are excluded, because the device can work without a damaged hint. */
 function checksumOf(key: string, text: string | undefined): number {
   return text === undefined || String(key).startsWith(HINT_PREFIX) ? 0 : crc32(`${key} ${text}`);
 }
 
-/** True for a file in WAL mode, by byte 18 of its header. SQLite would apply a log that it finds beside any file. */
+/** True if byte 18 of the file's header indicates WAL mode. SQLite would apply a stray log to a file in any mode. */
 function usesLog(path: string): boolean {
   return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
 }
 
-/** The file that a name leads to by symbolic links, even if it does not exist yet. */
+/** Resolves the symbolic links in a name, even if the target does not exist yet. */
 function targetOf(name: string): string {
   if (fs.statSync(name, { throwIfNoEntry: false }) !== undefined) return fs.realpathSync(name);
   const isLink = fs.lstatSync(name, { throwIfNoEntry: false }) !== undefined;
@@ -205,7 +207,10 @@ function syncFolder(folder: string): void {
   }
 }
 
-/** SQLite calls a full disk an I/O error, or a file that it cannot open, if it has no room for its own files. */
+/**
+ * True if the disk has no free blocks or inodes. If SQLite has no room for its own files, it reports only an I/O error
+ * or a file that it cannot open.
+ */
 function isDiskFull(path: string): boolean {
   try {
     const { bavail, files, ffree } = fs.statfsSync(dirname(path));

@@ -2,7 +2,7 @@
 export class LeaderLock {
   readonly #name: string;
   readonly #onChange: () => void;
-  /** Ends the present request, whether it waits or holds the lock. */
+  /** Aborts the current request, whether it is queued or holds the lock. */
   #request = new AbortController();
   #isHeld = false;
 
@@ -20,7 +20,7 @@ export class LeaderLock {
     return new Promise((resolve) => this.#ask({ ifAvailable: true }, resolve));
   }
 
-  /** Takes the lock from its holder. It counts as held at once. */
+  /** Takes the lock from its holder. The lock counts as held immediately. */
   steal(): void {
     if (this.#isHeld) return;
     this.#ask({ steal: true });
@@ -32,7 +32,7 @@ export class LeaderLock {
     this.#isHeld = false;
   }
 
-  /** Makes a request in place of the present one. Without options, the request waits in the queue. */
+  /** Replaces the current request with a new request. Without options, the request waits in the queue. */
   #ask(options?: LockOptions, onAnswer?: () => void): void {
     this.#request.abort();
     this.#request = new AbortController();

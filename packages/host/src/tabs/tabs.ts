@@ -1,6 +1,6 @@
 /**
- * Lets the tabs of a browser be one device. Each tab runs a node with the same keys, writes its own changes to the shared database, and
- * merges the changes that the other tabs announce. Only one tab, the leader, has connections.
+ * Makes the tabs of a browser act as one device. Each tab runs a node with the same keys, writes its own changes to the
+ * shared database, and merges the changes that the other tabs announce. Only one tab, the leader, has connections.
  */
 import { clock } from "../base/clock.ts";
 import type { Backend, Entries } from "../store/backend.ts";
@@ -29,11 +29,14 @@ type Message =
   /** The leader's state. It also answers a ping. */
   | { readonly type: "status"; readonly linked: readonly string[]; readonly isOnline: boolean; readonly digest: string }
   | { readonly type: "online"; readonly isOnline: boolean }
-  /** Asks the leader to read all announced entries, and perhaps to sync. */
+  /** Asks the leader to read all announced entries, and to sync if `syncWithinMs` is set. */
   | { readonly type: "ask"; readonly id: string; readonly syncWithinMs: number | undefined }
   | { readonly type: "confirm"; readonly id: string };
 
-/** A browser may freeze the leader, which then keeps its lock. If it leaves a ping unanswered for this long, another tab takes over. */
+/**
+ * If the leader does not answer a ping within this time, another tab takes over. A browser may freeze the leader, which
+ * then keeps its lock.
+ */
 const PING_MS = 3_000;
 /** A tab repeats its request to sync after this time, because the leader may have changed. */
 const SYNC_AGAIN_MS = 3_000;
@@ -65,13 +68,16 @@ export class Tabs {
       this.#linked = [];
       this.#tab?.onChange();
       this.report();
-      // A browser may drop the messages for a suspended tab.
+      // Reread everything, because a browser may drop the messages for a suspended tab.
       if (this.#tab !== undefined) void this.#readAll();
     });
     channel.addEventListener("message", ({ data }) => void this.#receive(data));
   }
 
-  /** Waits while another tab opens the same store, so that two tabs never both found a cluster or use an invite. Rejects with HostError. */
+  /**
+   * Opens the shared store. Waits while another tab is opening it, so that two tabs cannot both found a cluster or use
+   * an invite. Rejects with HostError.
+   */
   static async open(name: string): Promise<Tabs> {
     let tabs: Tabs;
     const database = await indexedDbBackend(name, (keys) => tabs.#post({ type: "saved", keys }));
@@ -84,7 +90,7 @@ export class Tabs {
     return tabs;
   }
 
-  /** The shared database. Closing it also ends this tab's part. */
+  /** The shared database. Closing it also makes this tab leave the group of tabs. */
   get backend(): Backend {
     return { ...this.#database, close: () => this.#close() };
   }
@@ -103,7 +109,7 @@ export class Tabs {
     return this.#linked;
   }
 
-  /** Sets the device of this tab, in place of an earlier one. */
+  /** Sets this tab's device, replacing any earlier device. */
   attach(tab: Tab): void {
     this.#tab = tab;
     tab.onChange();
@@ -125,14 +131,16 @@ export class Tabs {
     this.#post({ type: "online", isOnline });
   }
 
-  /** Tells the other tabs of the leader's links. */
+  /** If this tab is the leader, sends its status and links to the other tabs. */
   report(): void {
     if (!this.isLeader) return;
     const linked = this.#tab?.linked() ?? [];
     this.#post({ type: "status", linked, isOnline: this.#isOnline, digest: this.#tab?.digest() ?? "" });
   }
 
-  /** Lets the leader sync. Resolves to true once this tab has the result, or to false after a few seconds at most. */
+  /**
+   * Asks the leader to sync. Resolves to true once this tab has the result, or to false after a few seconds at most.
+   */
   async synced(withinMs: number): Promise<boolean> {
     const waitMs = Math.min(withinMs, SYNC_AGAIN_MS);
     await this.#readAnnounced();
@@ -227,7 +235,8 @@ export class Tabs {
     if (!this.#isPingAnswered) this.lead();
     this.#isPingAnswered = this.isLeader;
     if (!this.isLeader) this.#post({ type: "ping" });
-    // A difference that lasts is not a write on its way. If reading does not end it, reading again would not either.
+    // A difference that persists for two pings is not a write in flight, so all tabs reread the database. They do so
+    // only once, because a second read would not help.
     if (this.#difference !== undefined && ++this.#difference.pings === 2) {
       this.#post({ type: "reread" });
       this.#isAllUnread = true;

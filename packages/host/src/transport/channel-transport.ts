@@ -6,17 +6,17 @@ import type { Pipe } from "./pipe.ts";
 export interface ChannelTransportOptions {
   readonly crypto: Pick<Crypto, "randomBytes">;
   readonly clock: Clock;
-  /** Opens a connection to `host:port`. Rejects with an Error for a person. */
+  /** Opens a connection to `host:port`. Rejects with an Error that has a human-readable message. */
   readonly connect: (address: string) => Promise<Pipe>;
 }
 
-/** The address that stands for a connection that the application has opened. */
+/** The placeholder address for a connection that the application has opened. */
 export const GIVEN = "given-connection:1";
 
-/** If more bytes than this wait for a slow receiver, its link is dropped. Gossip repairs the loss. */
+/** If more bytes than this are queued for a slow receiver, its link is dropped. Gossip repairs the loss. */
 const SEND_BUFFER_BYTES = 4 * 1024 * 1024;
 const OPEN_TIMEOUT_MS = 10_000;
-/** Connections of others whose channel is not open yet. */
+/** The maximum number of incoming connections whose handshake is unfinished. */
 const MAX_HANDSHAKES = 64;
 
 interface Link {
@@ -51,13 +51,13 @@ export class ChannelTransport implements Transport {
     return [...this.#links.values()].some(({ state }) => state === "closing");
   }
 
-  /** Offline, there are no links and no new ones. */
+  /** Going offline closes all links, and refuses new links. */
   setOnline(isOnline: boolean): void {
     this.#isOnline = isOnline;
     if (!isOnline) for (const id of this.#links.keys()) this.close(id);
   }
 
-  /** Gives a connection that is open already. The next dial of `GIVEN` that expects no particular peer uses it. */
+  /** Queues a connection that is already open. The next dial of `GIVEN` that expects no particular peer uses it. */
   give(pipe: Pipe): void {
     this.#given.push(pipe);
   }
@@ -75,7 +75,7 @@ export class ChannelTransport implements Transport {
     );
   }
 
-  /** Takes a connection that the other side has opened. `remoteHost`: its address, as far as it is known. */
+  /** Accepts a connection that the other side has opened. `remoteHost` is the other side's address, if known. */
   accept(pipe: Pipe, remoteHost: string): void {
     this.#evictHandshake();
     const opened = (link: LinkId, binding: Uint8Array) =>
@@ -111,7 +111,10 @@ export class ChannelTransport implements Transport {
     return pipe;
   }
 
-  /** If too many connections are opening, drops the oldest one of the host that has most. So strangers displace each other. */
+  /**
+   * If too many handshakes are pending, drops the oldest handshake of the host that has the most. A flood of
+   * connections therefore displaces its own handshakes.
+   */
   #evictHandshake(): void {
     const opening = [...this.#links.values()].filter(
       ({ state, remoteHost }) => state === "opening" && remoteHost !== undefined,

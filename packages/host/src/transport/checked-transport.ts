@@ -1,7 +1,10 @@
 import type { SignedRecord } from "@arctic/core";
 import type { DialRequest, SignatureChecks, Transport, TransportEvent } from "@arctic/core/host";
 
-/** The node checks this much text itself within a few frames of the page. A removal needs a quarter of it. */
+/**
+ * The largest backlog that is delivered without checking it first. The node checks this much text itself within a few
+ * frames of the page. A removal takes a quarter of it.
+ */
 const MAX_UNCHECKED_CHARS = 16_384;
 
 /**
@@ -16,7 +19,7 @@ export class CheckedTransport implements Transport {
   #isDelivering = false;
   #listener: ((event: TransportEvent) => void) | undefined;
 
-  /** @param isStored whether the node has this very record, so that it need not be checked */
+  /** @param isStored whether the node has exactly this record, so that it need not be checked */
   constructor(inner: Transport, checks: SignatureChecks, isStored: (record: SignedRecord) => boolean) {
     this.#inner = inner;
     this.#checks = checks;

@@ -2,7 +2,7 @@ import { HostError } from "../base/host-error.ts";
 import { lockPage } from "../base/page-lock.ts";
 import { type Acceptor, type Listener, type Pipe, type PortLike, pipeOf } from "./pipe.ts";
 
-/** Stands for the pages of this origin in an address. No DNS server knows it, so other devices fail at once. */
+/** The host name in the address of a page of this origin. It does not resolve, so other devices fail immediately. */
 const HOST = "pages.invalid";
 const OPEN_TIMEOUT_MS = 2_000;
 

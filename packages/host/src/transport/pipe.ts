@@ -1,10 +1,10 @@
 /** A connection that delivers messages whole and in order, or ends. */
 export interface Pipe {
-  /** Call it once. Messages that have arrived before are delivered then. */
+  /** Call this once. It also delivers the messages that arrived before the call. */
   start(onMessage: (message: Uint8Array) => void, onClose: () => void): void;
   send(message: Uint8Array): void;
   close(): void;
-  /** The bytes that wait to be sent. */
+  /** The number of bytes queued for sending. */
   readonly bufferedBytes: number;
 }
 
@@ -27,10 +27,10 @@ export interface PortLike {
   addEventListener(type: "close", listener: () => void): void;
 }
 
-/** An open connection of the application's own. */
+/** An open connection that the application provides. */
 export type Connection = SocketLike | PortLike;
 
-/** A node that takes the connections which a listener accepts. */
+/** The node to which a listener hands its accepted connections. */
 export interface Acceptor {
   readonly cluster: string;
   /** The name of the store, if several tabs may run this node. */
@@ -41,7 +41,7 @@ export interface Acceptor {
   accept(pipe: Pipe, remoteHost: string): void;
 }
 
-/** Where and for how long a node accepts connections. */
+/** Accepts connections for a node until it is closed. */
 export interface Listener {
   /** `host:port` by which others reach the node, in the order to try. */
   readonly addresses: readonly string[];
@@ -83,8 +83,9 @@ function socketPipe(socket: SocketLike): Pipe {
 const CLOSE_TIMEOUT_MS = 1_000;
 
 /**
- * Not every runtime reports that the other end of a port was closed, so an empty message signals that. The other end answers with
- * one, as in a WebSocket's closing handshake: once the pipe has ended, all earlier messages have been read.
+ * Wraps a MessagePort. Not every runtime reports that the other end was closed, so an empty message signals the close.
+ * The other end replies with an empty message, as in a WebSocket's closing handshake. Once the pipe has ended, all
+ * earlier messages have therefore been read.
  */
 function portPipe(port: PortLike): Pipe {
   let isOpen = true;

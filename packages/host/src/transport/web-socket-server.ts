@@ -15,9 +15,12 @@ export interface ListenOptions {
   readonly port?: number | undefined;
   /** The local address. Default: all addresses. */
   readonly host?: string | undefined;
-  /** An HTTP server in place of `port`. It may also serve other things, and nodes of other clusters. Without `address` the opening waits until it listens. */
+  /**
+   * An HTTP server to use instead of `port`. It may also serve other requests, and nodes of other clusters. Without
+   * `address`, opening the node waits until the server is listening.
+   */
   readonly server?: Server | undefined;
-  /** `host:port` by which others reach this one, if that differs: a public name, or a proxy. */
+  /** The `host:port` at which other nodes reach this node, if it differs: a public name, or a proxy. */
   readonly address?: string | undefined;
 }
 
@@ -41,7 +44,7 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
     ),
   );
   if (shared === undefined) {
-    // A connection that cannot be accepted must not end the process.
+    // Ignore errors, so that a failed accept does not end the process.
     server.on("error", () => undefined);
     server.listen(port, host);
   }
@@ -68,7 +71,7 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
   };
 }
 
-/** The one listener for upgrades that the nodes on an HTTP server share. */
+/** The single `upgrade` listener that all nodes on an HTTP server share. */
 interface Router {
   readonly upgradeByCluster: Map<string, Upgrade>;
   readonly listener: Upgrade;
@@ -76,7 +79,10 @@ interface Router {
 
 const routerByServer = new WeakMap<Server, Router>();
 
-/** Passes a cluster's upgrades to `upgrade` until the returned function is called. Throws HostError if the cluster has a route. */
+/**
+ * Passes a cluster's upgrades to `upgrade` until the returned function is called. Throws HostError if the cluster
+ * already has a route.
+ */
 function addRoute(server: Server, cluster: string, upgrade: Upgrade): () => void {
   const router = routerByServer.get(server) ?? createRouter(server);
   const { upgradeByCluster, listener } = router;
@@ -96,12 +102,13 @@ function createRouter(server: Server): Router {
   const listener: Upgrade = (request, stream, head) => {
     const offered = request.headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim());
     if (!offered?.includes(SUBPROTOCOL)) {
-      // On a shared server the application may take it.
+      // On a shared server, leave the request to the application's own listener.
       if (server.listenerCount("upgrade") === 1) stream.destroy();
       return;
     }
     const asked = new URLSearchParams(request.url?.split("?")[1]).get("cluster");
-    // Version 0.4 names no cluster. Its handshake fails at a wrong node, and it dials again until it meets its own.
+    // A 0.4 node does not name its cluster, so pick a cluster at random. If the choice is wrong, the handshake fails
+    // and the node redials until it reaches its own cluster.
     const clusters = [...upgradeByCluster.keys()];
     const upgrade = upgradeByCluster.get(asked ?? clusters[randomInt(clusters.length)] ?? "");
     if (upgrade === undefined) stream.destroy();
@@ -110,7 +117,7 @@ function createRouter(server: Server): Router {
   return { upgradeByCluster, listener };
 }
 
-/** The addresses of this host that others may reach, and finally loopback for programs on the same host. */
+/** The addresses of this host that other nodes may reach, followed by loopback for programs on the same host. */
 function ownAddresses(host: string | undefined): string[] {
   if (host !== undefined && !["0.0.0.0", "::"].includes(host)) return [host];
   const all = Object.values(networkInterfaces()).flatMap((found) => found ?? []);

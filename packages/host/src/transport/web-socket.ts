@@ -4,8 +4,8 @@ export const SUBPROTOCOL = "arctic.team.v1";
 const DIAL_MS = 4_000;
 
 /**
- * Opens a WebSocket to `host:port` with the runtime's own client. The channel inside encrypts, so plain `ws:` is enough. Port 443
- * stands for a proxy with TLS, and secure pages may only open `wss:`.
+ * Opens a WebSocket to `host:port` with the runtime's own client. The inner channel is encrypted, so plain `ws:` is
+ * enough. It uses `wss:` for port 443, which implies a TLS proxy, and in secure pages, which may not open `ws:`.
  * @param cluster lets a server that several clusters share find the right node
  */
 export function connectWebSocket(address: string, cluster: string): Promise<Pipe> {

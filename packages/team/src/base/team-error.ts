@@ -1,16 +1,16 @@
 import { HostError, type HostErrorCode } from "@arctic/host/internal";
 
-/** What kind of failure a `TeamError` reports. */
+/** The kind of failure that a `TeamError` reports. */
 export type TeamErrorCode = HostErrorCode;
 
-/** What went wrong, and what to do next. Nothing was changed, unless the message says so. */
+/** An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so. */
 export class TeamError extends HostError {
   override readonly name = "TeamError";
 }
 
 /**
- * The host's error as a TeamError. Other errors stay as they are.
- * @param subject what the error is about, for the beginning of its message
+ * Converts a HostError to a TeamError. Returns other errors unchanged.
+ * @param subject what the error is about, as a prefix for its message
  */
 export function asTeamError(error: unknown, subject?: string): unknown {
   if (!(error instanceof HostError)) return error;

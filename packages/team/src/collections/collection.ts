@@ -8,13 +8,14 @@ import type { CollectionOptions } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
 /**
- * Items of one type that all members see. The methods need no `this`, so they can be passed on:
+ * Items of one type that all members see. The methods do not use `this`, so they can be passed as callbacks:
  * `useSyncExternalStore(team.items.subscribe, team.items.list)`.
  */
 export interface Collection<Input, Output> extends AsyncIterable<readonly Item<Output>[]> {
   /**
-   * Adds or replaces an item, and keeps its fields that the schema does not know. `get` and `list` show the change at once. Resolves
-   * once it is saved here, and otherwise takes it back and rejects with TeamError. Others get it as soon as they are connected.
+   * Adds or replaces an item, and preserves any stored fields that the schema does not know. `get` and `list` show the
+   * change immediately. Resolves once the change is saved locally. If saving fails, reverts the change and rejects with
+   * TeamError. Other devices receive the change as soon as they are connected.
    * @example
    * ```ts
    * await team.items.put("drill", { name: "Drill", count: 2 });
@@ -22,8 +23,8 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
    */
   readonly put: (id: string, value: Input) => Promise<void>;
   /**
-   * The value of an item. With `writers: "author"` the one of `member`, and without `member` your own. Returns the same copy until the
-   * item changes, or you change the copy.
+   * Returns a copy of an item's value. With `writers: "author"`, it returns the item of `member`, or by default your
+   * own. Returns the same copy until the item changes, or you modify the copy.
    */
   readonly get: (id: string, member?: string) => Output | undefined;
   /**
@@ -34,13 +35,16 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
    * ```
    */
   readonly list: () => readonly Item<Output>[];
-  /** The items that the schema refuses, as another version of the application may write them. `put` and `delete` work on them. */
+  /**
+   * The items that the schema rejects, such as items from another version of the application. `put` and `delete` work
+   * on them.
+   */
   readonly invalid: () => readonly InvalidItem[];
   /** Deletes an item. Its id can be used again. */
   readonly delete: (id: string) => Promise<void>;
-  /** Calls back after each change, own ones included. Returns a function that unsubscribes. */
+  /** Calls the listener after each change, including local changes. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;
-  /** Resolves to all items as soon as they meet a condition. Rejects with TeamError if the team is closed before. */
+  /** Resolves to all items as soon as they meet a condition. Rejects with TeamError if the team is closed first. */
   readonly until: (condition: (items: readonly Item<Output>[]) => boolean) => Promise<readonly Item<Output>[]>;
 }
 
@@ -50,7 +54,7 @@ export interface CollectionHost extends WriterHost {
   memberOf(device: PeerId): string;
   isAdmin(member: string): boolean;
   records(kind: string): readonly LiveRecord[];
-  /** Whether the node holds this very record. */
+  /** Whether the node holds exactly this record. */
   isHeld(record: LiveRecord): boolean;
   /** Resolves once all signed records are saved. Rejects with HostError. */
   saved(): Promise<void>;
@@ -59,7 +63,7 @@ export interface CollectionHost extends WriterHost {
 /** A collection, with the methods by which its team updates it. */
 export interface OpenCollection {
   readonly collection: Collection<unknown, unknown>;
-  /** Applies new or changed records. Ignores those of other collections. */
+  /** Applies new or changed records. Ignores records of other collections. */
   apply(records: readonly LiveRecord[]): void;
   /** Reads all records again, after the members have changed or records were dropped. */
   reload(): void;
@@ -98,7 +102,7 @@ export function openCollection(name: string, options: CollectionOptions, host: C
       const entries = items.entriesOf(id, host.me);
       if (value !== undefined || hasValue(entries)) {
         if (!mayWrite(host.me)) throw new TeamError("write_refused", "only admins may change it");
-        // The change shows at once. If it cannot be saved, the team reloads the collection.
+        // Show the change immediately. If it cannot be saved, the team reloads the collection.
         apply(writer.write(id, entries, value));
       }
       await host.saved();
@@ -134,7 +138,7 @@ interface Iterators {
   readonly wakes: Set<() => void>;
 }
 
-/** Yields the present list, and then the latest one after each change. */
+/** Yields the current list, and then the latest list after each change. */
 async function* changesOf<T>(
   read: () => T,
   subscribe: (listener: () => void) => () => void,

@@ -1,6 +1,7 @@
 /**
- * The application's copy of an item. The application may change the copy before it puts it, and the next `get` or `list` then returns
- * the saved value again. Only a copy that has been read can have changed, so `list` checks no other copy.
+ * The application's copy of an item. The application may modify the copy before it calls `put`; the next `get` or
+ * `list` then returns the saved value again. Only a copy that has been read can have been modified, so `list` checks
+ * only those copies.
  */
 import { Snapshot } from "./snapshot.ts";
 
@@ -15,7 +16,7 @@ export interface Item<Value> {
 
 /** An item that this device's schema refuses. Its value is the stored JSON. */
 export interface InvalidItem extends Item<unknown> {
-  /** What the schema says about the value. */
+  /** The schema's error message for the value. */
   readonly complaint: string;
 }
 
@@ -54,7 +55,7 @@ export class ItemCopy {
     this.item = Object.freeze(Object.defineProperty(item, INSPECT, { value: withoutGetters }));
   }
 
-  /** True if the application has read the copy and changed it. The item then keeps that change, and must no longer be listed. */
+  /** True if the application has read the copy and modified it. The modified copy must no longer be listed. */
   get isChanged(): boolean {
     return this.#isLent && !this.#snapshot.isIntact;
   }
@@ -66,7 +67,7 @@ export class ItemCopy {
 
   #lend(): Item<unknown> {
     if (!this.#isLent) {
-      // An earlier reader may have kept the value, and changed it since.
+      // An earlier reader may have kept the value and modified it since, so check it before lending it again.
       if (!this.#snapshot.isIntact) this.#snapshot = new Snapshot(this.#make());
       this.#isLent = true;
       this.#onLend();

@@ -3,10 +3,12 @@ import { TeamError } from "../base/team-error.ts";
 const MAX_ID_LENGTH = 128;
 const PLAIN = /^[A-Za-z0-9._-]+$/;
 
-/** The id of the record that keeps an item: characters that a record's id cannot have become `:` and their UTF-8 in hex. */
+/**
+ * Returns the id of an item's record. Each UTF-8 byte that a record id may not contain becomes `:` and its hex value.
+ */
 export function recordIdOf(itemId: string): string {
   if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
-  // Half of a surrogate pair has no UTF-8, so other devices would show the item under another id.
+  // A lone surrogate has no UTF-8 encoding, so other devices would show the item under another id.
   if (typeof itemId === "string" && !itemId.isWellFormed())
     throw new TeamError("value_refused", "an item's id is well-formed Unicode: it has half of a surrogate pair");
   const bytes = new TextEncoder().encode(itemId);
@@ -21,7 +23,7 @@ export function recordIdOf(itemId: string): string {
   return id;
 }
 
-/** The item's id, or `undefined` if no item has a record with this id. */
+/** Decodes an item's id from a record id. Returns `undefined` if no item id encodes to it. */
 export function itemIdOf(recordId: string): string | undefined {
   try {
     const itemId = decodeURIComponent(recordId.replaceAll(":", "%"));

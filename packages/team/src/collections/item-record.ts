@@ -1,4 +1,4 @@
-/** The records that keep items: their kinds and their bodies. */
+/** The records that store items: their kinds and their bodies. */
 import {
   canonicalJson,
   type JsonObject,
@@ -9,10 +9,16 @@ import {
 } from "@arctic/core";
 import { compareStamps, type Stamp } from "./change.ts";
 
-/** What a device stores and relays of any collection. Its own options do not narrow this, because other versions have others. */
+/**
+ * The limits within which a device stores and relays any collection. The device's own options do not narrow them,
+ * because other versions of the application may have other options.
+ */
 export const RELAY_RULES = { limitPerOwner: 1_000_000, recordBytes: 512 * 1024, compare: compareRanks } as const;
 
-/** A collection reads both of its kinds, so that versions of an application may differ in `expires`. */
+/**
+ * Returns the name of one of a collection's two kinds. A collection reads both, so that versions of an application may
+ * differ in `expires`.
+ */
 export function kindNameOf(collection: string, expires: boolean): string {
   const name = collection.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return `app.${name}${expires ? "" : "!"}`;
@@ -44,12 +50,12 @@ export function bodyOf({ count, at, era }: Stamp, over: number, value?: JsonValu
     canonicalJson({ body: { value } });
     return { ...stamp, value };
   } catch {
-    // A record can nest less deep than JSON, and refuses some names.
+    // Store the value as text, because records allow less nesting than JSON, and reject some property names.
     return { ...stamp, text: JSON.stringify(value) };
   }
 }
 
-/** Version 0.2 writes only a count, which then stands for the time. */
+/** Reads a record's stamp. Version 0.2 writes only a count, which then also serves as the time. */
 export function stampOf({ body }: LiveRecord): Stamp {
   const count = numberOr(0, body.count);
   const at = Math.min(numberOr(count, body.at), count);
@@ -57,8 +63,9 @@ export function stampOf({ body }: LiveRecord): Stamp {
 }
 
 /**
- * The place of a record among those of its device, kind and id. A device keeps the one with the highest stamp, whichever was signed last.
- * So a restored device cannot take back what it has forgotten. Version 0.2 keeps the highest version.
+ * Returns a record's rank among the records with the same device, kind and id. A device keeps the record with the
+ * highest stamp, regardless of which was signed last, so a restored device cannot undo changes that it has forgotten.
+ * Version 0.2 keeps the highest version.
  */
 export function rankOf(record: LiveRecord): Stamp {
   const at = versionAt(record.version);

@@ -11,7 +11,7 @@ export interface Entry extends Change {
   readonly id: string;
   readonly by: string;
   readonly record: LiveRecord;
-  /** What the application was given of this change. A renewed record takes it over. */
+  /** The copy of this change that the application was given. A renewed record inherits it. */
   readonly given: { copy?: ItemCopy };
 }
 
@@ -21,18 +21,18 @@ export interface ItemsOptions {
   readonly isPerMember: boolean;
   readonly memberOf: (device: PeerId) => string;
   readonly mayWrite: (member: string) => boolean;
-  /** Whether the node holds this very record. */
+  /** Whether the node holds exactly this record. */
   readonly isHeld: (record: LiveRecord) => boolean;
 }
 
 /**
- * The items that follow from the records of a collection. Each record has one writer, a device. An item is the winner among the records
- * under its id, whatever the schema says. So all devices with the same records agree on it.
+ * Derives a collection's items from its records. Each record is written by one device. An item is the winner among the
+ * records with its id, whether or not the schema accepts it, so all devices with the same records agree on the item.
  */
 export class Items {
   readonly #options: ItemsOptions;
   #entriesByItem = new Map<string, Entry[]>();
-  /** The entries that count and have a value. */
+  /** The winning entries that are not deletions. */
   readonly #winnerByItem = new Map<string, Entry>();
   /** The items whose copies the application has read since the last `list`. */
   readonly #lentKeys = new Set<string>();
@@ -54,14 +54,14 @@ export class Items {
     const entry = this.#entryOf(record);
     if (entry === undefined) return false;
     const before = this.#entryAt(entry);
-    // The news of a record may come after that of its successor.
+    // A record's notice may arrive after its successor's.
     const isOutdated = before && (compareRanks(before.record, record) || before.version - entry.version) > 0;
     if (before?.record === record || (isOutdated && !this.#options.isHeld(record))) return false;
     this.#add(before !== undefined && isSameChange(before, entry) ? { ...entry, given: before.given } : entry);
     return this.#elect(this.#keyOf(entry.id, entry.by));
   }
 
-  /** The winner of an item, if this record has taken its place in the node. */
+  /** Returns the item's winning entry if this record has replaced it in the node's registry. */
   winnerReplacedBy(record: LiveRecord): Entry | undefined {
     const entry = this.#options.isHeld(record) ? this.#entryOf(record) : undefined;
     const winner = entry && winnerOf(this.entriesOf(entry.id, entry.by));
@@ -82,7 +82,7 @@ export class Items {
     return [...keys].map((key) => this.#elect(key)).includes(true);
   }
 
-  /** The records of an item that count. */
+  /** Returns an item's entries from the members that may write it. */
   entriesOf(id: string, member: string): readonly Entry[] {
     return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? []);
   }
@@ -101,7 +101,7 @@ export class Items {
     return this.#valid.list();
   }
 
-  /** As `list`, for the other items. */
+  /** Like `list`, for the items that the schema rejects. */
   invalid(): readonly InvalidItem[] {
     this.#checkLentCopies();
     return this.#invalid.list();
@@ -135,7 +135,7 @@ export class Items {
     if (after?.given === before?.given) return false;
     if (after === undefined) this.#winnerByItem.delete(key);
     else this.#winnerByItem.set(key, after);
-    // An entry can win again, and its copy may have changed while another entry was listed.
+    // Drop the old winner's copy. That entry may win again, and its copy may be modified in the meantime.
     delete before?.given.copy;
     this.#lentKeys.delete(key);
     this.#invalidate(key);
@@ -189,7 +189,7 @@ function isSameKey(a: Entry, b: Entry): boolean {
   return a.device === b.device && a.record.kind === b.record.kind;
 }
 
-/** True if two entries stand for one change. Their records differ if the device has renewed its record. */
+/** True if two entries represent the same change. Their records differ if the device has renewed its record. */
 function isSameChange(a: Entry, b: Entry): boolean {
   if (!isSameKey(a, b) || a.by !== b.by) return false;
   if (a.record === b.record) return true;

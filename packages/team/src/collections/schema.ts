@@ -2,24 +2,28 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TeamError } from "../base/team-error.ts";
 import { kindNameOf } from "./item-record.ts";
 
-/** How a collection keeps its items. A schema alone stands for `{ schema }`. */
+/** How a collection stores its items. A bare schema is shorthand for `{ schema }`. */
 export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSchemaV1> {
   /** Validates the values: a schema of zod, valibot, arktype or another library that follows standardschema.dev. */
   readonly schema: Schema;
   /**
-   * Who may change an item. `everyone` (default): all members share the items, and the latest change counts. `author`: each
-   * member has items of its own, which only its devices change. `admins`: only those who may invite and remove others.
+   * Who may change an item. `everyone` (default): all members share the items, and the latest change wins. `author`:
+   * each member has its own items, which only its devices can change. `admins`: only the members who may invite and
+   * remove others.
    */
   readonly writers?: "everyone" | "author" | "admins" | undefined;
-  /** Items vanish 30 days after the device that wrote them was last in use, and when it is removed. By default they stay. */
+  /**
+   * If true, items expire 30 days after the device that wrote them was last in use, or when that device is removed. By
+   * default, items do not expire.
+   */
   readonly expires?: boolean | undefined;
-  /** The longest value that this device writes, as JSON in bytes: at most 500,000. Default: 7,000. */
+  /** The largest value that this device writes, in bytes of JSON: at most 500,000. Default: 7,000. */
   readonly maxBytes?: number | undefined;
   /** How many items this device may write, deleted ones included: at most 1,000,000. Default: 10,000. */
   readonly maxItems?: number | undefined;
 }
 
-/** A team's collections by name. A device also stores and relays those that it does not list. */
+/** A team's collections by name. A device also stores and relays the collections that it does not list. */
 export type Collections = Readonly<Record<string, StandardSchemaV1 | CollectionOptions>>;
 
 export type SchemaOf<Collection> = Collection extends StandardSchemaV1

@@ -1,10 +1,10 @@
 /**
- * Tells whether the application has changed an object that it was given. So readers can return the same object until something changes,
- * as React needs it, and a program may still change its copy before it puts it.
+ * Detects whether the application has modified an object that it was given. Readers can therefore return the same
+ * object until something changes, as React requires, while a program may still modify its copy before it calls `put`.
  */
 export class Snapshot<T> {
   readonly value: T;
-  /** Each object that the value contains, followed by what `forEachPart` gives for it, and `END`. */
+  /** Each object that the value contains, followed by the parts that `forEachPart` visits in it, and `END`. */
   readonly #parts: unknown[] = [];
 
   constructor(value: T) {
@@ -38,7 +38,7 @@ export class Snapshot<T> {
 
 const END = Symbol("end");
 
-/** A schema may turn JSON into dates, maps and sets. */
+/** Visits an object's direct contents. Handles dates, maps and sets, because a schema may produce them from JSON. */
 function forEachPart(object: unknown, visit: (part: unknown) => void): void {
   if (object instanceof Date) visit(object.getTime());
   else if (object instanceof Map || object instanceof Set) for (const pair of object.entries()) pair.forEach(visit);

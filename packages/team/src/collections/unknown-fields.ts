@@ -1,4 +1,4 @@
-/** Keeps the fields that another version of the application has written, when this version replaces a value. */
+/** Preserves the fields that another version of the application has written when this version replaces a value. */
 import { isJsonObject, type JsonValue } from "@arctic/core";
 import { validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
@@ -10,13 +10,14 @@ interface Missing {
   readonly value: JsonValue;
 }
 
-/** Each try validates the whole value. */
+/** Limits how many fields are tried one by one, because each attempt validates the whole value. */
 const MOST_SINGLE_TRIES = 256;
 const MAX_DEPTH = 64;
 
 /**
- * A copy of `value` with the fields of `stored` that the schema ignores. A schema does not list its fields. So a field counts as unknown
- * if the application did not see it, and if adding it changes nothing that the application sees.
+ * Returns a copy of `value` plus the fields of `stored` that the schema ignores. A schema does not list its fields, so
+ * a field counts as unknown if the application did not see it, and if adding it changes nothing that the application
+ * sees.
  */
 export function withUnknownFields(schema: StandardSchemaV1, stored: JsonValue, value: JsonValue): JsonValue {
   if (typeof value !== "object") return value;
@@ -24,7 +25,7 @@ export function withUnknownFields(schema: StandardSchemaV1, stored: JsonValue, v
   const missing = [...missingFields(stored, JSON.parse(viewOf(schema, stored) ?? "null"), merged, 0)];
   if (missing.length === 0) return value;
   const view = viewOf(schema, merged);
-  // A default such as the present time differs each time.
+  // The schema's output may differ between calls, for example if a default is the current time.
   const isRepeatable = view === viewOf(schema, merged);
   const tryToKeep = (fields: readonly Missing[]) => {
     for (const { parent, key, value } of fields)
@@ -54,7 +55,9 @@ function* missingFields(stored: unknown, seen: unknown, next: unknown, depth: nu
   }
 }
 
-/** The indexes of the elements that are the same before and after: by their `id`, by their contents, or else by their order. */
+/**
+ * Pairs the indexes of corresponding elements in two arrays: by their `id`, by their contents, or else by their order.
+ */
 function pairsOf(before: readonly unknown[], after: readonly unknown[]): (readonly [number, number])[] {
   const hasId = (element: unknown): element is { id: unknown } => isJsonObject(element) && "id" in element;
   const nameOf = (element: unknown) => JSON.stringify(hasId(element) ? [element.id] : element);
@@ -72,7 +75,7 @@ function pairsOf(before: readonly unknown[], after: readonly unknown[]): (readon
   }
   const removed = [...unpairedByName.values()].flat().filter((from) => !hasId(before[from]));
   removed.sort((a, b) => a - b);
-  // If as many came as went, they were edited. Otherwise only an element that kept its place was.
+  // If as many elements were added as removed, treat them as edits. Otherwise pair only elements with the same index.
   const places = new Set(added);
   const edited =
     removed.length === added.length

@@ -11,13 +11,16 @@ import { withUnknownFields } from "./unknown-fields.ts";
 export interface WriterHost {
   readonly device: string;
   now(): number;
-  /** When this run began, by the clock as it is now. `undefined` once the device has had time to get back what a restore has cost it. */
+  /**
+   * When this run began, by the current wall clock. `undefined` once the device has had time to recover the records
+   * that it lost in a restore.
+   */
   catchingUpSince(): number | undefined;
   /** Signs a record, and begins to save it. Throws TeamError. */
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
 }
 
-/** A record may be this much longer than `maxBytes`. Devices of version 0.2 refuse longer ones. */
+/** A record may be this much longer than `maxBytes`. 0.2 devices refuse longer records. */
 const ENVELOPE_BYTES = 1_000;
 /** The signed bytes of a record besides its kind, id and body. */
 const HEAD_BYTES = 216;
@@ -28,7 +31,7 @@ export class Writer {
   readonly #host: WriterHost;
   readonly #kind: string;
   readonly #durableKind: string;
-  /** The highest stamp of this device's records, also of those that are not saved yet. */
+  /** For each item, the highest stamp of this device's records, including unsaved records. */
   readonly #stampById = new Map<string, Stamp>();
   /** The changes that this run has made while it was catching up. */
   readonly #early = new WeakSet<LiveRecord>();
@@ -40,7 +43,7 @@ export class Writer {
     this.#durableKind = kindNameOf(name, false);
   }
 
-  /** Takes note of a record of the collection. */
+  /** Updates the highest stamp from a record of the collection, if this device wrote the record. */
   note(record: LiveRecord): void {
     const id = record.owner === this.#host.device ? itemIdOf(record.id) : undefined;
     if (id === undefined) return;
@@ -50,8 +53,9 @@ export class Writer {
   }
 
   /**
-   * True if a change of this run has lost to a record, not noted yet, that this device signed before a restore. Then a clock was wrong.
-   * A running copy of the store dates its changes in this run, or names the change that it has overwritten.
+   * True if a change made in this run has lost to a newly seen record that this device signed before a restore. That
+   * happens only if a clock was wrong. Records from a running copy of the store do not qualify: they are dated within
+   * this run, or name the change that they overwrite.
    */
   isLaterThan(winner: Entry, record: LiveRecord): boolean {
     const since = this.#host.catchingUpSince();
@@ -61,12 +65,12 @@ export class Writer {
     return isNews && (stamp.at < since || stamp.at > this.#host.now());
   }
 
-  /** Makes a change once more, above these records of its item. */
+  /** Signs a change again, with a stamp that beats these entries of its item. */
   repeat({ id, record }: Entry, entries: readonly Entry[]): void {
     try {
       this.#signChange(id, entries, valueIn(record));
     } catch (error) {
-      // A device that cannot write shows what the others show.
+      // If the device cannot write, drop the change. The device then shows the same value as the other devices.
       if (!(error instanceof TeamError)) throw error;
     }
   }
@@ -90,7 +94,8 @@ export class Writer {
     const body = this.#bodyOf(id, entries, value);
     if (this.#kind === this.#durableKind || (value !== undefined && others.every(isEndedAmong(entries))))
       return [this.#sign(this.#kind, id, body)];
-    // This device's record will expire. A durable deletion just below it keeps the older values from coming back then.
+    // This device's record will expire. Add a durable deletion ranked just below it, so that older values do not
+    // reappear afterwards.
     const { value: _value, text: _text, ...deletion } = body;
     const above = { ...body, count: Math.min(Number(body.count) + 1, Number.MAX_SAFE_INTEGER) };
     return [this.#sign(this.#kind, id, above), this.#sign(this.#durableKind, id, deletion)];
@@ -124,7 +129,9 @@ export class Writer {
   }
 }
 
-/** A test whether an entry can never show a value again: it has none, or a durable deletion beats it. */
+/**
+ * Returns a predicate for entries that cannot show a value again: deletions, and entries that a durable deletion beats.
+ */
 function isEndedAmong(entries: readonly Entry[]): (entry: Entry) => boolean {
   const deletions = entries.filter(({ record }) => isDeletion(record) && record.kind.endsWith("!"));
   return (entry) => isDeletion(entry.record) || winnerOf([entry, ...deletions]) !== entry;

@@ -6,11 +6,11 @@ import type { Member } from "./members.ts";
 
 /** The options of `openTeam`. */
 export interface TeamOptions<C extends Collections, Listen = never> extends HostOptions<Listen> {
-  /** The shared collections. Other versions of the application may list others. */
+  /** The shared collections. Other versions of the application may list different collections. */
   readonly collections: C;
 }
 
-/** Something that a person has to put right. The team goes on as well as it can. */
+/** A problem that a person has to fix. The team keeps running as well as it can. */
 export type TeamWarning = HostWarning;
 
 /** A team's methods and properties, without its collections. */
@@ -27,7 +27,7 @@ export interface TeamMethods extends HostMethods {
    * ```
    */
   members(): readonly Member[];
-  /** Calls back when members come, go, connect or disconnect. Returns a function that unsubscribes. */
+  /** Calls the listener when members join, leave, connect or disconnect. Returns a function that unsubscribes. */
   onMembers(listener: () => void): () => void;
 }
 

@@ -7,9 +7,12 @@ export interface Member {
   /** The name of the member's first device. */
   readonly name: string;
   readonly isMe: boolean;
-  /** May invite and remove others. */
+  /** Whether the member may invite and remove others. */
   readonly isAdmin: boolean;
-  /** One of the devices is connected with this one, or it is this one. Others may be reached through a third device. */
+  /**
+   * True if one of the member's devices is this device, or is directly connected to it. Other members may still be
+   * reachable through a third device.
+   */
   readonly isConnected: boolean;
   readonly devices: readonly TeamDevice[];
 }
@@ -17,7 +20,7 @@ export interface Member {
 export interface TeamDevice {
   readonly id: string;
   readonly name: string;
-  /** Connected with this device, or this device itself. */
+  /** True for this device, and for a device that is directly connected to it. */
   readonly isConnected: boolean;
 }
 
@@ -26,7 +29,7 @@ export function memberOf(node: ClusterNode, device: PeerId): string {
   return node.cluster.ownerOf(device) ?? device;
 }
 
-/** The members in the order in which they joined, without those that were removed. */
+/** The members in the order in which they joined, excluding removed members. */
 export function membersOf(self: Device): readonly Member[] {
   const { node } = self;
   const mine = memberOf(node, self.id);

@@ -9,10 +9,10 @@ import { memberOf, membersOf } from "./members.ts";
 
 const TERMS = { library: "@arctic/team", device: "device", team: "team" };
 
-/** Within this time after its first connection, a restored device gets back the changes that it has forgotten. */
+/** How long after its first connection a restored device may take to recover the changes that it has lost. */
 const CATCHES_UP_MS = 5_000;
 
-/** Opens a team on a platform: founds it, joins it, or continues. */
+/** Opens a team on a platform: founds it, joins it, or resumes from the store. */
 export async function openTeamOn<C extends Collections, Listen>(
   platform: Platform<Listen>,
   options: TeamOptions<C, Listen>,
@@ -51,7 +51,10 @@ function allKindsOf(collections: Collections): readonly KindDefinition[] {
   });
 }
 
-/** Version 0.2 allowed a collection called `backup`. It takes the place of the method. */
+/**
+ * The names that a collection cannot use. `backup` is exempt, because version 0.2 allowed a collection with that name.
+ * Such a collection hides the method.
+ */
 const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup">, true>> = {
   me: true,
   device: true,
