@@ -18,9 +18,9 @@ await main(async () => {
   }
   if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
-  // bench/RESULTS.md compares with 0.2.
+  // The default baseline is release 0.2, which bench/RESULTS.md compares with.
   const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, "6a5ae964") : flags;
-  // Tests give their hosts CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
+  // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const output = [];
   const code = await step(`bench ${name}`, () =>

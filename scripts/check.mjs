@@ -26,7 +26,7 @@ await main(async () => {
   return failures.length === 0 ? 0 : 1;
 });
 
-/** The slow ones come first. Each resolves to undefined, or to the text of its failure. */
+/** Lists the checks, slow checks first. Each `find` resolves to undefined, or to the text of its failure. */
 function checks() {
   return [
     { message: "types of everything (tsc)", find: tool("typescript/bin/tsc", "-p", ".") },
@@ -78,7 +78,7 @@ function program(path, ...args) {
   };
 }
 
-/** The `arctic` command exports no code, so it has no types to check. */
+/** Whether a package exports code. The CLI does not, so it has no types to check. */
 function exportsCode(name) {
   const manifest = JSON.parse(readFileSync(join(root, "packages", name, "package.json"), "utf8"));
   return Object.keys(manifest.exports).some((path) => path !== "./package.json");

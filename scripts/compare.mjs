@@ -6,8 +6,9 @@ import { setup } from "./support/setup.mjs";
 import { withTestFolder } from "./support/test-folder.mjs";
 
 /**
- * `npm run compare`: joins sites by plain routers and by Arctic, on many kinds of gateways, and compares them. With `failures` as its
- * first word, it compares what applications see of failures. With `reports`, it compares Arctic's reports with seeded faults.
+ * `npm run compare`: joins sites through plain routers and through Arctic, on many kinds of gateways, and compares the
+ * results. With `failures` as the first argument, it compares how applications experience failures. With `reports`, it
+ * compares Arctic's reports with seeded faults.
  */
 await main(async () => {
   const words = process.argv.slice(2);

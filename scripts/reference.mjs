@@ -2,7 +2,7 @@ import { main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run reference`: makes pages about the exports of team, host and core from their comments. */
+/** `npm run reference`: generates the API reference of team, host and core from their doc comments. */
 await main(async () => {
   await setup({ build: false });
   for (const name of ["team", "host", "core"]) {

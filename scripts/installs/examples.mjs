@@ -6,8 +6,8 @@ import { playRegistry } from "../../examples/registry/scenario.ts";
 import { root } from "../support/pinned-node.mjs";
 
 /**
- * A step of `npm run runtimes`, which needs the pinned Node: `examples.mjs PROJECT NAME [RUNTIME…]`. Copies an example into a project that
- * has the packed packages, and plays the example's scenario there.
+ * A step of `npm run runtimes` that needs the pinned Node: `examples.mjs PROJECT NAME [RUNTIME…]`. Copies an example
+ * into a project that has the packed packages installed, and runs the example's scenario there.
  */
 const [project = "", name = "", ...runtime] = process.argv.slice(2);
 const cwd = join(project, `${name} ${runtime[0] ?? ""}`.trim());

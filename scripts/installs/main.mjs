@@ -11,7 +11,9 @@ import { setup } from "../support/setup.mjs";
 
 const { bin } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
-/** Each returns what a user passes to `npm install`. Git installs the last commit, the tarballs hold the work tree. */
+/**
+ * Each source returns the arguments for `npm install`. Git installs the last commit; the tarballs hold the work tree.
+ */
 const SOURCES = {
   git: async () => [`git+${pathToFileURL(root)}`],
   tarballs: async (folder) => {
@@ -49,7 +51,7 @@ async function start(folder) {
     await runOrFail(node, [join(folder, "node_modules/.bin", name), "--help"], { cwd: folder });
 }
 
-/** Runs a copy of the quickstart, which finds links to the installed programs in the places of the built ones. */
+/** Runs a copy of the quickstart, with symlinks to the installed programs in place of the built programs. */
 async function carryTraffic(folder) {
   cpSync(join(root, "examples/quickstart"), join(folder, "examples/quickstart"), { recursive: true });
   for (const [name, path] of Object.entries(bin)) {

@@ -1,10 +1,11 @@
-// Finds what one surface (see surface.mjs) has taken from an earlier one. The compiler resolves the types. Its own test
-// of assignability does not serve here: it refuses a new member of a union, and accepts the loss of an optional field.
+// Finds the breaking changes between two API surfaces (see surface.mjs). The compiler resolves the types, but its
+// assignability check is unsuitable here: it rejects a new member of a union, and accepts the loss of an optional
+// field.
 import { join } from "node:path";
 import ts from "typescript";
 import { root } from "../support/pinned-node.mjs";
 
-/** Returns one line for each loss. Additions are no loss, unless a caller now has to supply them. */
+/** Returns one line for each breaking change. An addition is breaking only if a caller now has to supply it. */
 export function breakingChanges(released, present) {
   const folders = [join(root, "surface", "released"), join(root, "surface", "present")];
   const texts = new Map(
@@ -30,7 +31,10 @@ export function breakingChanges(released, present) {
 const OPPOSITE = { given: "taken", taken: "given", either: "either" };
 const { TypeFlags, SymbolFlags } = ts;
 
-/** Each method returns the losses below a place. `flow` says whether a program is `given` the value, or it is `taken` from it. */
+/**
+ * Compares two surfaces. Each method returns the breaking changes ("losses") at or below a declaration. `flow` is the
+ * value's direction: `given` to the user's program, or `taken` from it.
+ */
 class Comparison {
   #checker;
   #isOurs;
@@ -57,7 +61,7 @@ class Comparison {
     });
   }
 
-  /** A pair that is met again inside itself counts as unchanged. */
+  /** Compares two types. In recursive types, a pair that is already being compared counts as unchanged. */
   #types(was, is, flow) {
     const key = `${was.id} ${is.id} ${flow}`;
     if (!this.#lossesByPair.has(key)) {
@@ -67,7 +71,7 @@ class Comparison {
     return this.#lossesByPair.get(key);
   }
 
-  /** Each released member of a union must live on in one of today's. */
+  /** Each member of a released union must be compatible with a member of the current union. */
   #unions(was, is, flow) {
     const [before, after] = [was, is].map((type) => (type.isUnion() ? type.types : [type]));
     const isAbsent = (type) => type.flags & (TypeFlags.Undefined | TypeFlags.Null);
@@ -102,7 +106,7 @@ class Comparison {
     if (checker.isArrayLikeType(was) && checker.isArrayLikeType(is))
       return this.#types(was.getNumberIndexType(), is.getNumberIndexType(), flow).map((loss) => `[]${loss}`);
     if (this.#isOurs(was)) return [...this.#properties(was, is, flow), ...this.#signatures(was, is, flow)];
-    // A type of a library, such as a promise or a schema: only its first argument is ours.
+    // For a library's type, such as a promise or a schema, only the first type argument is ours.
     if (was.symbol !== is.symbol) return checker.isTypeAssignableTo(is, was) ? [] : changed;
     const [before, after] = [was, is].map((type) => type.resolvedTypeArguments ?? checker.getTypeArguments(type));
     return before?.[0] && after?.[0] && !was.getProperty("_zod") ? this.#types(before[0], after[0], flow) : [];
@@ -112,7 +116,7 @@ class Comparison {
     const checker = this.#checker;
     const isPublic = ({ name }) => !name.startsWith("#") && name !== "prototype";
     const added = is.getProperties().filter((one) => isPublic(one) && was.getProperty(one.name) === undefined);
-    // A program gets the instance of a class from our constructor, with all its members.
+    // New class members are not breaking, because a program gets its instances from our constructor.
     const demanded =
       flow === "taken" && !was.isClass() ? added.filter(({ flags }) => !(flags & SymbolFlags.Optional)) : [];
     const [before, after] = [was, is].map((type) => type.getStringIndexType());
@@ -129,7 +133,7 @@ class Comparison {
     ];
   }
 
-  /** Each released overload must live on in one of today's. */
+  /** Each released overload must be compatible with a current overload. */
   #signatures(was, is, flow) {
     return [ts.SignatureKind.Call, ts.SignatureKind.Construct].flatMap((kind) => {
       const [before, after] = [was, is].map((type) => this.#checker.getSignaturesOfType(type, kind));

@@ -1,5 +1,5 @@
-// Describes what a built checkout offers to programs, all of it as TypeScript declarations: the packages' exports, the
-// commands with their flags, and the routes of the OpenAPI file.
+// Describes a built checkout's public API as TypeScript declarations: the packages' exports, the commands with their
+// flags, and the routes of the OpenAPI file.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";

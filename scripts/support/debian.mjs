@@ -45,7 +45,7 @@ export const failurePackages = [
   "haproxy",
 ];
 
-/** The rivals that benchmarks run beside Arctic, and the programs that load both. */
+/** The competing programs that benchmarks run beside Arctic, and the load generators for both. */
 export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
   pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
@@ -69,7 +69,10 @@ export const benchPackages = {
   steady: [...trafficPackages, "iperf3"],
 };
 
-/** Installed, these would take over the machine's firewall, or add a server. So they are only unpacked, into `var/debian`. */
+/**
+ * These packages are only unpacked into `var/debian`, because installing them would take over the machine's firewall or
+ * add a server.
+ */
 const UNPACKED = ["firewalld", "prometheus"];
 const folderOf = (name) => join(root, "var", "debian", name);
 
@@ -80,8 +83,8 @@ const folderOf = (name) => join(root, "var", "debian", name);
 const MAINTAINER_PATH = `${join(root, "scripts", "no-services")}:/usr/sbin:/usr/bin:/sbin:/bin`;
 
 /**
- * Names the missing Debian packages and installs them, without enabling or starting their services. It only names them
- * without root, or if ARCTIC_NO_INSTALL is set. A failed installation is reported but not thrown, because code that
+ * Lists the missing Debian packages and installs them, without enabling or starting their services. Without root, or if
+ * ARCTIC_NO_INSTALL is set, it only lists them. A failed installation is reported but not thrown, because code that
  * needs a program checks for it.
  * @param {string[]} packages
  * @returns {Promise<void>}

@@ -15,7 +15,7 @@ export function oversizedFolders() {
   return `split these by subject:\n${found.map(({ folder, files }) => `${folder}: ${files.length} files`).join("\n")}`;
 }
 
-/** Finds source folders that import each other, directly or through others. A rule about files cannot see them. */
+/** Finds source folders that import each other, directly or indirectly. A per-file rule cannot detect these cycles. */
 export function folderCycles() {
   const folders = codeFolders("packages").filter(({ folder }) => /^packages\/[^/]+\/src/.test(folder));
   const importsByFolder = new Map(folders.map(({ folder, files }) => [folder, files.flatMap(foldersImportedBy)]));
@@ -32,7 +32,7 @@ function foldersImportedBy(file) {
   return imports.map(([, path]) => dirname(join(dirname(file), path))).filter((folder) => folder !== dirname(file));
 }
 
-/** A folder and all below it, each with its files of code. Paths are relative to the checkout. */
+/** Lists a folder and all folders below it, each with its code files. Paths are relative to the checkout. */
 function codeFolders(folder) {
   const entries = readdirSync(join(root, folder), { withFileTypes: true }).filter(({ name }) => !GENERATED.has(name));
   const files = entries.filter(({ name }) => /\.(tsx?|mjs|py)$/.test(name)).map(({ name }) => join(folder, name));

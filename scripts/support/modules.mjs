@@ -30,7 +30,10 @@ export async function ensureModules() {
   });
 }
 
-/** The first difference between node_modules and the lock file. npm lists the installed packages in a file at the end. */
+/**
+ * Returns the first difference between node_modules and the lock file. It reads node_modules/.package-lock.json, which
+ * npm writes at the end of an installation.
+ */
 function differenceFromLock() {
   const wanted = packagesOf("package-lock.json");
   const present = packagesOf("node_modules/.package-lock.json");

@@ -6,7 +6,7 @@ import { capture } from "./run.mjs";
 
 const lockFile = join(root, "package-lock.json");
 
-/** Checks that no tool offers. Each resolves to undefined, or to the text of its failure. */
+/** Repository checks that no existing tool provides. Each resolves to undefined, or to the text of its failure. */
 
 /** Finds paths of this machine in files that git tracks. They mean nothing on another machine. */
 export async function pathsOfThisMachine() {
@@ -21,7 +21,7 @@ export async function pathsOfThisMachine() {
     : `${found.join("\n")}\ncontain ${paths.join(" or ")}: write a path relative to the checkout`;
 }
 
-/** Leaves out paths of one segment, such as /src or /root, because a text may mean them. */
+/** This machine's paths, except for single-segment paths such as /src or /root, which a text may contain on purpose. */
 function machinePaths() {
   return [root, homedir()].filter((path) => path.split("/").length > 2);
 }
@@ -40,7 +40,10 @@ function textOf(path) {
   }
 }
 
-/** The lock file pins packages by their hashes. An address in it would tie every installation to one registry. */
+/**
+ * Finds registry addresses in the lock file. It pins packages by hash, and an address would tie every installation to
+ * one registry.
+ */
 export async function resolvedAddresses() {
   const found = readFileSync(lockFile, "utf8")
     .split("\n")
@@ -61,7 +64,7 @@ export function removeAddresses() {
   return without !== text;
 }
 
-/** A source file with more than 400 lines usually contains two subjects. */
+/** Finds source files with more than 400 lines. Such a file usually covers two subjects. */
 export async function oversizedSources() {
   const found = [];
   for (const name of readdirSync(join(root, "packages"))) {

@@ -63,7 +63,7 @@ export function pathOfPinnedNode() {
   return `${dirname(pinnedNode())}${delimiter}${process.env.PATH}`;
 }
 
-/** If npm started this process, calls `gone` once after npm and the shell in between have ended. */
+/** If npm started this process, calls `gone` once when npm or the shell in between has ended. */
 function watchLauncher(gone) {
   if (!process.env.npm_lifecycle_event) return undefined;
   const ancestors = [ancestor(process.ppid), ancestor(parentOf(process.ppid))].filter((one) => one !== undefined);

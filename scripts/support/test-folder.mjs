@@ -11,7 +11,7 @@ export async function withTestFolder(work) {
   process.env.ARCTIC_TEST_BUILT = "1";
   // Some programs run as another user, who must be able to reach a folder in here.
   chmodSync(folder, 0o711);
-  // The tests start the same programs hundreds of times, as several users.
+  // Share a compile cache, because the tests start the same programs hundreds of times, as several users.
   process.env.NODE_COMPILE_CACHE = join(folder, "code");
   mkdirSync(process.env.NODE_COMPILE_CACHE);
   chmodSync(process.env.NODE_COMPILE_CACHE, 0o1777);

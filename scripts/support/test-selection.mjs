@@ -9,8 +9,8 @@ export const VITEST = "node_modules/vitest/vitest.mjs";
  * @typedef {object} Need
  * @property {string[]} packages
  * @property {RegExp} files The test files that run the packages' programs.
- * @property {boolean} [isSystemOnly] The default tier has none of those tests.
- * @property {boolean} [usesNetwork] Those tests run only in network namespaces.
+ * @property {boolean} [isSystemOnly] True if these tests run only in the system tier.
+ * @property {boolean} [usesNetwork] True if these tests run only in network namespaces.
  */
 
 /** @type {Need[]} */
@@ -29,7 +29,10 @@ const NEEDS = [
   },
 ];
 
-/** Only vitest's own parser can tell a file from the value of an option. It needs the pinned Node. */
+/**
+ * A script that asks vitest's own parser, the only one that can tell a file from an option's value. It needs the pinned
+ * Node.
+ */
 const PRINT_HAS_SELECTION = `
   import { parseCLI } from "vitest/node";
   const { filter, options } = parseCLI(["vitest", "run", ...process.argv.slice(1)], { allowUnknownOptions: true });
