@@ -1,6 +1,6 @@
 /**
- * IP addresses and networks as numbers, from core's parser. Unlike signed records, settings and the kernel may spell an IPv6 address
- * in any valid way.
+ * IP addresses and networks as numbers, built on core's parser. Unlike signed records, settings and the kernel may
+ * write an IPv6 address in any valid notation.
  */
 
 import { type Cidr, type IpAddress, isIpv4Mapped, maskAddress, networkOf, parseAnyAddress } from "@arctic/core/cidr";
@@ -36,7 +36,7 @@ export function ipv4Within(address: IpAddress): IpAddress {
 /** Reads a CIDR without host bits; undefined for any other text. */
 export function parseCidr(text: string): Cidr | undefined {
   const cidr = parsedCidr(text);
-  // Callers tell networks apart by their identity.
+  // Return a copy, because callers compare networks by object identity.
   return cidr && { ...cidr };
 }
 
@@ -45,7 +45,7 @@ const parsedCidr = memoized((text) => {
   return cidr?.network === parseAnyAddress(text.replace(/\/.*/, ""))?.value ? cidr : undefined;
 });
 
-/** The network that has only this address. */
+/** Returns the /32 or /128 network that contains only this address. */
 export const single = ({ family, value }: IpAddress): Cidr => ({
   family,
   network: value,
@@ -54,7 +54,7 @@ export const single = ({ family, value }: IpAddress): Cidr => ({
 
 export const everything = (family: 4 | 6): Cidr => ({ family, network: 0n, prefix: 0 });
 
-/** The place in `to` of a part of `from`. Both have the same size. */
+/** Translates a subnet of `from` to the same offset in `to`. `from` and `to` must have the same size. */
 export const moved = (part: Cidr, from: Cidr, to: Cidr): Cidr => ({
   ...part,
   network: part.network - from.network + to.network,
@@ -69,7 +69,7 @@ export function outermost(networks: readonly Cidr[]): Cidr[] {
   );
 }
 
-/** A set of networks, for finding the longest one that contains another. */
+/** A set of networks that supports longest-prefix matching. */
 export class Prefixes {
   readonly #keys = new Set<string>();
   readonly #lengths: readonly number[];
@@ -79,7 +79,7 @@ export class Prefixes {
     this.#lengths = [...new Set(networks.map(({ prefix }) => prefix))].sort((a, b) => b - a);
   }
 
-  /** The longest network that contains this one or equals it. */
+  /** Returns the longest prefix in the set that contains or equals the given network. */
   longestAround({ family, network: value, prefix: most }: Cidr): Cidr | undefined {
     for (const prefix of this.#lengths) {
       if (prefix > most) continue;

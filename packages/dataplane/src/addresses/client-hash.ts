@@ -1,21 +1,21 @@
 import { addressToBytes, type IpAddress } from "./cidr.ts";
 
 /**
- * Divides clients among several exits by weight. A client always gets the same exit, for TCP and everything else, because
- * nftables computes the same hash (`jhash`) as this file.
+ * Distributes clients over several exits by weight. A client gets the same exit for TCP and for all other protocols,
+ * because nftables computes the same hash (`jhash`) as this file.
  */
 
 export interface Sharer {
   /** Between 1 and 100. */
   readonly weight: number;
-  /** Whether the exit cannot be used now. The others then share its clients and keep their own. */
+  /** Whether the exit is currently unusable. The other exits then share its clients and keep their own. */
   readonly isOut: boolean;
 }
 
-/** Any fixed number. It is part of the rules that nftables gets. */
+/** An arbitrary constant. The nftables rules use the same seed. */
 export const SHARE_SEED = 0x61726374;
 
-/** Returns the exit of each hash value. An exit has as many values as its weight says. */
+/** Returns the exit for each hash value. The number of values that an exit gets equals its weight. */
 export function slotsOf<S extends Sharer>(sharers: readonly S[]): S[] {
   const slots = sharers.flatMap((sharer) => Array<S>(sharer.weight).fill(sharer));
   const usable = slots.filter(({ isOut }) => !isOut);

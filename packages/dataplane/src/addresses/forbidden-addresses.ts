@@ -2,8 +2,8 @@ import { type Cidr, type IpAddress, isInCidr, outermost, parseCidr } from "./cid
 import { OVERLAY_NETWORK } from "./overlay.ts";
 
 /**
- * Addresses that an exit never uses as a destination or a source, whatever a service says. Pegasus checks TCP against this
- * list, and nftables gets the same networks for everything else.
+ * Addresses that an exit refuses as a destination or a source, regardless of any service. Pegasus checks TCP against
+ * this list, and nftables checks all other traffic against the same networks.
  */
 
 const METADATA = "a metadata address";
@@ -67,7 +67,7 @@ export function forbiddenKindOf(address: IpAddress): string | undefined {
   return FORBIDDEN.find(({ network }) => isInCidr(network, address))?.kind;
 }
 
-/** No network lies inside another. */
+/** The forbidden networks, without any that lie inside another. */
 export const FORBIDDEN_NETWORKS: readonly Cidr[] = outermost(FORBIDDEN.map(({ network }) => network));
 
 function read([text, kind]: readonly [network: string, kind: string]): Forbidden {
@@ -76,7 +76,7 @@ function read([text, kind]: readonly [network: string, kind: string]): Forbidden
   return { network, kind };
 }
 
-/** Returns the IPv6 network that embeds the IPv4 network behind a prefix. */
+/** Returns the IPv6 network that embeds the IPv4 network after a prefix. */
 function wrapped({ network, kind }: Forbidden, prefix: bigint, prefixBits: number): Forbidden {
   return {
     network: {

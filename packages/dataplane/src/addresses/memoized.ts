@@ -1,6 +1,6 @@
 const MAX_RESULTS = 8192;
 
-/** Remembers the results of a pure function. Each change of a plan needs the results for all its peers and networks again. */
+/** Caches the results of a pure function. Each plan change needs the results for all peers and networks again. */
 export function memoized<T>(compute: (text: string) => T): (text: string) => T {
   const resultByText = new Map<string, T>();
   return (text) => {

@@ -10,7 +10,9 @@ import { memoized } from "./memoized.ts";
 export const OVERLAY_NETWORK = "fd61:7263:7469::/48";
 const OVERLAY_PREFIX = [0xfd, 0x61, 0x72, 0x63, 0x74, 0x69];
 
-/** Gateway addresses on a VXLAN device. The neighbour entry behind them is permanent, so no packet ever contains them. */
+/**
+ * The next-hop addresses on a VXLAN device. Their neighbour entries are permanent, so they do not appear in any packet.
+ */
 export const VXLAN_GATEWAY = { 4: "169.254.77.1", 6: "fe80::1" } as const;
 
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
@@ -38,7 +40,7 @@ export function macFrom(text: string): string {
   return ["02", ...[...digest.subarray(0, 5)].map((byte) => byte.toString(16).padStart(2, "0"))].join(":");
 }
 
-/** The last 16 characters of the id are 80 bits. */
+/** Decodes the 80 random bits in the last 16 characters of the id. */
 function ulidRandomness(peerId: string): number[] {
   let value = 0n;
   for (const character of peerId.slice(-16)) {

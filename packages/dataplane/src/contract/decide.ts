@@ -16,19 +16,29 @@ import type { RouteMatch } from "./match.ts";
 import type { PlanRoute } from "./plan.ts";
 import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
 
-/** The one decision about a flow. Pegasus at both ends, `access check`, `trace` and the deletion of outdated flows ask it. */
+/**
+ * Decides what happens to a flow. Pegasus at both ends, `access check`, `trace` and the deletion of outdated flows all
+ * use this decision.
+ */
 
-/** A connection as this host gets it: from its own site with real addresses, or from a peer with mapped ones. */
+/**
+ * A connection as this host receives it: with real addresses from its own site, or with mapped addresses from a peer.
+ */
 export interface Flow extends Traffic {
   /** Present at an exit. Each field narrows the legs that may take the flow. */
   readonly from?: { readonly peerId?: string; readonly serviceId?: string; readonly byInterface?: boolean };
-  /** The names of the devices at its ends. A proposed rule uses them, because an address can pass to another device. */
+  /**
+   * The names of the devices at the flow's ends. A suggested rule uses the names, because an address can be reassigned
+   * to another device.
+   */
   readonly deviceNames?: { readonly from: string | undefined; readonly to: string | undefined };
 }
 
 export type Verdict =
   | Carried
-  /** `refused`: Arctic stops it. `ignored`: the host's own routes take it. The reason says what to do, for a person. */
+  /**
+   * `refused`: Arctic blocks the flow. `ignored`: the host's own routes handle it. `reason` tells the user what to do.
+   */
   | {
       readonly type: "refused" | "ignored";
       readonly reason: string;
@@ -43,14 +53,14 @@ export interface Carried {
   readonly legs: readonly [Leg, ...Leg[]];
   /** Undefined for a flow through a service's own interface. */
   readonly route: PlanRoute | undefined;
-  /** The addresses with which the flow goes on. */
+  /** The addresses with which the flow is forwarded. */
   readonly source: IpAddress;
   readonly destination: IpAddress;
-  /** Whether Pegasus carries it, unless its segments are signed. */
+  /** Whether Pegasus carries the flow. TCP with signed segments bypasses Pegasus even if this is true. */
   readonly isProxied: boolean;
 }
 
-/** Pure. */
+/** Returns the verdict for a flow at its entry or, if `flow.from` is set, at its exit. Pure. */
 export function decide(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const { source, destination } = flow;
   if (source.family !== destination.family)
@@ -65,7 +75,7 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   // As in a routing table, a connected network wins unless the route is more specific.
   const own =
     host.connected.longestAround(single(destination)) ?? table.devices.find((one) => isInCidr(one, destination));
-  // A device's traffic within this site fits a route to the internet, too.
+  // A device's traffic within this site also matches a route to the internet, but must stay here.
   const mayLeave = rules.length > 0 && !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
   const mayUseService = !isMappedForDevice(table, flow);
   const [first, ...others] = table.matcher("entry")(
@@ -107,18 +117,21 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
 export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
   devices.some((one) => isInCidr(one, address));
 
-/** Whether a device dials a mapped address of its own site. The inner namespace then translates the flow. */
+/** Whether a device connects to a mapped address of its own site. The inner namespace then translates the flow. */
 export const isMappedForDevice = (table: RouteTable, { source, destination }: Traffic): boolean =>
   table.mappedForDevices.some(({ seen }) => isInCidr(seen, destination)) && isDevice(table, source);
 
 const hasDevice = (table: RouteTable, { source, destination }: Flow): boolean =>
   isDevice(table, source) || isDevice(table, destination);
 
-/** Whether a real address is in a network of this host, or is a device's. */
+/** Whether a real address belongs to one of this host's networks or devices. */
 const isOwn = ({ networks }: RouteTable, address: IpAddress): boolean =>
   networks.some(({ real }) => isInCidr(real, address));
 
-/** Whether a server that a device reaches within its site, or by that site's own uplink, sees the host's address. */
+/**
+ * Whether a device's traffic to this server is masqueraded behind the host's address. The server is within the device's
+ * site, or is reached through that site's own uplink.
+ */
 export function isMasqueradedForDevices(table: RouteTable, server: IpAddress): boolean {
   const isNamed = table.access?.devices?.masqueraded.some((cidr) => isIn(cidr, server)) === true;
   return isNamed || !isOwn(table, server);
@@ -194,7 +207,7 @@ function missAtExit(table: RouteTable, flow: Flow, key: string, named: Leg | und
   return `no route of ${key} leads from ${from} to ${to}`;
 }
 
-/** Returns the reason to refuse the flow, or undefined. So do the checks below. */
+/** Returns the reason to refuse the flow, or undefined. The checks below follow the same convention. */
 function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): string | undefined {
   const { source } = flow;
   const { sources } = host.policy;
@@ -241,7 +254,7 @@ function checkDestination(
 
 const PROTOCOL_BY_NAME: Readonly<Record<string, number>> = { ...PROTOCOLS, "ipv6-icmp": PROTOCOLS.icmp };
 
-/** A rule leads into a network of this host, or else to the internet. */
+/** Checks that the server is in a working network of this host or on the internet. Rules lead nowhere else. */
 function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): string | undefined {
   if (isOwn(table, server)) return faultAt(server, host);
   const lan = host.lans.longestAround(single(server));
@@ -258,7 +271,7 @@ function carried(legs: Carried["legs"], route: Carried["route"], next: Traffic, 
 
 const refused = (reason: string, leg?: Leg): Verdict => ({ type: "refused", reason, leg });
 
-/** `10.1.0.0/16 → 10.2.0.0/16`. */
+/** Formats a route, such as `10.1.0.0/16 → 10.2.0.0/16`. */
 export const routeText = ({ source_cidr, dest_cidr }: PlanRoute): string =>
   `${source_cidr ?? "any"} → ${dest_cidr ?? "any"}`;
 

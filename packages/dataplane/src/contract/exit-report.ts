@@ -2,7 +2,9 @@
 export interface ExitReport {
   readonly peerId: string;
   readonly isAnswering: boolean;
-  /** It changes only if the path's round-trip time has doubled or halved, so that services do not alternate. */
+  /**
+   * Updated only when the path's round-trip time has doubled or halved, so that traffic does not flap between services.
+   */
   readonly roundTripMs: number;
   /** Services whose networks the exit says it cannot reach. */
   readonly lostServiceIds: readonly string[];

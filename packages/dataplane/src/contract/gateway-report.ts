@@ -3,32 +3,38 @@ import { formatAddress, type IpAddress, networkOf, Prefixes, parseAddress, singl
 import type { ExitPolicy } from "./plan.ts";
 
 /**
- * What a gateway knows about its own site, beyond the plan. Agents gossip it, so that every peer can decide a flow as that gateway
- * would, and so that the gateways of one network can compare whom they reach.
+ * A gateway's knowledge of its own site, beyond the plan. Agents gossip this report, so that every peer can decide a
+ * flow as that gateway would, and so that the gateways of one network can compare which machines they reach.
  */
 
 const address = z.union([z.ipv4(), z.ipv6()]);
 const cidr = z.union([z.cidrv4(), z.cidrv6()]);
 
-/** The machines in networks with several gateways that a gateway has probed. */
+/** The machines that a gateway has probed in its networks that have several gateways. */
 const probedSchema = z.object({ reached: z.array(address), missed: z.array(address) });
 export type ProbedMachines = z.infer<typeof probedSchema>;
 
-/** The latest probes of the other gateways of this host's networks, without those that are down. */
+/** The latest probe results from the other gateways of this host's networks, except gateways that are down. */
 export const gatewayRequestSchema = z.strictObject({ twins: z.array(probedSchema) });
 
 /**
- * Why a gateway refuses one of its networks. `no_route`: only the default route leads there. `no_namespace`: it cannot map the
- * addresses. `link_down`: the network's link is down. `twin_reaches_more`: it has given way to another gateway.
+ * The reasons for which a gateway refuses one of its networks:
+ * - `no_route`: only the default route leads there.
+ * - `no_namespace`: the gateway cannot map the addresses.
+ * - `link_down`: the network's interface is down.
+ * - `twin_reaches_more`: the gateway has yielded to another gateway.
  */
 export const NETWORK_FAULTS = ["no_route", "no_namespace", "link_down", "twin_reaches_more"] as const;
 
 export const gatewayReportSchema = z.object({
-  /** The host's links. Each address has its prefix length. An uplink has a default route, and no address in a network of the host. */
+  /**
+   * The host's interfaces. Each address includes its prefix length. An uplink has a default route, and no address in
+   * any of the host's own networks.
+   */
   links: z.array(z.object({ name: z.string(), is_uplink: z.boolean(), addresses: z.array(cidr) })),
-  /** The networks that the host reaches by other links than its uplinks. */
+  /** The networks that the host reaches through interfaces other than its uplinks. */
   lans: z.array(cidr),
-  /** The uplinks' addresses. Clients of the internet reach their port forwards. */
+  /** The uplinks' addresses. Clients that use this host for the internet can reach the port forwards on them. */
   port_forwards: z.array(address),
   /** The settings exit_allow_host, exit_allow and exit_sources. */
   exit_policy: z.object({
@@ -36,18 +42,18 @@ export const gatewayReportSchema = z.object({
     allow: z.array(cidr),
     sources: z.array(cidr),
   }),
-  /** By the network's addresses at its own site. The reason says what to do, for a person. */
+  /** `cidr` is the network's real address range at its own site. `reason` tells the user what to do. */
   faults: z.array(z.object({ cidr, code: z.enum(NETWORK_FAULTS), reason: z.string() })),
   probed: probedSchema,
 });
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;
 
-/** The part of the report that follows from the host's links and routes. */
+/** The part of the report that is derived from the host's interfaces and routes. */
 export type Site = Pick<GatewayReport, "links" | "lans" | "port_forwards" | "faults">;
 
 /** What a decision needs to know about the host. */
 export interface HostFacts {
-  /** Whether the address is the host's own, or a broadcast address of its links. */
+  /** Whether the address is the host's own, or the broadcast address of one of its interfaces. */
   isHostAddress(address: IpAddress): boolean;
   /** Whether the address belongs to a network that the host is connected to. */
   isNeighbour(address: IpAddress): boolean;
@@ -57,11 +63,11 @@ export interface HostFacts {
   readonly policy: ExitPolicy;
   /** The host's networks that carry no traffic. */
   readonly refusals: GatewayReport["faults"];
-  /** They only make the reason of a refusal more specific. */
+  /** The cluster's own ports. They only make the reason for a refusal more specific. */
   readonly clusterPorts?: readonly number[];
 }
 
-/** What the report lacks restricts nothing. */
+/** Builds the facts from a gateway's report. A missing field imposes no restriction. */
 export function hostFactsOf(report: Partial<Site> & { readonly exit_policy?: ExitPolicy | undefined } = {}): HostFacts {
   const { links = [], lans = [], faults = [], exit_policy = { allowHost: [], allow: [], sources: [] } } = report;
   const cidrs = links.flatMap(({ addresses }) => addresses);

@@ -1,6 +1,6 @@
 import * as z from "zod";
 
-/** Questions about this host that change nothing, and their answers. The fields are in snake_case, as in the plan. */
+/** Read-only queries about this host, and their results. The fields are in snake_case, as in the plan. */
 
 const address = z.union([z.ipv4(), z.ipv6()]);
 const port = z.int().min(1).max(65535);
@@ -14,7 +14,7 @@ export const traceRequestSchema = z.strictObject({
   /** Ignored for ICMP. */
   port: port.optional(),
   protocol: z.enum(["tcp", "udp", "icmp"]),
-  /** The service to check, such as at its exit. Default: the one whose route takes the connection here. */
+  /** The service to check, for example at its exit. Default: the service whose route matches the connection here. */
   service_id: serviceId.optional(),
 });
 export type TraceRequest = z.infer<typeof traceRequestSchema>;
@@ -24,7 +24,7 @@ export const HOP_NAMES = ["service", "entry", "link", "tunnel", "exit", "destina
 
 const hopSchema = z.strictObject({
   name: z.enum(HOP_NAMES),
-  /** `unknown`: this host could not try it. */
+  /** `unknown`: this host could not test the hop. */
   status: z.enum(["ok", "failing", "unknown"]),
   /** The finding and, after a failure, the remedy. */
   text: z.string(),
@@ -44,7 +44,10 @@ export const inspectRequestSchema = z.strictObject({
   with_texts: z.boolean(),
 });
 
-/** A finding's effect on traffic. An error stops a part of it (`tunnel`: all but TCP), a warning slows it, and `info` does neither. */
+/**
+ * A finding's effect on traffic. An error stops part of the traffic (`tunnel`: everything except TCP), a warning slows
+ * it down, and `info` does neither.
+ */
 export type Impact =
   | { readonly severity: "error"; readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit" }
   | { readonly severity: "warning" | "info"; readonly part?: undefined };
@@ -65,7 +68,7 @@ export const inspectionSchema = z.strictObject({
 });
 export type Inspection = z.infer<typeof inspectionSchema>;
 
-/** The agent's catalog of problems has the severity and the remedy of each. */
+/** The codes of host faults. The agent's problem catalog has the severity and the remedy for each code. */
 export const FAULT_CODES = [
   "kernel_incomplete",
   "pegasus_failed",
@@ -91,7 +94,7 @@ export const FAULT_CODES = [
   "lan_not_probed",
 ] as const;
 
-/** An agent passes on a code that only a newer data plane knows. */
+/** `code` is any string, so that an agent can pass on a code that only a newer data plane knows. */
 export const hostFaultSchema = z.object({
   code: z.string(),
   /** The finding, and the command that corrects it. */

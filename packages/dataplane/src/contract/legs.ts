@@ -5,11 +5,14 @@ import type { RoutedService } from "./match.ts";
 import type { NetworkPlan, PlanService } from "./plan.ts";
 
 /**
- * The adapter for the plan's format. A plan describes the traffic of rules as services with derived ids and `is_filtered`. All
- * other files know legs and the route table.
+ * The adapter for the plan's format. A plan describes the traffic of rules as services with derived ids and
+ * `is_filtered`. Other files work with legs and the route table instead.
  */
 
-/** This host's end of a way to one peer, for a service or into a network. Its id names it on the wire and in metrics. */
+/**
+ * This host's end of a path to one peer, for a service or into a network. Its id identifies it on the wire and in
+ * metrics.
+ */
 export interface Leg extends RoutedService {
   readonly name?: string;
   readonly role: "entry" | "exit";
@@ -26,11 +29,14 @@ export interface Leg extends RoutedService {
     /** CIDRs of the interface's networks. The exit allows only sources in them, or any source if the list is empty. */
     readonly networks: readonly string[];
   };
-  /** Present if it refuses all flows. The reason, for a person. */
+  /** Present if the leg refuses all flows: the human-readable reason. */
   readonly refuse?: string;
 }
 
-/** The plan's services as legs. An entry's exit is out if it refuses, does not answer, or has lost the network. */
+/**
+ * Converts the plan's services to legs. An entry leg is marked `isOut` if it refuses traffic, or if its exit does not
+ * answer or has lost the network.
+ */
 export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: ExitReports = new Map()): Leg[] {
   return services.map((service) => {
     const { service_id: serviceId, name, role, peer_id: peerId, routes, refuse } = service;
@@ -53,13 +59,13 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
   });
 }
 
-/** The leg as a draining worker of 0.3 reads it, too. */
+/** Returns the leg in a form that a draining 0.3 worker can also read. */
 export const forFormerWorker = (leg: Leg): Leg & { isFiltered?: boolean | undefined } => ({
   ...leg,
   isFiltered: leg.byRules,
 });
 
-/** The plan's rules. Those that name the same set of addresses share one list. */
+/** Returns the plan's rules. Rules that name the same address set share one array. */
 export function rulesOf({ access }: Pick<NetworkPlan, "access">) {
   const sets = access?.address_sets.map((set) => set.flatMap((text) => parseCidr(text) ?? [])) ?? [];
   return (access?.matches ?? []).map(({ sources, destinations, ports, proxy }) => ({

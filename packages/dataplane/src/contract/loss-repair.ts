@@ -3,7 +3,10 @@ import * as z from "zod";
 /** The loss on the path from this host to a peer, and the cost of its repair. */
 export const pathRepairSchema = z.object({
   peer_id: z.string(),
-  /** The share of the latest probes that were lost, from 0 to 1. Duplicates do not mask it. Absent below 100 probes. */
+  /**
+   * The fraction of recent probes that were lost, from 0 to 1. Duplicates do not mask it. Absent with fewer than 100
+   * probes.
+   */
   loss: z.number().min(0).optional(),
   is_repairing: z.boolean(),
   /** The bytes of all duplicates since the data plane started, and their current rate in bits per second. */
@@ -27,7 +30,7 @@ export const linkSampleSchema = z.object({
   baseMs: z.number().min(0),
   /** Whether the link had more to send than the path accepted. */
   isBacklogged: z.boolean(),
-  /** Whether it carried data of an interactive flow. */
+  /** Whether the link carried data of an interactive flow. */
   isInteractive: z.boolean().optional(),
 });
 export type LinkSample = z.infer<typeof linkSampleSchema>;

@@ -3,9 +3,9 @@ import { type Cidr, formatCidr, moved, outermost, parseCidr } from "../addresses
 import type { ExitPolicy } from "./plan.ts";
 import type { RouteTable, Rule } from "./route-table.ts";
 
-/** Rewrites lists of addresses for packets on one side of the mapping. */
+/** Converts address lists between real and mapped form, to match packets on either side of the mapping. */
 
-/** Adds the mapped addresses of those parts that lie in a mapped network. */
+/** Returns the networks, plus the mapped form of any parts that lie in a mapped network. */
 export function withMapped({ mapped }: RouteTable, networks: readonly Cidr[]): Cidr[] {
   const parts = mapped.flatMap(({ real, seen }) => partsIn(real, networks).map((part) => moved(part, real, seen)));
   return [...networks, ...parts];
@@ -18,7 +18,10 @@ function eitherForm(table: RouteTable, texts: readonly string[]): Cidr[] {
   return [...withMapped(table, given), ...reals];
 }
 
-/** The settings with each entry of exit_allow_host in its real and its mapped form: the operator may give either. */
+/**
+ * Returns the policy with each exit_allow_host entry in both real and mapped form, because the operator may give
+ * either.
+ */
 export function inBothForms(table: RouteTable, policy: ExitPolicy): ExitPolicy {
   const allowHost = policy.allowHost.flatMap((one) =>
     eitherForm(table, [one.cidr]).map((network) => ({ ...one, cidr: formatCidr(network) })),
@@ -27,8 +30,8 @@ export function inBothForms(table: RouteTable, policy: ExitPolicy): ExitPolicy {
 }
 
 /**
- * The settings for traffic between a device and its own site. That traffic may have either form of an address, so exit_allow and
- * exit_sources take either form, too.
+ * Returns the policy for traffic between a device and its own site. That traffic may use either form of an address, so
+ * exit_allow and exit_sources also accept both forms.
  */
 export function policyWithinSite(table: RouteTable, policy: ExitPolicy): ExitPolicy {
   return {
@@ -38,7 +41,10 @@ export function policyWithinSite(table: RouteTable, policy: ExitPolicy): ExitPol
   };
 }
 
-/** The rules for packets that have this site's real addresses. The table's own list if nothing is mapped. */
+/**
+ * Returns the rules for packets that carry this site's real addresses. If nothing is mapped, returns the table's own
+ * list.
+ */
 export function realRules({ mapped, networks, rules }: RouteTable): readonly Rule[] {
   if (mapped.length === 0) return rules;
   const reals = mapped.map(({ real }) => real);
@@ -51,7 +57,8 @@ export function realRules({ mapped, networks, rules }: RouteTable): readonly Rul
   );
   return rules.flatMap((rule) => {
     const { sources, destinations } = rule;
-    // Another site may have this one's real addresses. Its clients come here, but this site's never go there.
+    // Another site may use the same real addresses as this site. Its clients can connect here, but this site's clients
+    // never connect there.
     const lookalikes = reals.flatMap((real) => partsIn(real, sources));
     // A network's other gateway sends this site's clients here with their mapped addresses.
     const throughTwin = mapped.flatMap(({ seen, twins }) => (twins === undefined ? [] : partsIn(seen, sources)));

@@ -7,11 +7,14 @@ import type { PlanRoute } from "./plan.ts";
 export interface RoutedService {
   readonly serviceId: string;
   readonly routes: readonly PlanRoute[];
-  /** Whether its exit cannot be used now. Other services with a route between the same networks are used first. */
+  /**
+   * Whether the service's exit is currently unusable. Other services with a route between the same networks are
+   * preferred.
+   */
   readonly isOut?: boolean;
   /** The path's round-trip time. It decides between exits of equal priority. */
   readonly roundTripMs?: number;
-  /** Whether its routes take only what access rules allow. */
+  /** Whether the service's routes match only traffic that access rules allow. */
   readonly byRules?: boolean;
 }
 
@@ -31,7 +34,7 @@ export interface RankedRoute<S extends RoutedService> extends RouteMatch<S>, Rou
 interface RouteNetworks {
   readonly family: 4 | 6;
   readonly class: RouteClass;
-  /** Class and prefix lengths as one number. The smaller number is more specific. */
+  /** The class and the prefix lengths, combined into one number. A smaller number is more specific. */
   readonly place: number;
   /** The network addresses as text. */
   readonly key: string;
@@ -46,23 +49,26 @@ const CLASS_ORDER: Readonly<Record<RouteClass, number>> = { source_and_destinati
 
 /** What the routes of one hash table have in common. */
 export interface RouteKind {
-  /** Undefined if they do not restrict the destination. */
+  /** Undefined if the routes do not restrict the destination. */
   readonly destinationLength: number | undefined;
   readonly byRules: boolean;
 }
 
-/** Returns the alternatives for a packet, the one to use first. It skips the routes that are not usable. */
+/** Returns the alternative routes for a packet, with the preferred route first. Skips routes that are not usable. */
 export type Matcher<S extends RoutedService> = (
   packet: Packet,
   isUsable?: (kind: RouteKind) => boolean,
 ) => readonly RouteMatch<S>[];
 
 /**
- * Sorts all routes that can match, most specific first: source and destination, then source only, then destination only.
- * Inside a class the longer destination wins, then the longer source. Routes between the same networks are alternatives:
- * those with a usable exit go first, then the higher priority, those with a weight, the shorter round trip, the older
- * service and the lower route id. A rule's route ranks by its destination alone, after the services' routes to that
- * destination. Routes without a network, with two families, or not in canonical form never match and are left out.
+ * Sorts all routes that can match, most specific first: source and destination, then source only, then destination
+ * only. Within a class the longer destination prefix wins, then the longer source prefix.
+ *
+ * Routes between the same networks are alternatives. They are ordered by: a usable exit, higher priority, having a
+ * weight, shorter round-trip time, older service, and lower route id.
+ *
+ * A rule's route ranks by its destination alone, after the services' routes to that destination. Routes that have no
+ * network, mix two families or are not in canonical form never match and are left out.
  */
 export function rankRoutes<S extends RoutedService>(services: readonly S[]): RankedRoute<S>[] {
   const ranked = services.flatMap((service) =>
@@ -74,7 +80,10 @@ export function rankRoutes<S extends RoutedService>(services: readonly S[]): Ran
   return ranked.sort(compareRoutes);
 }
 
-/** Builds one hash table per family, class and prefix lengths. The matcher searches them from the most specific on. */
+/**
+ * Builds one hash table per combination of family, class and prefix lengths. The matcher searches the most specific
+ * table first.
+ */
 export function matcherOf<S extends RoutedService>(ranked: readonly RankedRoute<S>[]): Matcher<S> {
   const tables = tablesFrom(ranked);
   return (packet, isUsable) => {
@@ -102,15 +111,15 @@ export function alternativesIn<S extends RoutedService>(
   return [...groups.values()];
 }
 
-/** The services that have a route between the same networks as another one. */
+/** Returns the services that have a route between the same networks as another route. */
 export function contested<S extends RoutedService>(services: readonly S[]): ReadonlySet<S> {
   const alternatives = alternativesIn(rankRoutes(services)).filter(({ length }) => length > 1);
   return new Set(alternatives.flat().map(({ service }) => service));
 }
 
 /**
- * The alternative of each hash value of a client's address. Alternatives share clients if they have a weight and the
- * priority of the first one. The list is empty if fewer than two do.
+ * Returns the alternative for each hash value of a client's address. Alternatives share clients if they have a weight
+ * and the same priority as the first alternative. The list is empty if fewer than two qualify.
  */
 export function sharedSlots<M extends RouteMatch<RoutedService>>(alternatives: readonly M[]): readonly M[] {
   const first = alternatives[0]?.route;
@@ -120,7 +129,7 @@ export function sharedSlots<M extends RouteMatch<RoutedService>>(alternatives: r
     return isSharing ? [{ match, weight, isOut: match.service.isOut === true }] : [];
   });
   if (sharers.length < 2) return [];
-  // Their rank changes with the state of the exits, but a client keeps its exit.
+  // Sort by id, so that a client keeps its exit when the exits' state changes the ranking.
   sharers.sort((a, b) => compareText(a.match.service.serviceId, b.match.service.serviceId));
   return slotsOf(sharers).map(({ match }) => match);
 }
@@ -178,7 +187,7 @@ function compareRoutes(a: RankedRoute<RoutedService>, b: RankedRoute<RoutedServi
   );
 }
 
-/** Ids begin with their time, so the smaller text belongs to the older service. */
+/** Ids begin with a timestamp, so the smaller id belongs to the older service. */
 function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -46,22 +46,22 @@ const serviceInterface = z.strictObject({
 const planPeer = z.strictObject({
   peer_id: peerId,
   name: z.string(),
-  /** Addresses of its host, the most recently proven one first. Pegasus and Tempest connect to these. */
+  /** The addresses of the peer's host, most recently verified first. Pegasus and Tempest connect to them. */
   addresses: z.array(address),
   pegasus: z.strictObject({ port, tls_fingerprint: tlsFingerprint }).optional(),
   tunnel: z.strictObject({ public_key: tunnelKey, port }).optional(),
-  /** Where its agent listens. Links use these ports if the link port cannot be reached. */
+  /** Where the peer's agent listens. Links use these ports if the link port is unreachable. */
   agent_endpoints: z.array(endpoint).optional(),
-  /** Whether it relays for peers that cannot reach each other. */
+  /** Whether the peer relays for peers that cannot reach each other. */
   is_relay: z.boolean().optional(),
-  /** Present if its site pays for each byte. */
+  /** Present if the peer's site has a metered connection. */
   is_metered: z.literal(true).optional(),
 });
 
 const planService = z.strictObject({
   service_id: serviceId,
   name: z.string(),
-  /** `entry`: this host captures the traffic. `exit`: this host lets it out. */
+  /** `entry`: this host captures the traffic. `exit`: this host delivers it. */
   role: z.enum(["entry", "exit"]),
   /** The other end: the target of an entry, the source of an exit. */
   peer_id: peerId,
@@ -69,9 +69,12 @@ const planService = z.strictObject({
   bandwidth_limit_mbps: z.int().min(0),
   interface: serviceInterface.optional(),
   routes: z.array(route),
-  /** Its routes take only the connections that the plan's `access` allows, and only if no other service's route is as specific. */
+  /**
+   * If present, the routes match only connections that the plan's `access` allows, and only if no other service has an
+   * equally specific route.
+   */
   is_filtered: z.literal(true).optional(),
-  /** Present if the service must refuse its traffic. The reason, for a person. */
+  /** Present if the service must refuse its traffic: the human-readable reason. */
   refuse: z.string().optional(),
 });
 
@@ -84,7 +87,10 @@ const planDevices = z.strictObject({
       public_key: tunnelKey,
       cidrs: z.array(z.cidrv4()),
       expires_at: z.iso.datetime().optional(),
-      /** Present if its file routes the mapped addresses of this host's networks. It then sees their clients under those. */
+      /**
+       * Present if the device's file routes the mapped addresses of this host's networks. The device then sees clients
+       * in those networks under their mapped addresses.
+       */
       sees_mapped: z.literal(true).optional(),
     }),
   ),
@@ -94,14 +100,17 @@ const planDevices = z.strictObject({
   masqueraded: z.array(cidr),
   /** Whether this host is a gateway of the internet. */
   has_internet: z.boolean(),
-  /** Present if other gateways have the same key. A device without `cidrs` has its session at one of them, and may move here. */
+  /**
+   * Present if other gateways have the same key. A device without `cidrs` has its session at one of those gateways, and
+   * may move here.
+   */
   is_shared: z.literal(true).optional(),
 });
 export type PlanDevices = z.infer<typeof planDevices>;
 
 /** The networks and access rules that concern this host. */
 const planAccess = z.strictObject({
-  /** The networks of a set do not overlap. */
+  /** The networks within a set do not overlap. */
   address_sets: z.array(z.array(cidr)),
   /** The allowed connections. Each side is an index into `address_sets`. Without `ports`, every protocol is allowed. */
   matches: z.array(
@@ -111,22 +120,28 @@ const planAccess = z.strictObject({
       ports: z
         .array(z.string().refine((text) => parsePorts(text) !== undefined, "not a protocol with its ports"))
         .optional(),
-      /** Its TCP takes the tunnel unchanged. */
+      /** If present, the matching TCP passes through the tunnel unchanged. */
       proxy: z.literal(false).optional(),
     }),
   ),
-  /** Traffic that the host hands to the data plane, which refuses it unless a service takes it. */
+  /** Traffic that the host hands to the data plane, which refuses it unless a service matches. */
   captured: z.array(z.strictObject({ source_cidr: cidr.optional(), dest_cidr: cidr })),
-  /** The networks whose gateway this host is. Other sites, routes and matches know a network by `as`, if it has that. */
+  /**
+   * The networks for which this host is the gateway. If a network has `as`, other sites, routes and matches use that
+   * range.
+   */
   networks: z.array(
     z.strictObject({
       cidr,
       as: cidr.optional(),
-      /** Present if it has other gateways: their addresses in `cidr`. Each gateway decides about its own. */
+      /**
+       * Present if the network has other gateways: their addresses in `cidr`. Each gateway controls access to its own
+       * addresses.
+       */
       twin_addresses: z.array(address).optional(),
     }),
   ),
-  /** The addresses that other sites' mapped networks have at their own sites. */
+  /** The real address ranges of other sites' mapped networks. */
   unmapped: z.array(cidr).optional(),
   devices: planDevices.optional(),
 });
@@ -137,7 +152,7 @@ export const networkPlanSchema = z.strictObject({
   peers: z.array(planPeer),
   services: z.array(planService),
   access: planAccess.optional(),
-  /** Addresses and ports of the cluster that a handshake has proven. Traffic to them is never captured. */
+  /** The cluster's addresses and ports that a handshake has verified. Traffic to them is never captured. */
   cluster_endpoints: z.array(endpoint),
   /** The UDP endpoints at which devices dial their gateways. Traffic to them is never captured. */
   device_endpoints: z.array(endpoint).optional(),
@@ -145,7 +160,7 @@ export const networkPlanSchema = z.strictObject({
   agent_ports: z.array(port),
   /** Whether this host relays for the peers in the plan. */
   is_relay: z.boolean().optional(),
-  /** Present if this site pays for each byte. */
+  /** Present if this site has a metered connection. */
   is_metered: z.literal(true).optional(),
 });
 
@@ -162,7 +177,7 @@ export function isMeteredPath(plan: Pick<NetworkPlan, "is_metered">, peer: Pick<
 
 /** The host owner's restrictions on what exits may reach. They come from the settings, and no plan overrides them. */
 export interface ExitPolicy {
-  /** Own addresses of the host that exits may reach. By default they may reach none. */
+  /** The host's own addresses that exits may reach. By default, exits may reach none. */
   readonly allowHost: readonly {
     readonly cidr: string;
     readonly protocol?: string | undefined;
@@ -187,11 +202,14 @@ export type DataplaneIdentity = z.infer<typeof dataplaneIdentitySchema>;
 
 const count = z.int().min(0);
 
-/** The agent sends the key for devices after each connect. It is no part of the plan, which appears in bug reports. */
+/**
+ * The agent sends the key for devices each time it connects. The key is not part of the plan, because the plan appears
+ * in bug reports.
+ */
 export const deviceRequestSchema = z.strictObject({ private_key: tunnelKey.optional() });
 
 const handshakeHistorySchema = z.object({
-  /** Every key that has had a handshake since then is listed. */
+  /** The history lists every key that has had a handshake since this time. */
   complete_since: z.string(),
   /** The time of the last handshake by public key, including keys that the interface no longer has. */
   handshakes: z.record(z.string(), z.string()),
@@ -200,7 +218,7 @@ export type HandshakeHistory = z.infer<typeof handshakeHistorySchema>;
 
 export const deviceReportSchema = z.object({
   port,
-  /** Present if this host cannot serve devices. It tells a person the remedy. */
+  /** Present if this host cannot serve devices: the human-readable remedy. */
   missing: z.string().optional(),
   /** Whether a plan may have `device_endpoints` and `sees_mapped`. A 0.4 data plane refuses them. */
   has_device_path: z.boolean().optional(),
@@ -226,7 +244,7 @@ export const observationSchema = z.strictObject({
   observed_at: z.string(),
   /** The number of TCP flows that this host has file descriptors for. 0 while Pegasus is not running. */
   flows_at_most: count,
-  /** Absent without the setting. */
+  /** Absent unless the `uplinks` setting is used. */
   uplinks: z.array(uplinkSchema).optional(),
   /** Packets that no access rule allowed. Absent if the plan has no `access`. */
   denied_packets: count.optional(),
@@ -235,9 +253,9 @@ export const observationSchema = z.strictObject({
       service_id: serviceId,
       role: z.enum(["entry", "exit"]),
       state: z.enum(["active", "degraded", "inactive"]),
-      /** Present unless the service is active: what is wrong and what to do, for a person. */
+      /** Present unless the service is active: tells the user what is wrong and what to do. */
       reason: z.string().optional(),
-      /** When a probe last crossed the tunnel to the other end and came back. Absent if the later ones were lost. */
+      /** When a probe last made the round trip through the tunnel. Absent if later probes were lost. */
       probed_at: z.string().optional(),
       /** Flows and bytes that Pegasus relayed. `in` is from the client, `out` is toward it. */
       pegasus: z.strictObject({ flows_open: count, flows_total: count, bytes_in: count, bytes_out: count }),
@@ -245,16 +263,16 @@ export const observationSchema = z.strictObject({
       connects: z.partialRecord(z.enum(CONNECT_OUTCOMES), count),
       /** Packets and bytes that the kernel counted into and out of the tunnel for this service. */
       tempest: z.strictObject({ packets_in: count, bytes_in: count, packets_out: count, bytes_out: count }),
-      /** Packets, except TCP, that the bandwidth limit dropped on this host. TCP is slowed down instead. */
+      /** Non-TCP packets that the bandwidth limit dropped on this host. TCP is slowed down instead. */
       limit_drops: count,
     }),
   ),
   peers: z.array(
     z.strictObject({
       peer_id: peerId,
-      /** Whichever side opens flows on them. */
+      /** The number of open links, regardless of which side opens flows on them. */
       links_open: count,
-      /** Of the open links, as the kernel measured them. Absent on the side that does not dial. */
+      /** The kernel's measurements of the open links. Absent on the side that does not dial. */
       path: z.strictObject({ rtt_ms: z.number().min(0), segments_sent: count, segments_resent: count }).optional(),
       /** The peer that relays the links. Absent if they are direct, or if there are none. */
       relay_id: peerId.optional(),
@@ -263,9 +281,9 @@ export const observationSchema = z.strictObject({
           handshake_at: z.string().optional(),
           bytes_in: count,
           bytes_out: count,
-          /** The largest packet that passes whole. */
+          /** The largest packet that passes without fragmentation. */
           mtu: count.optional(),
-          /** Whether the links carry its packets, because UDP does not pass. Absent if not. */
+          /** Present if the links carry the tunnel's packets, because UDP is blocked. */
           over_links: z.literal(true).optional(),
         })
         .optional(),

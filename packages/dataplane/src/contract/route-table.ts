@@ -6,10 +6,10 @@ import { type Matcher, matcherOf, type RankedRoute, rankRoutes } from "./match.t
 import type { NetworkPlan, PlanAccess, PlanDevices, PlanRoute } from "./plan.ts";
 
 /**
- * The ordered routes of one host, from services and rules alike. A route has a match and a leg, and the leg has the exit, the
- * translation and the limit. `decide` reads this table, and the kernel's ruleset is generated from it.
+ * The ordered routes of one host, from both services and rules. A route has a match and a leg, and the leg has the
+ * exit, the translation and the limit. `decide` reads this table, and the kernel's ruleset is generated from it.
  *
- * Packets from this site have their real addresses, and packets in tunnels and links have the mapped ones.
+ * Packets from this site carry real addresses. Packets in tunnels and links carry mapped addresses.
  */
 
 /** Connections that a rule allows, in mapped addresses. */
@@ -17,12 +17,12 @@ export interface Rule extends Match {
   readonly isProxied: boolean;
 }
 
-/** A network whose gateway this host is. */
+/** A network for which this host is the gateway. */
 export interface OwnNetwork {
   readonly real: Cidr;
-  /** Its addresses for other sites. The same object as `real` unless it is mapped. */
+  /** The addresses that other sites use for the network. The same object as `real` unless the network is mapped. */
   readonly seen: Cidr;
-  /** Present if it has other gateways: their real addresses. */
+  /** Present if the network has other gateways: their real addresses. */
   readonly twins?: readonly string[] | undefined;
 }
 
@@ -36,7 +36,7 @@ export interface RouteTableInput {
 export const routeTableOf = (plan: NetworkPlan, reports?: ExitReports, cannotMap = false): RouteTable =>
   new RouteTable({ services: legsOf(plan, reports), access: plan.access, cannotMap });
 
-/** Pure. It builds each part at its first use, because other peers decide how large a plan is. */
+/** Pure. Each part is built lazily, because other peers determine how large a plan is. */
 export class RouteTable {
   readonly access: PlanAccess | undefined;
   readonly networks: readonly OwnNetwork[];
@@ -44,14 +44,17 @@ export class RouteTable {
   /** The addresses of this host's devices, and of the LANs behind them. */
   readonly devices: readonly Cidr[];
   /**
-   * The networks that devices reach at their mapped addresses, through the inner namespace. Empty without devices. Mapped addresses
-   * that are also real ones of this site are left out, because the host routes them.
+   * The networks that devices reach at their mapped addresses, through the inner namespace. Empty without devices.
+   * Mapped addresses that are also real addresses at this site are left out, because the host routes them.
    */
   readonly mappedForDevices: readonly OwnNetwork[];
-  /** The devices that see this site's clients under their mapped addresses. The files of the others route only the real ones. */
+  /**
+   * The devices that see this site's clients under their mapped addresses. The other devices' files route only the real
+   * addresses.
+   */
   readonly devicesSeeingMapped: readonly Cidr[];
   readonly rules: readonly Rule[];
-  /** The routes of entries name the clients' real addresses. */
+  /** The routes of entry legs use the clients' real addresses. */
   readonly legs: readonly Leg[];
   /** The legs whose packets from this site get mapped addresses. */
   readonly mappingLegs = new Set<Leg>();
@@ -120,7 +123,7 @@ export class RouteTable {
       return { ...route, source_cidr: formatCidr(moved(cidr, network.seen, network.real)) };
     });
     const result = { ...leg, routes };
-    // A service that names real addresses, or leads outside the networks, keeps the real ones.
+    // A service that names real addresses, or that leads outside the networks, keeps the real addresses.
     const isMapping = (route: PlanRoute) => around(route, "real") === undefined && this.#leadsIntoNetwork(route);
     const isIntoMapped = leg.role === "exit" && routes.some((route) => around(route, "seen") !== undefined);
     if (leg.byRules || isIntoMapped || (leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping)))
@@ -139,11 +142,11 @@ export class RouteTable {
 const addressesOf = (devices: PlanDevices["peers"]): Cidr[] =>
   devices.flatMap(({ cidrs }) => cidrs.flatMap((text) => parseCidr(text) ?? []));
 
-/** The address that a machine of this site has here. */
+/** Translates a mapped address of this site to the real address. Returns other addresses unchanged. */
 export const atThisSite = ({ mapped }: Pick<RouteTable, "mapped">, address: IpAddress): IpAddress =>
   translated(mapped, address, "seen", "real");
 
-/** The address that other sites know a machine of this site by. */
+/** Translates a real address of this site to the mapped address. Returns other addresses unchanged. */
 export const atOtherSites = ({ mapped }: Pick<RouteTable, "mapped">, address: IpAddress): IpAddress =>
   translated(mapped, address, "real", "seen");
 
@@ -154,7 +157,7 @@ function translated(mapped: readonly OwnNetwork[], address: IpAddress, from: Sid
 
 type Side = "real" | "seen";
 
-/** Looks up the two addresses first, so that large sets cost no more than small ones. */
+/** Indexes the rules by source and destination, so that a lookup costs no more for large sets than for small sets. */
 function ruleIndex(rules: readonly Rule[]): (traffic: Traffic) => Rule[] {
   const bySources = Map.groupBy(rules, ({ sources }) => sources);
   const sets = new Set(rules.flatMap(({ sources, destinations }) => [sources, destinations]));

@@ -1,8 +1,11 @@
 import * as z from "zod";
 
-/** Reads the JSON of `ip` and `nft`. Their versions and the kinds of links differ in fields and types, so nothing unknown is an error. */
+/**
+ * Reads the JSON output of `ip` and `nft`. Fields and types vary between versions and interface types, so unknown data
+ * is not an error.
+ */
 
-/** A field that may be absent or have another type. Both give undefined. */
+/** A field that reads as undefined if it is absent or has an unexpected type. */
 export const lenient = <T extends z.ZodType>(schema: T): z.ZodCatch<z.ZodOptional<T>> =>
   schema.optional().catch(undefined);
 
@@ -15,7 +18,7 @@ export function entriesOf<T extends z.ZodType>(schema: T, entries: unknown): z.i
   });
 }
 
-/** Like {@link entriesOf}, for the text of a list. */
+/** Like {@link entriesOf}, for a list in JSON text. */
 export function listFrom<T extends z.ZodType>(schema: T, json: string): z.infer<T>[] {
   return json.trim() === "" ? [] : entriesOf(schema, JSON.parse(json));
 }

@@ -5,7 +5,7 @@ import * as z from "zod";
 
 export interface UplinkSetting {
   readonly name: string;
-  /** Whether it is used only while the others are down. */
+  /** Whether the uplink is used only while the others are down. */
   readonly isBackup: boolean;
 }
 
@@ -36,8 +36,12 @@ function readUplink(given: unknown): Reading<UplinkSetting> {
 }
 
 /**
- * `up`: peers answer on it. `tcp_only`: they answer only TCP. `down`: they answer on another uplink, but not on this one.
- * `unknown`: no peer answers on any uplink. `missing`: the host has no such link, or it has no carrier, route or address of its own.
+ * The states of an uplink:
+ * - `up`: peers answer on it.
+ * - `tcp_only`: peers answer only TCP.
+ * - `down`: peers answer on another uplink, but not on this uplink.
+ * - `unknown`: no peer answers on any uplink.
+ * - `missing`: the host has no such interface, or the interface has no carrier, route or address of its own.
  */
 export const UPLINK_STATES = ["up", "tcp_only", "unknown", "down", "missing"] as const;
 export type UplinkState = (typeof UPLINK_STATES)[number];
@@ -48,7 +52,7 @@ export const uplinkSchema = z.strictObject({
   name: z.string(),
   is_backup: z.boolean(),
   state: z.enum(UPLINK_STATES),
-  /** Present unless it is up: what is wrong and what to do, for a person. */
+  /** Present unless the uplink is up: tells the user what is wrong and what to do. */
   reason: z.string().optional(),
   /** `all`: the best uplink, which carries TCP and everything else. `tcp`: it carries a share of TCP. */
   carries: z.enum(["all", "tcp", "nothing"]),
@@ -56,7 +60,7 @@ export const uplinkSchema = z.strictObject({
   rtt_ms: z.number().min(0).optional(),
   /** The share of recent probes that got no answer, from 0 to 1. */
   loss: z.number().min(0).optional(),
-  /** The kernel's counters of the link. They include other programs' traffic. */
+  /** The kernel's counters for the interface. They include other programs' traffic. */
   bytes_in: count,
   bytes_out: count,
   /** Bits per second, over the last two seconds. */

@@ -3,8 +3,8 @@ import type { NetworkPlan, PlanService } from "../contract/plan.ts";
 import { MAX_PEER_INDEX, MAX_SERVICE_INDEX } from "./mark.ts";
 
 /**
- * Assigns small numbers to long ids. An id keeps its number as long as the plan contains it, also after restarts, because
- * tracked connections contain the number. Freed numbers are reused only after the whole range was used.
+ * Assigns small numbers to long ids. An id keeps its number as long as the plan contains it, even across restarts,
+ * because conntrack entries contain the number. Freed numbers are reused only after the whole range has been used.
  */
 
 const indices = z.strictObject({ next: z.int().min(1), taken: z.record(z.string(), z.int().min(1)) });
@@ -35,8 +35,10 @@ export const NO_ALLOCATIONS: Allocations = {
 };
 
 /**
- * Returns `previous` itself if nothing changes. If the numbers run out, a new exit gets none, and the kernel has no rules for it.
- * A new entry takes an exit's number, because without rules its traffic would take the host's ordinary routes, unencrypted.
+ * Allocates numbers for a plan. Returns `previous` itself if nothing changes.
+ *
+ * If the numbers run out, a new exit gets no number, and the kernel has no rules for it. A new entry takes an exit's
+ * number instead, because without rules its traffic would take the host's ordinary routes unencrypted.
  */
 export function allocate(previous: Allocations, plan: NetworkPlan): Allocations {
   const rank = ({ role, service_id, peer_id }: PlanService) =>

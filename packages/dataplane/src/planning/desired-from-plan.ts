@@ -28,7 +28,10 @@ import type { AccessRuleset, DeviceMapping, Ruleset } from "./ruleset.ts";
 import { siteOf } from "./site.ts";
 import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
 
-/** Computes the inner part of the kernel state for a plan. Pure. An impossible requirement becomes a fault of the service. */
+/**
+ * Computes the inner part of the kernel state for a plan. Pure. A requirement that cannot be met becomes a fault of the
+ * service.
+ */
 export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredKernel {
   const table = routeTableOf(plan, hostInfo.exitReports, !config.hasInnerNamespace);
   const site = siteOf(table, hostInfo, config);
@@ -83,7 +86,7 @@ function numberServices(
   return { services, faults };
 }
 
-/** Delivers marked packets to Pegasus, through the loopback link. The host's may have IPv6 switched off. */
+/** Delivers marked packets to Pegasus through the loopback interface. The host's loopback may have IPv6 disabled. */
 export function tproxyParts(hostInfo: HostInfo, isOnHost: boolean): Partial<DesiredObjects> {
   const families =
     isOnHost && hostInfo.baseSysctl(disableIpv6Path("lo")) !== "0" ? ([4] as const) : familiesOf(hostInfo);
@@ -107,7 +110,10 @@ export function tproxyParts(hostInfo: HostInfo, isOnHost: boolean): Partial<Desi
   };
 }
 
-/** Packets with a peer's mark use only that peer's routing table. It ends in `unreachable`, so they go nowhere without a tunnel. */
+/**
+ * Restricts packets with a peer's mark to that peer's routing table. The table ends in `unreachable`, so the packets go
+ * nowhere without a tunnel.
+ */
 function refusingParts(plan: NetworkPlan, hostInfo: HostInfo): { routes: DesiredRoute[]; rules: DesiredRule[] } {
   const peerIds = [...new Set(plan.services.map((service) => service.peer_id))].sort();
   const routes: DesiredRoute[] = [];
@@ -239,7 +245,7 @@ function networksByFamily({ links }: HostInfo): Ruleset["connectedNetworks"] {
   return { 4: of(4), 6: of(6) };
 }
 
-/** Each host limits what it sends into the tunnel. So each direction is limited once. */
+/** Each host limits only what it sends into the tunnel, so each direction is limited once. */
 function limitsFrom(services: readonly NumberedService[], tunnelled: readonly TunnelledPeer[]): DesiredLimit[] {
   const linksByPeer = new Map(tunnelled.map((peer) => [peer.peerId, peer.link]));
   return services.flatMap(({ service, serviceIndex, mark }): DesiredLimit[] => {
@@ -251,7 +257,7 @@ function limitsFrom(services: readonly NumberedService[], tunnelled: readonly Tu
 }
 
 function exitMarks({ service, mark }: NumberedService): LegMarks {
-  // Only the entry knows the address from DHCP.
+  // Allow any source with DHCP, because only the entry knows the leased address.
   const networks = usesDhcp(service)
     ? ["0.0.0.0/0"]
     : [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr].filter((cidr) => cidr !== undefined);

@@ -30,7 +30,9 @@ export function merged(...parts: readonly Partial<DesiredObjects>[]): DesiredObj
   };
 }
 
-/** Whether two states have the same objects in the same order, apart from settings. Most changes of a plan concern only nftables. */
+/**
+ * Whether two states have the same objects in the same order, ignoring sysctls. Most plan changes affect only nftables.
+ */
 export function hasSameObjects(one: DesiredObjects, other: DesiredObjects): boolean {
   return (["links", "addresses", "neighbours", "routes", "rules", "limits"] as const).every(
     (kind) =>
@@ -38,7 +40,7 @@ export function hasSameObjects(one: DesiredObjects, other: DesiredObjects): bool
   );
 }
 
-/** Several times as fast as `isDeepStrictEqual`. */
+/** A deep comparison that is several times as fast as `isDeepStrictEqual`. */
 function isSameObject(one: unknown, other: unknown): boolean {
   if (!isObject(one) || !isObject(other)) return one === other;
   for (const key in one) if (!isSameObject(one[key], other[key])) return false;
@@ -48,7 +50,7 @@ function isSameObject(one: unknown, other: unknown): boolean {
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
 
-/** The inner part of the kernel state that a plan needs: all that chooses a packet's service and carries it. */
+/** The inner part of the kernel state for a plan: everything that selects a packet's service and carries the packet. */
 export interface DesiredKernel extends DesiredObjects {
   /** The WireGuard interface. Absent if no peer has a tunnel. */
   readonly tunnel?: DesiredTunnel | undefined;
@@ -57,7 +59,7 @@ export interface DesiredKernel extends DesiredObjects {
   readonly ruleset: Ruleset;
   /** The services' own addresses. These objects belong to the host's namespace. */
   readonly interfaces: InterfaceParts;
-  /** The marks of the services' packets. A service without a number has none. */
+  /** The packet mark of each service. A service without an allocated number has no mark. */
   readonly markByService: ReadonlyMap<string, number>;
   /** Why services cannot be carried, completely or in part. */
   readonly faults: readonly ServiceFault[];
@@ -66,8 +68,8 @@ export interface DesiredKernel extends DesiredObjects {
 export interface ServiceFault {
   readonly serviceId: string;
   /**
-   * The broken part: everything, TCP, everything except TCP, the service's own interface, one of its routes, or the way
-   * from the exit into its networks.
+   * The broken part: everything, TCP, everything except TCP, the service's own interface, one of its routes, or the
+   * path from the exit into its networks.
    */
   readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit";
   readonly reason: string;
@@ -120,11 +122,11 @@ export interface DesiredMacvlan extends LinkHead {
 export interface DesiredVeth extends LinkHead {
   readonly kind: "veth";
   readonly mac: string;
-  /** Without a namespace, the other end stays down beside this one. */
+  /** The other end. Without a namespace, it stays down in the same namespace as this end. */
   readonly peer: { readonly name: string; readonly mac: string; readonly namespace: string | undefined };
 }
 
-/** WireGuard or the host's veth creates this link. Here it gets its MTU and alias and is set up. */
+/** An interface that WireGuard or the host's veth creates. The reconciler sets its MTU and alias, and brings it up. */
 export interface DesiredGivenLink extends LinkHead {
   readonly kind: "given";
   readonly mtu: number;
@@ -133,7 +135,7 @@ export interface DesiredGivenLink extends LinkHead {
 export interface DesiredAddress {
   readonly link: string;
   readonly cidr: string;
-  /** The metric of the connected route, higher than that of the parent link. */
+  /** The metric of the connected route. It is higher than the parent interface's metric. */
   readonly metric?: number;
   readonly owner: string;
 }
@@ -181,9 +183,11 @@ export interface DesiredSysctl {
   /** Below /proc/sys, with slashes. */
   readonly path: string;
   readonly value: string;
-  /** A foreign link's setting is restored later. Our own links disappear with their settings. */
+  /**
+   * Whether the setting must be restored later. The settings of Arctic's own interfaces disappear with the interfaces.
+   */
   readonly isForeign: boolean;
-  /** A setting that overwrites this one whenever it is written, such as `all/forwarding` for that of one link. */
+  /** A setting whose writing overwrites this setting, as `all/forwarding` overwrites an interface's `forwarding`. */
   readonly overwrittenBy?: string;
   readonly owner: string;
 }
@@ -204,7 +208,7 @@ export interface ServiceInterface {
   readonly link: string;
   readonly parent: string;
   readonly capturePort: number;
-  /** Its addresses with their prefix lengths, also a leased one. */
+  /** The interface's addresses with their prefix lengths, including a leased address. */
   readonly cidrs: readonly string[];
 }
 

@@ -9,18 +9,21 @@ import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 import { unroutedNetworks } from "./site.ts";
 
 /**
- * The host's own networks that its exits and its devices lead into. If the route to one disappears, the exit's traffic would take the default
- * route, unencrypted. So the data plane remembers these networks as long as a leg leads there.
+ * Tracks the host's own networks that its exits and devices lead into. If the route to such a network disappears, the
+ * exit's traffic would take the default route unencrypted. The data plane therefore remembers these networks as long as
+ * a leg leads there.
  */
 
 const MAX_REMEMBERED = 4096;
 
-/** Adds the host's present networks to those that it had before, and leaves out those that no exit leads into. Pure. */
+/**
+ * Merges the host's current networks with the remembered networks, and drops networks that no exit leads into. Pure.
+ */
 export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetworks }: HostInfo): Cidr[] {
   const usable = routes.filter(({ network, links }) => network.prefix > 0 && links.length > 0);
   const forAll = usable.filter(({ selectors }) => selectors === undefined);
   const present = [...connectedNetworksOf(links), ...forAll].map(({ network }) => network);
-  // A route of a policy table adds no network of its own inside one that all packets reach.
+  // Ignore a policy table's route if it lies inside a network that all packets can reach.
   const reached = new Prefixes(present);
   const isInner = ({ network }: HostRoute): boolean => reached.longestAround(network) !== undefined;
   const inner = new Set(usable.filter(isInner).map(({ network }) => formatCidr(network)));
@@ -48,7 +51,7 @@ function lansOfDevices({ networks, devices }: RouteTable): Cidr[] {
 }
 
 export interface Losses {
-  /** The networks that no packet from another site may reach by a default route. */
+  /** The networks that packets from other sites must not reach through a default route. */
   readonly guarded: readonly Cidr[];
   readonly ofNetworks: Site["faults"];
   /** Pegasus reports the exits among these legs to their entries, which then use other exits. */
@@ -108,7 +111,7 @@ const YIELDED: Loss = {
   reason: "another gateway reaches machines of this network that this host cannot: check its port at the switch",
 };
 
-/** A route without a destination leads to all addresses of its family. */
+/** Returns a leg's destinations. A route without a destination leads to all addresses of its family. */
 export function destinationsOf({ routes }: Pick<Leg, "routes">): Cidr[] {
   return routes.flatMap(
     ({ source_cidr = "", dest_cidr }) =>

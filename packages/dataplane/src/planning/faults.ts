@@ -4,7 +4,7 @@ import type { ServiceFault } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
 
-/** Faults of services that follow from the plan and the host's links alone. */
+/** Faults of services that follow from the plan and the host's interfaces alone. */
 
 /** Services whose other end has no known Pegasus. */
 export function tcpFaults(plan: NetworkPlan): ServiceFault[] {
@@ -19,7 +19,7 @@ export function tcpFaults(plan: NetworkPlan): ServiceFault[] {
   });
 }
 
-/** Routes to networks that this host is connected to itself. Packets to them are not captured. */
+/** Reports routes to networks that this host is directly connected to. Packets to those networks are not captured. */
 export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
   const linkByNetwork = new Map(
     connectedNetworksOf(links).map(({ link, network }) => [formatCidr(network), link.name]),

@@ -12,20 +12,20 @@ export interface HostConfig {
   readonly devicePort?: number | undefined;
   readonly pegasusPort: number;
   readonly capturePort: number;
-  /** False if the data plane may not create a network namespace. The inner part then runs in the host's. */
+  /** False if the data plane may not create a network namespace. The inner part then runs in the host's namespace. */
   readonly hasInnerNamespace: boolean;
-  /** A file that names the inner namespace. */
+  /** A file that refers to the inner namespace. */
   readonly namespacePath?: string | undefined;
   readonly exitPolicy: ExitPolicy;
   /** Whether programs on this host use its services. */
   readonly capturesOwnTraffic: boolean;
-  /** The group to which nftables logs the first packets of connections. Undefined if the kernel has no such log. */
+  /** The group to which nftables logs SYNs. Undefined if the kernel has no NFLOG. */
   readonly packetLogGroup?: number;
   /** The group to which nftables logs the packets that no access rule allows. Undefined if they are not logged. */
   readonly denialLogGroup?: number | undefined;
-  /** The same for the packets that the host's namespace denies. */
+  /** Like `denialLogGroup`, for the packets that the host's namespace denies. */
   readonly hostDenialLogGroup?: number | undefined;
-  /** The table for the routes that take every source. A routing daemon can import only a table with a small number. */
+  /** The table for the routes that match every source. A routing daemon can import only a table with a small number. */
   readonly routeTable?: number | undefined;
   /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
   readonly cannotRewritePorts?: boolean;
@@ -36,7 +36,7 @@ export interface HostConfig {
 /** The state of the host. */
 export interface HostInfo {
   readonly links: readonly HostLink[];
-  /** The routes of other programs and of the kernel, in all tables but the local one. */
+  /** The routes of other programs and of the kernel, in all tables except `local`. */
   readonly routes: readonly HostRoute[];
   /** The networks of the local table: the host's own addresses and its broadcast addresses. */
   readonly localNetworks: readonly string[];
@@ -48,7 +48,7 @@ export interface HostInfo {
   readonly exitNetworks: readonly string[];
   /** Whether former workers have connections in the host's namespace. */
   readonly hasWorkersInHostNamespace: boolean;
-  /** The largest packets that pass the tunnel whole, by peer id, if they were found to be smaller than usual. */
+  /** The measured path MTU of the tunnel by peer id, for paths where it is smaller than usual. */
   readonly pathMtus: ReadonlyMap<string, number>;
   readonly allocations: Allocations;
   /** Installation advice if the host has no WireGuard. */
@@ -57,13 +57,13 @@ export interface HostInfo {
   readonly missingDhcpClient: string | undefined;
   /** Addresses of service interfaces from DHCP, with their prefix lengths, by service id. */
   readonly leasedCidrs: ReadonlyMap<string, string>;
-  /** MACs of other hosts that use an address which a service's interface should get, by address. */
+  /** The MACs of other hosts that already use an address meant for a service's interface, by address. */
   readonly addressOwners: ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: ExitReports;
   /** The networks that this host leaves to their other gateways. */
   readonly yieldedNetworks?: ReadonlySet<string> | undefined;
-  /** The links that the setting names as uplinks, the best one first. */
+  /** The interfaces that are configured as uplinks, from best to worst. */
   readonly uplinks?: readonly string[] | undefined;
   /** Reads a setting below /proc/sys as it would be without the data plane. Undefined if this kernel has no such setting. */
   baseSysctl(path: string): string | undefined;
@@ -79,17 +79,20 @@ export interface RuleSelector {
 
 export interface HostRoute {
   readonly network: Cidr;
-  /** The links that it leads through. Empty if it refuses packets. */
+  /** The route's outgoing interfaces. Empty if the route refuses packets. */
   readonly links: readonly string[];
-  /** The next hop by link. Absent if it has none. */
+  /** The next hop by interface. Absent if the route has none. */
   readonly gateways?: Readonly<Record<string, string>>;
-  /** The source address that it names. */
+  /** The route's preferred source address. */
   readonly source?: string;
-  /** Present if only some packets use its table. Each item describes packets that do; there may be others. */
+  /**
+   * Present if only some packets use the route's table. Each item describes packets that use it, and the list may be
+   * incomplete.
+   */
   readonly selectors?: readonly RuleSelector[];
 }
 
-/** The links of the host's default routes. */
+/** The interfaces of the host's default routes. */
 export const uplinksOf = ({ routes }: Pick<HostInfo, "routes">): ReadonlySet<string> =>
   new Set(routes.filter(({ network }) => network.prefix === 0).flatMap(({ links }) => links));
 

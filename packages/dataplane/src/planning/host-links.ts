@@ -3,24 +3,24 @@ import { type Cidr, type IpAddress, isInCidr, networkOf, parseAddress } from "..
 import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import { ALIAS_PREFIX } from "./names.ts";
 
-/** A network link of the host. Includes the links that the data plane created. */
+/** A network interface of the host. This includes the interfaces that the data plane created. */
 export interface HostLink {
   readonly name: string;
   readonly kind: string;
   readonly isUp: boolean;
-  /** Whether it has a carrier: a cable, or another host at its other end. */
+  /** Whether the interface has a carrier: a cable, or another host at its other end. */
   readonly hasCarrier: boolean;
   readonly isLoopback: boolean;
   readonly mtu: number;
   readonly mac: string;
   /** Its root queueing discipline. */
   readonly qdisc: string;
-  /** Whether the data plane created it. Its alias says so. */
+  /** Whether the data plane created the interface, according to its alias. */
   readonly isOurs: boolean;
   readonly alias: string;
-  /** The bridge or bond that this link is a port of. */
+  /** The bridge or bond that this interface is a port of. */
   readonly master?: string | undefined;
-  /** The underlying link of a MACVLAN or VXLAN device. */
+  /** The lower interface of a MACVLAN or VXLAN device. */
   readonly lower?: string | undefined;
   readonly vxlan?: { readonly vni: number; readonly local: string; readonly remote: string; readonly port: number };
   readonly addresses: readonly HostAddress[];
@@ -30,9 +30,9 @@ export interface HostAddress {
   /** The address with its prefix length. */
   readonly cidr: string;
   readonly dadFailed: boolean;
-  /** The kernel or a router advertisement created it. */
+  /** Whether the kernel or a router advertisement created the address. */
   readonly isAutomatic: boolean;
-  /** The kernel chooses it as a source only if there is no other. */
+  /** Present if the kernel chooses the address as a source only when it has no other. */
   readonly isDeprecated?: true;
 }
 
@@ -71,45 +71,49 @@ export function linksFromIp(json: string): HostLink[] {
   return listFrom(linkSchema, json).map(linkFrom);
 }
 
-/** Whether the name stays one word in a command for `ip` and in quotes for `nft`. Linux allows more. */
+/**
+ * Whether the name is safe as one word in an `ip` command and inside quotes for `nft`. Linux allows other names too.
+ */
 export const isPlainName = (name: string): boolean => /^[^\s"'\\*#]+$/.test(name);
 
-/** The names that container engines and libvirt give to their own bridges and links. */
+/** The names that container engines and libvirt give to their own bridges and interfaces. */
 const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
 
 export const isContainerLink = ({ name }: HostLink): boolean => CONTAINER_LINKS.test(name);
 
-/** The link's addresses, without link-local ones. */
+/** The interface's addresses, except link-local addresses. */
 export const addressesOn = ({ addresses }: HostLink): IpAddress[] =>
   addresses.flatMap(({ cidr }) =>
     /^(fe80:|169\.254\.)/.test(cidr) ? [] : (parseAddress(cidr.replace(/\/.*/, "")) ?? []),
   );
 
-/** Whether other machines may be behind the link. A port of a bridge forwards nothing itself. */
+/**
+ * Whether other machines may be behind the interface. A bridge port does not count, because it forwards nothing itself.
+ */
 export const mayLeadOutward = (link: HostLink): boolean =>
   mayBringTraffic(link) && link.master === undefined && !isContainerLink(link);
 
-/** Whether the link belongs to the host's own networking: it is neither loopback nor created by the data plane. */
+/** Whether the interface belongs to the host's own networking: it is neither loopback nor created by the data plane. */
 export const isForeignLink = (link: HostLink): boolean => !link.isOurs && !link.isLoopback;
 
 /**
- * Whether an interface with one of the data plane's names may be its own. A new interface gets its alias in a second step, but
- * before its addresses.
+ * Whether an interface with one of the data plane's names may belong to the data plane. A new interface gets its alias
+ * in a second step, but before its addresses.
  */
 export const mayBeOurs = (link: HostLink): boolean =>
   link.isOurs || (link.alias === "" && addressesOn(link).length === 0);
 
-/** Whether the link is WireGuard or a TUN device, of any program. */
+/** Whether the interface is a WireGuard or TUN device of any program. */
 export const isTunnelLink = ({ kind }: HostLink): boolean => kind === "tun" || kind === "wireguard";
 
 export const vrfsOf = (links: readonly HostLink[]): HostLink[] =>
   links.filter(({ kind, name }) => kind === "vrf" && isPlainName(name));
 
-/** Whether clients or servers may be behind the link. */
+/** Whether clients or servers may be behind the interface. */
 export const mayBringTraffic = (link: HostLink): boolean =>
   link.isUp && isForeignLink(link) && !isTunnelLink(link) && isPlainName(link.name);
 
-/** The networks that the host is connected to by its foreign links. */
+/** The networks that the host is connected to through its foreign interfaces. */
 export function connectedNetworksOf(links: readonly HostLink[]): { link: HostLink; network: Cidr }[] {
   return links.filter(isForeignLink).flatMap((link) => {
     const networks = link.addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []);
@@ -117,7 +121,7 @@ export function connectedNetworksOf(links: readonly HostLink[]): { link: HostLin
   });
 }
 
-/** Returns the foreign link whose network contains the address. The narrowest network wins. */
+/** Returns the foreign interface whose network contains the address. The longest prefix wins. */
 export function linkInNetworkOf(links: readonly HostLink[], addressText: string): HostLink | undefined {
   const address = parseAddress(addressText);
   if (address === undefined) return undefined;
@@ -126,7 +130,7 @@ export function linkInNetworkOf(links: readonly HostLink[], addressText: string)
     .sort((a, b) => b.network.prefix - a.network.prefix)[0]?.link;
 }
 
-/** The IPv4 address on each service's own interface, by service id. The link's alias contains the id. */
+/** The IPv4 address on each service's own interface, by service id. The interface's alias contains the id. */
 export function addressesByService(links: readonly HostLink[]): ReadonlyMap<string, string> {
   return new Map(
     links.flatMap(({ kind, isOurs, alias, addresses }): [string, string][] => {

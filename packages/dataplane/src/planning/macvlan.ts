@@ -102,8 +102,9 @@ function duplicateFaults(made: readonly ServiceInterface[], links: readonly Host
 }
 
 /**
- * Without an address there is no network to search for. A host with one link uses it. A gateway uses its LAN and never an
- * uplink, whose other machines would reach the far site.
+ * Chooses the parent of a DHCP interface, which has no address to find its network by. A host with one interface uses
+ * that interface. A gateway uses its LAN and never an uplink, because other machines on the uplink could then reach the
+ * remote site.
  */
 function dhcpParent({ interface: wanted, routes }: PlanService, hostInfo: HostInfo): HostLink | string {
   const { links } = hostInfo;
@@ -163,7 +164,10 @@ function partsOf({
   };
 }
 
-/** Without these settings the parent answers ARP requests for the service's address, and the host drops packets that arrive on two links. */
+/**
+ * The ARP and rp_filter settings. Without them, the parent answers ARP requests for the service's address, and the host
+ * drops packets that arrive on two interfaces.
+ */
 function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): DesiredSysctl[] {
   const settings: DesiredSysctl[] = [];
   const parents = new Set<string>();
@@ -172,7 +176,8 @@ function sysctlsFrom(made: readonly ServiceInterface[], hostInfo: HostInfo): Des
     settings.push(...linkSysctls(link, false, owner, hostInfo));
     // Announces an IPv6 address when it appears (RFC 4861, 7.2.6).
     settings.push({ path: `net/ipv6/conf/${link}/ndisc_notify`, value: "1", isForeign: false, owner });
-    // The link's addresses come from the plan. An advertisement would give the host another default route.
+    // Ignore router advertisements, which would give the host another default route. The interface's addresses come
+    // from the plan.
     settings.push({ path: `net/ipv6/conf/${link}/accept_ra`, value: "0", isForeign: false, owner });
     if (!parents.has(parent)) settings.push(...linkSysctls(parent, true, owner, hostInfo));
     parents.add(parent);

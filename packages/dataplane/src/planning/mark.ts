@@ -14,7 +14,7 @@ export const TPROXY_MARK = 0x1;
 export const ENTRY_ROLE = 0x2;
 export const EXIT_ROLE = 0x4;
 export const REFUSE_ROLE = 0x8;
-/** The exit role without a peer: the host gives the connection its own address. */
+/** The exit role without a peer: the host masquerades the connection. */
 export const MASQUERADE_MARK = 0x4;
 export const PEER_MASK = 0x0000fff0;
 
@@ -24,7 +24,7 @@ export const MAX_SERVICE_INDEX = 0xffff;
 export const serviceMark = (serviceIndex: number, peerIndex: number, role: number): number =>
   serviceIndex * 0x10000 + peerIndex * 0x10 + role;
 
-/** Pegasus sends the first packet of a connection again with this mark to have the kernel refuse it. */
+/** Pegasus reinjects a connection's SYN with this mark to make the kernel refuse the connection. */
 export const REFUSED_MARK = serviceMark(MAX_SERVICE_INDEX, 0, TPROXY_MARK);
 
 /** The connection mark of a flow between a device and a mapped address of its own site. It has no role, and names no peer. */
@@ -33,24 +33,24 @@ export const MAPPED_DEVICE_MARK = serviceMark(MAX_SERVICE_INDEX, 0, 0);
 /** The connection mark of a transparent connection to a program of the exit, if the exit has no inner namespace. */
 export const OWN_SERVER_MARK = serviceMark(MAX_SERVICE_INDEX - 1, 0, TPROXY_MARK);
 
-/** Stands for several services until the client's address has decided between them. It names no peer. */
+/** A placeholder mark for several services, until the client's address selects one of them. It names no peer. */
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 
 export const peerMark = (peerIndex: number): number => peerIndex * 0x10;
 
 /**
- * The bits of a mark that Arctic uses in the host's namespace, from the first hook until the packet is routed. Other programs use
- * marks, too, so a connection's mark is never changed there. Cilium keeps a pod's identity in the upper half, and allocates none
- * below 256. So the highest byte of ours is zero.
+ * The bits of a packet mark that Arctic uses in the host's namespace, from the first hook until the packet is routed.
+ * Other programs also use marks, so Arctic does not change connection marks there. Cilium keeps a pod's identity in the
+ * upper half and allocates no identity below 256, so the highest byte of Arctic's marks is zero.
  */
 export const HOST_MARK_MASK = 0xfff00000;
 
 export const HOST_MARK = {
-  /** Lets the packet find the routes of devices. The mark proves that the chains which enforce the rules exist. */
+  /** Lets the packet use the routes to devices. The mark proves that the chains that enforce the rules exist. */
   device: 0x00c00000,
   /**
-   * Routes the packet into the veth, unless it came from there. Packets from the veth have it, too: a reverse path filter then
-   * finds that their source is behind the veth.
+   * Routes the packet into the veth, unless it came from there. Packets from the veth also carry this mark, so that a
+   * reverse path filter finds their source behind the veth.
    */
   veth: 0x00d00000,
   /** Routes the packet into the veth, even if it came from there. */
@@ -63,17 +63,20 @@ export const HOST_MARK = {
 export const LABEL = {
   /** The connection came out of the veth, so its replies go back there. */
   fromVeth: 120,
-  /** The host gives the connection its own address. */
+  /** The host masquerades the connection. */
   masqueraded: 121,
   /** A server answers a client of an exit from another port. The first packet goes into the veth. */
   toVeth: 122,
-  /** The connection came from a service's destination by another interface, so its replies take the ordinary routes. */
+  /**
+   * The connection came from a service's destination through another interface, so its replies take the ordinary
+   * routes.
+   */
   outside: 123,
   /** The connection's first packet went into the veth. */
   captured: 124,
-  /** That packet came from a service's own interface. */
+  /** The connection's first packet came from a service's own interface. */
   ofInterface: 125,
-  /** A trace's ping in a client's name. */
+  /** A trace's ping from a client's address. */
   traced: 126,
   /** One end of the connection is a device of this host. */
   device: 127,

@@ -19,10 +19,12 @@ export interface MatchMaps {
 }
 
 /**
- * Builds one map per family, class and prefix lengths, in the order in which the kernel tries them. Elements of a map are equal
- * or disjoint. Of alternatives, the first in rank is used, unless they share their clients. An exit cannot see whether a packet
- * came from the service's interface or by a route. So the interface's networks come after the routes with source and
- * destination, which are more specific.
+ * Builds one map per combination of family, class and prefix lengths, in the order in which the kernel tries them. The
+ * elements of a map are equal or disjoint. Among alternative routes the highest-ranked route is used, unless they share
+ * their clients.
+ *
+ * An exit cannot see whether a packet came from the service's interface or matched a route. The interface's networks
+ * therefore come after the routes with both source and destination, which are more specific.
  */
 export function matchMaps<S extends RoutedService>(
   table: readonly RankedRoute<S>[],
@@ -30,7 +32,7 @@ export function matchMaps<S extends RoutedService>(
 ): MatchMaps {
   const ranked = table.filter(({ service }) => marksByLeg.has(service));
   const marksOf = ({ service }: { readonly service: S }): LegMarks => marksByLeg.get(service) ?? { mark: 0 };
-  // An exit has no choice: the entry has made it. Its keys contain the tunnel.
+  // An exit does not choose among alternatives, because the entry already has. The exit's keys include the tunnel.
   const isExit = [...marksByLeg.values()].some(({ link }) => link !== undefined);
   const alternatives = isExit ? ranked.map((route) => [route] as const) : alternativesIn(ranked);
   const shared = new Map<string, SharedMark>();

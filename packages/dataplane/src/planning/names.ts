@@ -3,7 +3,7 @@
 /** The nftables table, of the family `inet`. */
 export const NFT_TABLE = "arctic";
 
-/** The table that `nft flush ruleset` spares. It outlives an upgrade, so it keeps its released name. */
+/** The table that survives `nft flush ruleset`. It also outlives an upgrade, so it keeps its released name. */
 export const RETURN_PATH_TABLE = "arctic_way_back";
 
 /** The table that moves the tunnel between uplinks. */
@@ -23,13 +23,13 @@ export const VXLAN_PREFIX = "arx-";
 /** Prefix of MACVLAN interfaces, one for each service that needs one. Nine characters of the service id follow. */
 export const SERVICE_LINK_PREFIX = "svc-";
 
-/** Prefix of the alias of our links. The data plane never changes a link without it. */
+/** Prefix of the alias of Arctic's interfaces. The data plane never changes an interface without it. */
 export const ALIAS_PREFIX = "arctic:";
 
-/** The rules of the inner part. They select our own marks alone. */
+/** The priorities of the inner part's routing rules. These rules match only Arctic's own marks. */
 export const RULE_PRIORITY = { tproxy: 1, tunnel: 2 } as const;
 
-/** The metric of the `unreachable` routes that stand behind ours. */
+/** The metric of the `unreachable` routes that back up Arctic's routes. */
 export const LAST_RESORT_METRIC = 4_000_000;
 
 /** On the host: leads into the veth. */
@@ -39,7 +39,9 @@ export const MASQUERADE_TABLE = 60_999;
 
 /** The WireGuard interface that devices join, in the host's namespace. */
 export const DEVICE_LINK = "arctic-dev";
-/** On the host: the routes to devices, and their refusal for packets that no rule has seen. */
+/**
+ * On the host: `open` has the routes to devices, and `closed` refuses packets that the access rules have not checked.
+ */
 export const DEVICE_TABLES = { open: 60_996, closed: 60_997 } as const;
 
 const SERVICE_TABLES_FROM = 66_000;
@@ -56,32 +58,39 @@ export const nextHopTable = (serviceIndex: number): number => 2 * SERVICE_TABLES
 
 /** The UDP port of VXLAN inside the tunnel. Reachable only through WireGuard. */
 export const VXLAN_PORT = 51_841;
-/** The UDP port inside the tunnel at which each peer returns packets, so that others learn which sizes pass. */
+/** The UDP port inside the tunnel on which each peer echoes packets, so that other peers learn which sizes pass. */
 export const PATH_PROBE_PORT = 51_842;
-/** The largest packet inside WireGuard on the narrowest path, with its padding. The links carry a narrower path's packets. */
+/**
+ * The largest packet inside WireGuard on the narrowest supported path, including padding. On narrower paths, the links
+ * carry the packets.
+ */
 export const NARROWEST_TUNNEL_BYTES = 1360;
 
-/** 14 characters. The end of a peer id is derived from its key. */
+/** The name of a peer's VXLAN device: 14 characters. The end of a peer id is derived from its key. */
 export const vxlanName = (peerId: string): string => VXLAN_PREFIX + peerId.slice(-10);
-/** 13 characters, because udhcpc cannot send ARP probes on a link with a longer name. The end of a service id is random. */
+/**
+ * The name of a service's interface: 13 characters, because udhcpc cannot send ARP probes on an interface with a longer
+ * name. The end of a service id is random.
+ */
 export const serviceLinkName = (serviceId: string): string => SERVICE_LINK_PREFIX + serviceId.slice(-9);
 
-/** The first group of the packet log that may be taken, and how many follow it. Other programs use such groups, too. */
+/** The range of NFLOG groups that Arctic may bind. Other programs also use such groups. */
 export const PACKET_LOG_GROUPS = { first: 9700, count: 100 } as const;
 
 /**
- * Pegasus accepts a connection at these addresses if its exit has connected already. They belong to no interface. The port is
- * that of all captured connections. While a data plane is being replaced, the old and the new one have different groups.
+ * The addresses at which Pegasus accepts a connection whose exit has already connected. They belong to no interface,
+ * and use the same port as all captured connections. While a data plane is being replaced, the old and the new data
+ * plane have different groups.
  */
 export function connectedListener(packetLogGroup: number): Readonly<Record<4 | 6, string>> {
   const number = packetLogGroup - PACKET_LOG_GROUPS.first + 2;
   return { 4: `127.0.0.${number}`, 6: `::${number}` };
 }
 
-/** The payload of a trace's ping in a client's name, as hexadecimal digits. */
+/** The payload of a trace's ping from a client's address, as hexadecimal digits. */
 export const TRACE_PAYLOAD = "4172637469635472";
 
-/** The first bytes of the STUN transaction id of an uplink's probe, and so of its answer, as hexadecimal digits. */
+/** The first bytes of the STUN transaction id in an uplink probe and its answer, as hexadecimal digits. */
 export const LINE_PROBE_PREFIX = "6c696e65";
 
 /** The user id of Pegasus' workers. It is below systemd's dynamic range, and no distribution assigns it. */
@@ -90,13 +99,13 @@ export const WORKER_UID = 60961;
 /** Whether TCP probes for the path MTU: 0 never, 1 when packets get lost, 2 always. */
 export const TCP_MTU_PROBING = "net/ipv4/tcp_mtu_probing";
 
-/** Whether new conntrack entries count their bytes, and whether they note their start. */
+/** Whether new conntrack entries count their bytes, and whether they record their start time. */
 export const CONNTRACK_ACCOUNTING = ["net/netfilter/nf_conntrack_acct", "net/netfilter/nf_conntrack_timestamp"];
 
 /** Whether new conntrack entries report their creation and destruction: 0 never, 1 always, 2 if a program listens. */
 export const CONNTRACK_EVENTS = "net/netfilter/nf_conntrack_events";
 
-/** Whether a socket that closes leaves the connections that it has not accepted to others on its port. Since Linux 5.14. */
+/** Whether a closing listener passes its unaccepted connections to other listeners on its port. Since Linux 5.14. */
 export const TCP_MIGRATION = "net/ipv4/tcp_migrate_req";
 
 /** Seconds for which connection tracking remembers a UDP flow with few packets. */

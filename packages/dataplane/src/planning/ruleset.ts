@@ -25,16 +25,16 @@ export interface Ruleset {
   /** Services with a bandwidth limit. */
   readonly limited: readonly { readonly mark: number; readonly serviceIndex: number }[];
   readonly clusterEndpoints: readonly { readonly family: 4 | 6; readonly address: string; readonly port: number }[];
-  /** The networks that the host takes for its own addresses, with its broadcast addresses. */
+  /** The networks that the host treats as its own addresses, including its broadcast addresses. */
   readonly hostAddresses: readonly Cidr[];
-  /** Addresses that no exit leads to. These and the host's include their mapped form. */
+  /** Addresses that no exit leads to. This list and `hostAddresses` include the mapped forms. */
   readonly forbidden: readonly Cidr[];
-  /** Addresses that a transparent exit does not take as sources. */
+  /** Addresses that a transparent exit does not accept as sources. */
   readonly siteNetworks: readonly Cidr[];
-  /** Networks of this host's own links. Entries do not capture traffic to them. */
+  /** The networks of this host's own interfaces. Entries do not capture traffic to them. */
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
   readonly exitPolicy: ExitPolicy;
-  /** Undefined if the host is no network's gateway. */
+  /** Undefined if the host is not the gateway of any network. */
   readonly access: AccessRuleset | undefined;
   /** The marks of the legs that rules apply to. */
   readonly ruleMarks: readonly number[];
@@ -43,10 +43,10 @@ export interface Ruleset {
   readonly mappingMarks: readonly number[];
   /** Undefined unless the host has both devices and mapped networks. */
   readonly deviceMapping?: DeviceMapping | undefined;
-  /** The group that gets denied packets. */
+  /** The NFLOG group for denied packets. */
   readonly denialLogGroup: number | undefined;
   readonly capturePort: number;
-  /** The group that gets connections' first packets. */
+  /** The NFLOG group for SYNs. */
   readonly packetLogGroup: number | undefined;
   readonly tunnelInterface: string;
   /** Whether the inner namespace leaves a low hop limit unchanged, so that traceroute does not show it. */
@@ -55,7 +55,7 @@ export interface Ruleset {
   readonly isInHostNamespace?: boolean;
 }
 
-/** What the inner namespace needs to lead this host's devices into its own mapped networks. */
+/** The data that the inner namespace needs to forward traffic from this host's devices into its own mapped networks. */
 export interface DeviceMapping {
   readonly devices: readonly Cidr[];
   readonly networks: readonly OwnNetwork[];
@@ -66,12 +66,14 @@ export interface DeviceMapping {
 }
 
 export interface AccessRuleset {
-  /** The rules for packets with this site's real addresses, and for those in tunnels. */
+  /**
+   * `real` has the rules for packets with this site's real addresses, and `mapped` the rules for packets in tunnels.
+   */
   readonly real: readonly Rule[];
   readonly mapped: readonly Rule[];
   /** Destinations that no rule opens: other gateways, and the LANs of an exit to the internet. */
   readonly closed: readonly Cidr[];
-  /** The host's addresses whose port forwards belong to the internet. */
+  /** The host's addresses whose port forwards count as part of the internet. */
   readonly portForwards: readonly Cidr[];
 }
 
@@ -80,7 +82,7 @@ export interface MatchMap {
   readonly class: RouteClass;
   readonly sourceLength: number | undefined;
   readonly destinationLength: number | undefined;
-  /** Whether its elements count only for packets that access rules allow. */
+  /** Whether the map's elements apply only to packets that access rules allow. */
   readonly byRules?: true;
   readonly elements: readonly MatchElement[];
 }

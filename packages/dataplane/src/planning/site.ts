@@ -6,12 +6,15 @@ import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./hos
 import { addressesOn, connectedNetworksOf, isContainerLink, isForeignLink, isTunnelLink } from "./host-links.ts";
 import { DEVICE_LINK } from "./names.ts";
 
-/** Which of the host's links lead into its site, and which lead out of it. */
+/** Determines which of the host's interfaces lead into its site, and which lead out of it. */
 
 type Host = Pick<HostInfo, "links" | "routes">;
 type Networks = Pick<RouteTable, "networks">;
 
-/** The links that have a default route, and no address in one of the host's networks. A one-armed host has none. */
+/**
+ * The interfaces that have a default route, and no address in any of the host's own networks. A one-armed host has
+ * none.
+ */
 export function outwardLinks({ networks }: Networks, host: Host): ReadonlySet<string> {
   const isAtSite = (address: IpAddress): boolean => networks.some(({ real }) => isInCidr(real, address));
   const inward = new Set(host.links.filter((link) => addressesOn(link).some(isAtSite)).map(({ name }) => name));
@@ -21,7 +24,10 @@ export function outwardLinks({ networks }: Networks, host: Host): ReadonlySet<st
 export const leadsOutward = ({ links }: HostRoute, outward: ReadonlySet<string>): boolean =>
   links.length > 0 && links.every((link) => outward.has(link));
 
-/** The host's networks that a default route would send out of the site. A host without another LAN may reach them that way. */
+/**
+ * The host's networks whose traffic a default route would send out of the site. Empty for a host without another LAN,
+ * which may legitimately reach them that way.
+ */
 export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
   const uplinks = uplinksOf(host);
   const outward = outwardLinks(table, host);
@@ -39,14 +45,14 @@ export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
   return hasLan ? table.networks.map(({ real }) => real).filter((real) => !isRouted(real)) : [];
 }
 
-/** Pure. */
+/** Describes the host's site: its interfaces, its LANs and its addresses for port forwards. Pure. */
 export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostConfig): Omit<Site, "faults"> {
   const outward = outwardLinks(table, host);
   const links = host.links.filter((link) => addressesOn(link).length > 0 && !link.isLoopback);
   const isLan = (link: string): boolean => !outward.has(link) && link !== DEVICE_LINK;
   const lans = [
     ...connectedNetworksOf(host.links).filter(({ link }) => !outward.has(link.name)),
-    // Two halves of all addresses are a VPN's way to replace the default route.
+    // Skip /1 routes: VPNs use a pair of them to override the default route.
     ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some(isLan)),
   ].map(({ network }) => network);
   return {

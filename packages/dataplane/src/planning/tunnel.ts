@@ -25,18 +25,18 @@ export interface TunnelledPeer extends DesiredTunnelPeer {
 /** VXLAN over IPv6: 40 bytes of IP, 8 of UDP, 8 of VXLAN, 14 of Ethernet. */
 const VXLAN_OVERHEAD = 70;
 /**
- * The MTUs that the tunnel to a peer may have, the largest first. That one fits a path of 1,500 bytes, and the last is the
- * minimum of IPv6. WireGuard pads its packets to multiples of 16 bytes, so values in between gain nothing.
+ * The MTUs that the tunnel to a peer may have, in descending order. The first fits a path of 1,500 bytes, and the last
+ * is the minimum for IPv6. WireGuard pads its packets to multiples of 16 bytes, so values in between gain nothing.
  */
 export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
 /**
- * The MTUs whose probes must arrive unfragmented. The smallest MTU is exempt: on a path that is narrower still, fragments of large
- * packets are better than sending all packets over TCP.
+ * The MTUs whose probes must arrive unfragmented. The smallest MTU is exempt: on an even narrower path, fragmenting
+ * large packets is better than sending all packets over TCP.
  */
 export const UNFRAGMENTED_MTUS: readonly number[] = INNER_MTUS.slice(0, -1);
 /** The nftables set of the endpoints from which a packet of this MTU has recently arrived in fragments. */
 export const fragmentSendersSet = (family: 4 | 6, mtu: number): string => `fragmented${family}_${mtu}`;
-/** The size of the packet that WireGuard gets for a packet inside. */
+/** The size of an inner packet after VXLAN encapsulation, as WireGuard receives it. */
 export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
 
 const MISSING_IPV6 =
@@ -107,7 +107,7 @@ export function tunnelParts(
     addresses: [{ link: name, cidr: `${own}/128`, owner: TUNNEL_OWNER }],
     neighbours: per.flatMap((parts) => parts.neighbours),
     routes: [
-      // Packets to the overlay never leave by another link while the tunnel is down.
+      // Keep packets to the overlay from leaving through another interface while the tunnel is down.
       { family: 6, type: "unreachable", destination: OVERLAY_NETWORK, metric: LAST_RESORT_METRIC, owner: TUNNEL_OWNER },
       ...per.flatMap((parts) => parts.routes),
     ],
@@ -157,7 +157,7 @@ function tunnelledPeer(
   };
 }
 
-/** The tunnel's interface has no alias yet when it was just created. */
+/** Recognises the tunnel's interface by name and type, because it has no alias just after its creation. */
 function isOwnTunnel(link: HostLink, config: HostConfig): boolean {
   return link.name === config.tunnelInterface && isTunnelLink(link);
 }
@@ -194,7 +194,7 @@ function partsOfPeer(
     })),
     routes: [
       { family: 6, type: "unicast", destination: `${remote}/128`, link: lower, owner: peerId },
-      // VXLAN's own packets have the mark of their contents. They must not enter the device again.
+      // VXLAN's outer packets inherit the inner packet's mark. They must not enter the device again.
       { family: 6, table, type: "throw", destination: OVERLAY_NETWORK, owner: peerId },
       ...families.map((family) => ({
         family,
