@@ -29,18 +29,21 @@ import { hostRouting } from "./routing/host-routing.ts";
 import { hostTable, keptTable, needsReturnPath, relayTable } from "./ruleset/host-table.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
-/** The complete kernel state for a plan, in the host's namespace and in the inner one. */
+/** The complete kernel state for a plan, in the host's namespace and in the inner namespace. */
 export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | "markByService" | "faults"> {
   readonly host: DesiredNamespace;
   /** Undefined if the inner part runs in the host's namespace. `host` then contains it. */
   readonly inner: DesiredNamespace | undefined;
-  /** The table that outlasts a flush. Present if open connections depend on the return path into the veth, or if there are devices. */
+  /**
+   * The table that survives a flush. Present if open connections depend on the return path into the veth, or if there
+   * are devices.
+   */
   readonly returnPath: TableParts | undefined;
-  /** To remember for the next time. */
+  /** The networks that exits lead into. The caller stores them for the next run. */
   readonly exitNetworks: readonly string[];
   readonly routes: RouteTable;
   readonly site: Site;
-  /** Builds the tests for the entries of connection tracking that this state makes wrong. */
+  /** Builds the tests that identify the conntrack entries that this state makes outdated. */
   readonly outdatedFlows: () => ReturnType<typeof outdatedFlows>;
   readonly interfaces: DesiredKernel["interfaces"]["made"];
 }
@@ -50,10 +53,13 @@ export interface DesiredNamespace extends DesiredObjects {
   readonly table: ((counts?: Counts) => TableParts) | undefined;
 }
 
-/** The kernel applies a loose reverse path filter only to a link with an address. No packet contains this one. */
+/**
+ * The kernel applies a loose reverse path filter only to an interface that has an address. This address does not appear
+ * in any packet.
+ */
 const UNUSED_CIDR = "169.254.77.2/32";
 
-/** Pure. An impossible requirement becomes a fault of the service. */
+/** Computes the desired state. Pure. A requirement that cannot be met becomes a fault of the service. */
 export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostConfig): DesiredState {
   const hostInfo = withDeviceRoutes(plan, found, config);
   const kernel = desiredFromPlan(plan, hostInfo, config);
@@ -73,7 +79,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     outdatedFlows: () =>
       outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures, hasGuard: hasTraffic(plan) }),
     returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
-    // The routes to devices come and go with the plan, so they are not remembered.
+    // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     interfaces: kernel.interfaces.made,
   };
@@ -126,7 +132,10 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   };
 }
 
-/** A peer's own packets may come from a network that this host is connected to, and go on into another service. */
+/**
+ * Returns the connected networks of the interfaces that have no peer on them. A peer's own packets may come from a
+ * connected network and continue into another service.
+ */
 function lansOf({ peers }: NetworkPlan, { links }: HostInfo): Cidr[] {
   const addresses = peers.flatMap((peer) => peer.addresses.flatMap((address) => parseAddress(address) ?? []));
   const connected = connectedNetworksOf(links);
@@ -147,7 +156,7 @@ function usedFamilies({ services, access }: NetworkPlan, hostInfo: HostInfo): (4
   return familiesOf(hostInfo).filter((family) => used.has(family));
 }
 
-/** @param links by which the clients' and servers' packets from other sites reach the host. */
+/** @param links the interfaces through which packets from other sites' clients and servers reach the host. */
 function hostEnd(
   links: readonly string[],
   families: readonly (4 | 6)[],
@@ -165,15 +174,17 @@ function hostEnd(
     sysctls: [
       setting(disableIpv6Path(name), families.includes(6) ? "0" : "1"),
       setting(`net/ipv4/conf/${name}/src_valid_mark`, "1"),
-      // A far gateway's ICMP error may come from an address that this host has, too. `own_source_forged` drops the rest.
+      // Accept local sources, because a remote gateway's ICMP error may come from an address that this host also has.
+      // `own_source_forged` drops other such packets.
       ...links.map((link) => setting(`net/ipv4/conf/${link}/accept_local`, "1")),
-      // The kernel uses the larger value of the link and `all`. 2 accepts any source that has a route.
+      // The kernel uses the larger of the values for the interface and for `all`. 2 accepts any source that has a
+      // route.
       ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, hasRpFilter ? "2" : "0")),
     ],
   };
 }
 
-/** Settings of the whole host. */
+/** The host-wide sysctls. */
 function hostSysctls({ services }: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredSysctl[] {
   // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
   const switches = [TCP_MTU_PROBING, CONNTRACK_EVENTS, ...(config.hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(

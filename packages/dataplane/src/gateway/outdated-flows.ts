@@ -9,8 +9,9 @@ import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../
 import { type Captures, captureTest } from "./routing/captures.ts";
 
 /**
- * Connection tracking keeps the NAT and the path that a flow's first packet got. This file finds the entries that a first packet
- * would not get today. It compares each entry with the verdict, not with an earlier plan, so a crash loses nothing.
+ * Finds outdated conntrack entries. Connection tracking keeps the NAT and the path that a flow's first packet got, and
+ * an entry is outdated if a first packet would now be treated differently. Each entry is compared with the current
+ * verdict, not with an earlier plan, so a crash loses no information.
  */
 
 export interface FlowContext {
@@ -21,13 +22,17 @@ export interface FlowContext {
   /** The networks of the host's local table. */
   readonly localNetworks: readonly string[];
   readonly capturesOwnTraffic: boolean;
-  /** Whether the host has the table whose rules stop an outdated flow. It has none if it carries no traffic. */
+  /**
+   * Whether the host has the table whose rules stop outdated flows. A host that carries no traffic lacks this table.
+   */
   readonly hasGuard: boolean;
 }
 
 export type FlowTest = (entry: TrackedFlow) => boolean;
 
-/** Pure. `combined` is for the host's namespace if the inner part runs there, too. */
+/**
+ * Returns a test for each namespace. `combined` is for the host's namespace if the inner part also runs there. Pure.
+ */
 export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "host" | "combined", FlowTest>> {
   const legByMark = new Map(context.table.legs.map((leg) => [context.markByService.get(leg.serviceId), leg]));
   const host = outdatedOnHost(context);
@@ -47,21 +52,27 @@ export function outdatedFlows(context: FlowContext): Readonly<Record<"inner" | "
   };
 }
 
-/** Whether the inner namespace would lead a device's request into a mapped network. */
+/** Whether the inner namespace would forward a device's request into a mapped network. */
 function isLedIntoMapped(request: Tuple, { table, host }: FlowContext): boolean {
   if (!isMappedForDevice(table, request)) return false;
   const verdict = decide(table, request, host);
   return verdict.type === "ignored" && verdict.isAllowed === true;
 }
 
-/** The rules see each packet of such a flow, so only its translation can be outdated. A server may have begun it. */
+/**
+ * Checks only the translation of a device's flow, because the rules see every packet of the flow anyway. The server may
+ * have started the flow.
+ */
 function isCurrentForDevice({ original, reply }: TrackedFlow, { table }: FlowContext): boolean {
   const translates = (sent: Tuple, answered: Tuple): boolean =>
     isMappedForDevice(table, sent) && isSame(atThisSite(table, sent.destination), answered.source);
   return translates(original, reply) || translates(reply, original);
 }
 
-/** A server may have begun the entry, with an answer from another port. So either direction may be the client's. */
+/**
+ * Whether an entry still matches its verdict. Either direction may be the client's, because a server may have created
+ * the entry with a reply from another port.
+ */
 function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, isOnlyNat: boolean): boolean {
   const { original, reply, zone } = entry;
   if (leg.role === "entry" && leg.interface !== undefined) return true;
@@ -75,7 +86,7 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
     if (isOnlyNat && !isMapped) return false;
     if (leg.role === "exit" && sent === original && entry.hasLabel(LABEL.masqueraded) === leg.fullyTransparent)
       return false;
-    // This site's packets must leave a peer that is out, if another one leads to the same network.
+    // Move this site's packets off an unusable peer if another peer leads to the same network.
     const onward = leg.role === "entry" ? verdict : decide(table, answered, host);
     if (onward.type !== "carried" || onward.legs[0].isOut === true) return true;
     return !onward.legs.some(({ peerId, isOut }) => peerId === leg.peerId && isOut === true);
@@ -103,12 +114,13 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     const { original, reply, zone } = entry;
     if (zone !== 0 && zone !== VETH_ZONE) return false;
     if (!hasGuard) return [LABEL.captured, LABEL.fromVeth, LABEL.device].some((label) => entry.hasLabel(label));
-    // Pegasus ends the TCP connections that it may no longer carry, and their resets need the entry.
+    // Keep established TCP entries. Pegasus resets the connections that it may no longer carry, and the resets need the
+    // entry.
     if (original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) return false;
     if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
     if (entry.hasLabel(LABEL.device) && !isDevice(table, original.source) && !isDevice(table, reply.source))
       return true;
-    // A server has begun it with an answer, so the client's packets are the replies.
+    // A server's reply created this entry, so the client's packets are in the reply direction.
     if (entry.hasLabel(LABEL.toVeth))
       return isTreatedOtherwise(legsFor(reply), !isSame(original.destination, reply.source));
     // The packet as the host routed it: after destination NAT, and before source NAT.
@@ -141,12 +153,13 @@ function outdatedOnHost(context: FlowContext): FlowTest {
   };
 }
 
-/** Whether a device sees a client of this site under the form of its address that a new flow would get. */
+/** Whether a device sees a client of this site under the address form, real or mapped, that a new flow would get. */
 function isSourceCurrent(table: RouteTable, client: IpAddress, { source: device, destination: shown }: Tuple): boolean {
   if (!table.networks.some(({ real }) => isInCidr(real, client))) return true;
   const seesMapped = table.devicesSeeingMapped.some((one) => isInCidr(one, device));
   const networks = seesMapped ? table.mappedForDevices : [];
-  // The host's own programs may have got another of its addresses.
+  // Accept any address in the host's networks, because NAT may have given the host's own programs another of its
+  // addresses.
   return table.networks.some((one) => isInCidr(networks.includes(one) ? one.seen : one.real, shown));
 }
 

@@ -4,18 +4,18 @@ import type { DesiredObjects, DesiredRoute, DesiredRule } from "../planning/desi
 import type { HostInfo, HostRoute } from "../planning/host-info.ts";
 
 /**
- * Policy routing for a host with several uplinks. The host's own packets leave by the uplink whose address they have. If they have
- * no source yet and go to a peer, they take the best uplink. Forwarded packets keep the host's routes.
+ * Policy routing for a host with several uplinks. The host's own packets leave through the uplink that has their source
+ * address. Packets to a peer that have no source yet take the best uplink. Forwarded packets keep the host's routes.
  */
 
 type Host = Pick<HostInfo, "links" | "routes">;
 
-/** After the services' rules, which therefore win. */
+/** These rules come after the services' rules, which therefore take precedence. */
 const PRIORITY = { source: 920, peers: 921 } as const;
 const PEERS_TABLE = 60_900;
 const owner = "uplinks";
 
-/** Pure. */
+/** Computes the routes and rules for the uplinks. Pure. */
 export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<DesiredObjects, "routes" | "rules"> {
   const { uplinks = [] } = hostInfo;
   const rule = (family: 4 | 6, priority: number, table: number, source?: string): DesiredRule => ({
@@ -23,7 +23,7 @@ export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<Desir
     priority,
     source,
     owner,
-    // The reverse path filter also asks with this link, so a strict one accepts the answers.
+    // The reverse path filter also does its lookup with this interface, so a strict filter accepts the replies.
     inLink: "lo",
     action: `lookup ${table}`,
   });
@@ -44,7 +44,7 @@ export function uplinkRouting(plan: NetworkPlan, hostInfo: HostInfo): Pick<Desir
 
 export const familyOf = (address: string): 4 | 6 => (address.includes(":") ? 6 : 4);
 
-/** The addresses that packets may leave the link with. */
+/** Returns the interface's usable source addresses. */
 export function addressesOf(name: string, { links }: Pick<Host, "links">): string[] {
   const addresses = links.find((link) => link.name === name)?.addresses ?? [];
   return addresses.flatMap(({ cidr, dadFailed }) =>
@@ -52,7 +52,10 @@ export function addressesOf(name: string, { links }: Pick<Host, "links">): strin
   );
 }
 
-/** The uplink that packets with this source leave by. If several have the address, it is the first by name that can carry them. */
+/**
+ * Returns the uplink for packets with this source. If several uplinks have the address, returns the first working one
+ * by name.
+ */
 export function ownerOf(address: string, uplinks: readonly string[], host: Host): string | undefined {
   const owners = uplinks.toSorted().filter((name) => addressesOf(name, host).includes(address));
   const works = (name: string): boolean =>
@@ -67,7 +70,9 @@ export function routeTo(text: string, routes: readonly HostRoute[]): HostRoute |
   return around.toSorted((a, b) => b.network.prefix - a.network.prefix)[0];
 }
 
-/** Whether the way to the address begins with an uplink. A peer in the LAN or behind another VPN keeps its route. */
+/**
+ * Whether the route to the address leaves through an uplink. A peer in the LAN or behind another VPN keeps its route.
+ */
 export function isBehindUplinks(address: string, uplinks: readonly string[], { routes }: Host): boolean {
   const route = routeTo(address, routes);
   return route !== undefined && !isElsewhere(route, uplinks);
@@ -79,7 +84,10 @@ const isElsewhere = ({ network, links }: HostRoute, uplinks: readonly string[]):
 export const routesBy = (link: string, { routes }: Host): HostRoute[] =>
   routes.filter(({ links }) => links.includes(link));
 
-/** The link's own routes. The host's routes by links that are no uplinks stay in force. */
+/**
+ * Builds an uplink's table from its own routes. The host's routes through interfaces that are not uplinks stay in
+ * force.
+ */
 function tableOf(link: string, table: number, uplinks: readonly string[], host: Host): DesiredRoute[] {
   const own = routesBy(link, host).map((route) => routeBy(link, route, table, route.network));
   const thrown = host.routes
@@ -89,7 +97,7 @@ function tableOf(link: string, table: number, uplinks: readonly string[], host: 
   return [...byPlace.values()].flatMap((routes) => routes.slice(0, 1));
 }
 
-/** @param uplinks the best one first. */
+/** @param uplinks ordered from best to worst. */
 function routesToPeers(plan: NetworkPlan, uplinks: readonly string[], host: Host): DesiredRoute[] {
   const named = [...plan.peers.flatMap((peer) => peer.addresses), ...plan.cluster_endpoints.map((one) => one.address)];
   const addresses = new Map(named.flatMap((text) => parseAddress(text) ?? []).map((one) => [formatAddress(one), one]));

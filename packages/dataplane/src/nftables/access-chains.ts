@@ -21,15 +21,15 @@ import {
 } from "./nft-objects.ts";
 
 /**
- * Applies the rules to the packets of their routes. `to_server` and `to_client` set the mark's refuse bit unless a rule allows the
- * packet. They see every packet, so an open flow ends with its rule. A set remembers what they have allowed. Its name changes with
- * the rules, which empties it.
+ * Applies the access rules to the packets on their routes. `to_server` and `to_client` set the mark's refuse bit unless
+ * a rule allows the packet. They see every packet, so deleting a rule ends its open flows. A set caches the allowed
+ * flows. The set's name changes with the rules, which empties the cache.
  */
 
 /** The set whose elements count the denied packets. */
 export const DENIALS = "denials";
 
-/** Denied packets that are logged in a second, at most. */
+/** The maximum number of denied packets that are logged per second. */
 const LOGGED_PER_SECOND = 20;
 export const DENIAL_SET = setOf(DENIALS, "nf_proto; counter", ["ipv4", "ipv6"]);
 
@@ -45,7 +45,7 @@ const REFUSED = markText(REFUSE_ROLE);
 const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
 
-/** Where a packet has its client's address, its server's address and its server's port. */
+/** The nft expressions for a packet's client address, server address and server port. */
 interface Direction {
   readonly client: (family: 4 | 6) => string;
   readonly server: (family: 4 | 6) => string;
@@ -61,9 +61,9 @@ export const TO_CLIENT: Direction = {
   server: (family) => `${FAMILY[family].ip} saddr`,
   port: "th sport",
 };
-/** The client is the address that the server has answered to. Source NAT may have been undone since. */
+/** Uses the address that the server replied to as the client. Source NAT may have been reversed since. */
 export const AS_ANSWERED: Direction = { ...TO_CLIENT, client: (family) => `ct reply ${FAMILY[family].ip} daddr` };
-/** The flow as its client began it, before any NAT. It fits the packets of both directions. */
+/** The flow as its client started it, before any NAT. Matches packets in both directions. */
 export const AS_BEGUN: Direction = {
   client: (family) => `ct original ${FAMILY[family].ip} saddr`,
   server: (family) => `ct original ${FAMILY[family].ip} daddr`,
@@ -73,14 +73,14 @@ export const AS_BEGUN: Direction = {
 /** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */
 const SIGNED = ["tcp option 19 exists", "tcp option 29 exists"];
 
-/** The last rule of `capture`. No route has taken a packet that the host has captured. */
+/** The last rule of `capture`: counts a packet as denied if the host captured it but no route matched. */
 export const denyRest = ({ access }: Ruleset): string[] =>
   access === undefined ? [] : [`iifname "${VETH.inner.name}" jump denied`];
 
 /** Counts a packet that an exit refuses. */
 export const countDenial = ({ access }: Ruleset): string[] => (access === undefined ? [] : ["jump denied"]);
 
-/** The sets, and the chains that others jump to. */
+/** Builds the sets, and the chains that other chains jump to. */
 export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet[]; chains: Chain[] } {
   const sets = new AddressSets();
   const { real = [], mapped = real } = access ?? {};
@@ -108,7 +108,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
   const deciding = (name: string, direction: Direction, conditions: readonly string[]): Chain[] => [
     {
       name: `${name}_allowed`,
-      // In place of a port ICMP has its checksum.
+      // Do not cache ICMP, which has its checksum in place of a port.
       rules: FAMILIES.map(
         (family) => `meta l4proto != { icmp, ${ICMPV6} } add @${cache(family)} { ${keyIn(family, direction)} }`,
       ),
@@ -137,7 +137,8 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       rules: [
         decideAtExit,
         `${IS_ALLOWED} goto rule_exit_allowed`,
-        // An open flow keeps its mark, by which outdated-flows.ts finds its entry.
+        // Clear the mark only for new flows. An open flow keeps its mark, which outdated-flows.ts uses to find its
+        // entry.
         `${FORGET_REFUSAL} ${IS_FIRST} ct mark set ${markText(0)}`,
       ],
     },
@@ -164,7 +165,10 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
 const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
 const hasRole = (role: number): string => `ct mark & ${markText(role)} != 0`;
 
-/** Checks the packets that the lookups of entry and exit do not see: replies, and flows that a server began (udp-answers.ts). */
+/**
+ * Checks the packets that the entry and exit lookups do not see: replies, and flows that a server started
+ * (udp-answers.ts).
+ */
 const ANSWER_CHAINS: readonly Chain[] = [
   { name: "rule_reply", rules: ["jump to_client", `${IS_ALLOWED} accept`, "jump denied", "drop"] },
   {
@@ -191,7 +195,10 @@ function portsText(ranges: readonly PortRange[]): string {
   return texts.length === 1 ? texts.join() : `{ ${texts.join(", ")} }`;
 }
 
-/** Gives each list of several networks a set. It is named by its contents, because nft is slow to change a set of intervals. */
+/**
+ * Creates a set for each list of several networks. A set is named after its contents, because nft is slow to change an
+ * interval set.
+ */
 export class AddressSets {
   readonly #setByName = new Map<string, NftSet>();
   readonly #textsByList = new Map<readonly Cidr[], (string | undefined)[]>();
@@ -200,7 +207,7 @@ export class AddressSets {
     return [...this.#setByName.values()];
   }
 
-  /** The conditions of the matches: one for each family and protocol. */
+  /** Returns the nft conditions for the matches: one per family and protocol. */
   conditionsOf(matches: readonly Match[], { client, server, port }: Direction): string[] {
     return matches.flatMap(({ sources, destinations, ports }) =>
       FAMILIES.flatMap((family) => {

@@ -5,9 +5,9 @@ import { allowedHostMatches, outsideOf } from "./exit-chains.ts";
 import { addressIn, type Chain, familyOf, intervalSet, type NftSet } from "./nft-objects.ts";
 
 /**
- * Leads this host's devices into its own mapped networks. The host routes a mapped address into the veth. The inner namespace
- * applies an exit's checks and translation, and hands the packet back. For the host it is then a packet from another site.
- * Pegasus does not take these connections.
+ * Forwards traffic from this host's devices into its own mapped networks. The host routes a mapped address into the
+ * veth. The inner namespace applies an exit's checks and translation, and hands the packet back. The host then treats
+ * it like a packet from another site. Pegasus does not proxy these connections.
  */
 
 const MARK = markText(MAPPED_DEVICE_MARK);
@@ -61,7 +61,7 @@ function chainsOf({ exitPolicy, masqueraded }: DeviceMapping): Chain[] {
     {
       name: "from_device",
       rules: [
-        // NAT skips such a packet, so the host would send it here again.
+        // Drop packets that NAT would skip, because the host would send them here again.
         "ct state invalid,untracked drop",
         "ip daddr @forbidden4 goto refused",
         ...allowedHostMatches({ ...exitPolicy, allowHost }).map((match) => `ip daddr @host4 ${match} goto device_exit`),

@@ -2,14 +2,18 @@ import { markText, TPROXY_MARK } from "../planning/mark.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, type NftSet, setOf } from "./nft-objects.ts";
 
 /**
- * The sets that stop the kernel from speaking for a far endpoint without evidence: the servers whose clients may be accepted early,
- * and the connections that are muted. pegasus/liveness decides what they contain.
+ * The sets that keep the kernel from answering on behalf of a remote endpoint without evidence that it is alive. They
+ * hold the servers whose clients may be accepted early, and the muted connections. pegasus/liveness decides what they
+ * contain.
  *
- * A worker has no right to change nftables. It sends a signal instead: a TCP packet with Pegasus' mark and without flags. The output
- * hook copies the packet's addresses into a set and drops it. All elements expire, so a dead worker leaves nothing behind.
+ * A worker has no permission to change nftables. It sends a signal instead: a TCP packet with Pegasus' mark and without
+ * flags. The output hook copies the packet's addresses into a set and drops the packet. All elements expire, so a dead
+ * worker leaves nothing behind.
  */
 
-/** The sequence numbers of the signals. A mute's packet has the addresses of the socket's own packets. */
+/**
+ * The TCP sequence number that encodes each signal. A mute signal has the same addresses as the socket's own packets.
+ */
 export const SIGNALS = {
   renew_evidence: 1,
   revoke_evidence: 2,
@@ -19,7 +23,7 @@ export const SIGNALS = {
 } as const;
 export type Signal = keyof typeof SIGNALS;
 
-/** How long the elements last. */
+/** The lifetimes of the set elements. */
 export const EVIDENCE_MS = 1000;
 export const MUTE_MS = 30_000;
 
@@ -78,7 +82,10 @@ function signalRules(family: Family): string[] {
   ];
 }
 
-/** A reset passes, so that an application can give up. A SYN begins a new connection with the same ports, and ends the mute. */
+/**
+ * Drops a muted connection's packets. A reset passes, so that an application can give up. A SYN starts a new connection
+ * with the same ports, and ends the mute.
+ */
 function mutedChain(name: string, keyOf: (family: Family) => string): Chain {
   const unmute = FAMILIES.map((family) => {
     const key = `{ ${keyOf(family)} }`;

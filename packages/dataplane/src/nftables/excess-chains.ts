@@ -4,14 +4,18 @@ import type { Ruleset } from "../planning/ruleset.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN, type NftSet, setOf } from "./nft-objects.ts";
 
 /**
- * Keeps the new connections of a client that exceeds its share away from Pegasus. They take the tunnel unchanged, as they would
- * cross a router. A client is in the set `excess` if it has emptied its token bucket, or if a worker says so (pegasus/shares).
+ * Diverts the new connections of a client that exceeds its share away from Pegasus. They pass through the tunnel
+ * unchanged, as they would through a router. A client is in the set `excess` if it has emptied its token bucket, or if
+ * a worker reports it (pegasus/shares).
  *
- * Only the SYN depends on these sets. Connection tracking leads the other packets, so a connection outlasts both the client's
- * excess and a restart of the data plane.
+ * Only the SYN depends on these sets. Connection tracking steers the other packets, so a connection survives both the
+ * end of the client's excess and a restart of the data plane.
  */
 
-/** SYNs that the first worker gets in a second. From them it learns the clients, and the exits that are too old. */
+/**
+ * The number of diverted SYNs per second that are logged to the first worker. It uses them to identify the clients, and
+ * the exits that are too old.
+ */
 const SAMPLES_PER_SECOND = 10;
 
 const addressSets = (name: string, timeout: string): NftSet[] =>
@@ -20,7 +24,7 @@ const addressSets = (name: string, timeout: string): NftSet[] =>
 export const EXCESS_SETS: readonly NftSet[] = [
   ...addressSets("attempts", "10s"),
   ...addressSets("excess", "5s"),
-  // At an exit: the clients that have lately begun a connection in the tunnel. The timeout is that of TIME-WAIT.
+  // At an exit: the clients that recently opened a connection through the tunnel. The timeout equals TIME-WAIT.
   ...addressSets("tunnelled", "1m"),
   setOf("proxy_only", `mark; ${expiring("1m")}`, []),
 ];
@@ -32,7 +36,10 @@ export function meterAttempt(family: 4 | 6): string {
   return `update @attempts${family} { ${client} ${limit} } update @excess${family} { ${client} }`;
 }
 
-/** For the raw hook: tracks the TCP from the host that takes the tunnel. All other TCP ends at a socket of Pegasus. */
+/**
+ * For the raw hook: tracks the TCP from the host that goes through the tunnel. All other TCP terminates at a Pegasus
+ * socket.
+ */
 export const TRACK_EXCESS: readonly string[] = [
   "socket transparent 1 socket wildcard 0 notrack accept",
   `${IS_SYN} goto track_syn`,
@@ -67,7 +74,8 @@ export function excessChains({ packetLogGroup: group, sharedMarks }: Ruleset): C
         "notrack accept",
       ],
     },
-    // A socket in TIME-WAIT would take the packets that follow the SYN. So such a connection stays with Pegasus.
+    // Keep the connection with Pegasus if it has a socket in TIME-WAIT, because that socket would take the packets
+    // after the SYN.
     { name: "track_excess_syn", rules: ["socket transparent 1 return", "accept"] },
     {
       name: "excess",

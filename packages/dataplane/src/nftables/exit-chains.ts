@@ -17,12 +17,15 @@ import {
 } from "./nft-objects.ts";
 import { ACCEPT_ANSWERS } from "./udp-answers.ts";
 
-/** The chains of the inner table that judge packets from other sites. */
+/** The chains of the inner table that filter packets from other sites. */
 
-/** ICMP errors to each peer. Enough to inform people, and useless for an attack. */
+/** The rate limit for ICMP errors to each peer: enough to inform users, but too low for an attack. */
 const ICMP_ERRORS_PER_SECOND = 20;
 
-/** For a packet from a tunnel, which has no mark. Older kernels refuse a rule that looks into a map without using the value. */
+/**
+ * Tests whether a map has a key, for an unmarked packet from a tunnel. It sets and clears the mark, because older
+ * kernels refuse a map lookup whose value is unused.
+ */
 const isKeyOf = (map: string, key: string): string => `meta mark set ${key} map @${map} meta mark set 0`;
 
 /** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
@@ -43,7 +46,8 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     ...answerChains(ruleset),
     {
       name: "exit_masqueraded",
-      // The mark tells the host across the veth. The label does so if this part runs in the host's namespace.
+      // The mark carries the request to masquerade across the veth. The label carries it if this part runs in the
+      // host's namespace.
       rules: [`${IS_FIRST} ct label set ${LABEL.masqueraded}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
     },
     {
@@ -51,7 +55,8 @@ export function exitChains(ruleset: Ruleset): Chain[] {
       rules: [
         ...REMEMBER_TUNNELLED,
         "ct mark @masqueraded goto exit_masqueraded",
-        // All other packets keep their source, untracked ones too. It must not belong to this exit's own networks.
+        // All other packets keep their source, even if untracked, so the source must not be in this exit's own
+        // networks.
         ...(exitPolicy.sources.length > 0
           ? []
           : FAMILIES.map((family) => `${FAMILY[family].ip} saddr @site${family} goto exit_denied`)),
@@ -112,7 +117,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
   ];
 }
 
-/** Matches the packets that a list of the exit's settings excludes. An empty list excludes none. */
+/** Matches the packets that a list in the exit's settings excludes. An empty list excludes nothing. */
 export function outsideOf(direction: "saddr" | "daddr", networks: readonly string[]): string[] {
   if (networks.length === 0) return [];
   return FAMILIES.map((family) => {
@@ -127,7 +132,8 @@ function answerChains({ exitMaps, access }: Ruleset): Chain[] {
   const masquerading = exitMaps
     .filter(({ byRules, family, destinationLength }) => byRules && family === 4 && destinationLength !== 0)
     .map((map) => `meta mark set iifname . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`);
-  // The request may have taken a leg that is gone, or another gateway. The packet then needs a route of its own.
+  // The request may have used another gateway, or a leg that no longer exists. The answer then needs a route of its
+  // own.
   const rules = [
     "iifname . ct mark != @tunnel_flows return",
     ...(access === undefined ? [] : masquerading.map((match) => `${match} jump rule_masquerade`)),
@@ -146,16 +152,16 @@ export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
     ].join(" "),
   );
 
-/** Matches the packets that a gateway sends from its network to one of this host's. */
+/** Matches the packets that another gateway sends from its network to one of this host's networks. */
 export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
   exitMaps
     .filter(({ byRules }) => byRules)
     .map((map) => isKeyOf(mapName("exit", map), `iifname . ${keyExpression(map)}`));
 
 /**
- * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's
- * mark for the client's address until the error is sent. Without an entry in the map there is no error. So only the sender
- * of a packet can receive one, and only a limited number per second.
+ * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's mark for
+ * the client's address until the error is sent, and no error is sent without a map entry. Errors therefore reach only
+ * the packet's sender, at a limited rate.
  */
 function refusalChains({ tunnels }: Ruleset): Chain[] {
   const byTunnel = tunnels.map(({ link, peerIndex }) => `"${link}" : goto refusal_${peerIndex}`);

@@ -4,8 +4,8 @@ import { type Chain, PRIORITY } from "./nft-objects.ts";
 const HIGHEST = 32;
 
 /**
- * Adds one to a low hop limit before the inner namespace forwards the packet and takes one away. So traceroute shows each
- * gateway once. nft cannot add, so each value has its own chain.
+ * Increments a low hop limit to offset the decrement when the inner namespace forwards the packet, so that traceroute
+ * shows each gateway once. nft has no addition, so each value has its own chain.
  */
 export function hiddenHopChains(): Chain[] {
   const limits = Array.from({ length: HIGHEST }, (_, at) => at + 1);
@@ -19,7 +19,7 @@ export function hiddenHopChains(): Chain[] {
       name: "hidden_hop",
       hook: { hook: "prerouting", type: "filter", priority: PRIORITY.filter },
       rules: [
-        // Pegasus takes TCP, and passes its hop limit on unchanged.
+        // Skip the TCP that Pegasus proxies, because Pegasus passes the hop limit on unchanged.
         "meta l4proto tcp ct state untracked return",
         "meta l4proto tcp ct mark 0 return",
         `ip ttl ${byLimit}`,

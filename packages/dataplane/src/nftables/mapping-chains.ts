@@ -6,8 +6,9 @@ import type { Ruleset } from "../planning/ruleset.ts";
 import { type Chain, FAMILY, PRIORITY } from "./nft-objects.ts";
 
 /**
- * Maps the addresses of this site's networks one to one, where packets enter and leave the tunnels, and for this host's devices.
- * Pegasus does the same for TCP. So the host never translates a destination: firewalld would accept every such packet.
+ * One-to-one NAT for this site's mapped networks. It applies where packets enter and leave the tunnels, and to this
+ * host's devices. Pegasus does the same for TCP. This keeps destination NAT out of the host's namespace, where
+ * firewalld would accept every translated packet.
  */
 export function mappingChains({ mapped, countedMarks, deviceMapping }: Ruleset): Chain[] {
   const rules = (side: Side, inTunnel: string): string[] => [
@@ -16,7 +17,8 @@ export function mappingChains({ mapped, countedMarks, deviceMapping }: Ruleset):
       (rule) => `ct mark ${markText(MAPPED_DEVICE_MARK)} ${rule}`,
     ),
   ];
-  // With a chain of this type, the kernel also changes a client's port if a client of another site has the same address and port.
+  // Even without rules, a NAT chain makes the kernel change a client's port if a client of another site has the same
+  // address and port.
   const leaving: Chain = {
     name: "map_source",
     hook: { hook: "postrouting", type: "nat", priority: PRIORITY.srcnat },
@@ -33,7 +35,7 @@ export function mappingChains({ mapped, countedMarks, deviceMapping }: Ruleset):
 
 type Side = "saddr" | "daddr";
 
-/** The rules that give a client of this site its mapped address (`saddr`), or a server its real one (`daddr`). */
+/** The rules that give a client of this site its mapped address (`saddr`), or a server its real address (`daddr`). */
 export function mappingRules(side: Side, networks: readonly OwnNetwork[]): string[] {
   return networks.map(({ real, seen }) => {
     const { ip } = FAMILY[real.family];
@@ -43,7 +45,7 @@ export function mappingRules(side: Side, networks: readonly OwnNetwork[]): strin
   });
 }
 
-/** The expression for the address that has the packet's host bits in this network. */
+/** The expression that combines this network's prefix with the packet's host bits. */
 function withHostBits(side: Side, { family, network, prefix }: Cidr): string {
   const { ip, bits } = FAMILY[family];
   const [hostBits, base] = [(1n << BigInt(bits - prefix)) - 1n, network].map((value) =>

@@ -109,7 +109,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
         `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
         // Networks do not overlap, so a flow keeps its entry when it moves to another gateway.
         ...fromNetworks(ruleset).map((match) => `${match} accept`),
-        // The original direction only: replies arrive on another link, and NAT tells them apart.
+        // Set the zone for the original direction only: replies arrive on another interface, and NAT distinguishes
+        // them.
         ...(zones.length === 0
           ? []
           : [`iifname ${VXLAN_LINKS} ct original zone set iifname map { ${zones.join(", ")} }`]),
@@ -124,7 +125,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
       ],
     },
     {
-      // The tunnel's own packets pass here twice for each inner packet, so they leave before the lookups.
+      // The tunnel's own packets pass here twice for each inner packet, so they return before the lookups.
       name: "capture",
       hook: { hook: "prerouting", type: "filter", priority: PRIORITY.mangle },
       rules: [
@@ -204,11 +205,11 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "enters_tunnel",
       rules: [
         `meta mark & ${markText(PEER_MASK)} == 0 drop`,
-        // TCP-AO signs the options, too.
+        // Clamp the MSS, except with TCP-AO, which also signs the options.
         "tcp flags & syn == syn tcp option 29 missing tcp option maxseg size set rt mtu",
         "ct direction . meta mark @counted",
         "meta priority set meta mark map @limited",
-        // Routing is done, and VXLAN caches its route to the peer only for packets without a mark.
+        // Clear the mark now that routing is done: VXLAN caches its route to the peer only for unmarked packets.
         "meta mark set 0x00000000",
       ],
     },
@@ -220,16 +221,16 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         `oifname "${tunnelInterface}" drop`,
         `iifname ${VXLAN_LINKS} goto leaves_tunnel`,
         `oifname ${VXLAN_LINKS} goto enters_tunnel`,
-        // Packets of a tunnel never leave by another link.
+        // Keep packets that belong in a tunnel from leaving through another interface.
         `meta mark & ${markText(ENTRY_ROLE)} != 0 meta mark & ${markText(PEER_MASK)} != 0 drop`,
         `ct direction reply ct mark & ${markText(EXIT_ROLE)} != 0 drop`,
         ...deviceMappingRules(ruleset).forwarded,
-        // No service takes it.
+        // Refuse a packet that no service has matched.
         `oifname ${TO_HOST} goto refused`,
       ],
     },
     {
-      // The ICMP errors of this namespace and, if it is the host's, the replies of the host's programs.
+      // Handles this namespace's ICMP errors and, in the host's namespace, the replies of the host's programs.
       name: "host_replies",
       rules: ["ct direction . ct mark @counted", "meta mark set ct mark", "meta priority set ct mark map @limited"],
     },

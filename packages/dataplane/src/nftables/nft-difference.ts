@@ -16,7 +16,7 @@ export function nftDifference(before: TableParts, after: TableParts): string {
   return [
     ...chains.gone.map(({ name }) => `flush chain inet ${NFT_TABLE} ${name}`),
     ...rewritten.map(({ is }) => `flush chain inet ${NFT_TABLE} ${is.name}`),
-    // Unreferenced objects are deleted before new ones may use their names.
+    // Delete unreferenced objects before new objects can reuse their names.
     ...chains.gone.map(({ name }) => `delete chain inet ${NFT_TABLE} ${name}`),
     ...sets.gone.map(({ kind, name }) => `delete ${kind} inet ${NFT_TABLE} ${name}`),
     ...elements.flatMap(({ removed }) => removed),
@@ -48,7 +48,7 @@ function differenceOf<T>(before: readonly T[], after: readonly T[], keyOf: (item
   };
 }
 
-/** Most sets have not changed and have the same order. */
+/** A fast check for the common case: most sets are unchanged and in the same order. */
 function hasSameElements(was: NftSet, is: NftSet): boolean {
   return (
     was.elements.length === is.elements.length &&

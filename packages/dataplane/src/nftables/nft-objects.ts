@@ -69,8 +69,8 @@ export function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): s
 type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength" | "byRules">;
 
 /**
- * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's address and
- * looks it up directly. Maps of intervals become slower to change as they grow.
+ * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's
+ * address and looks it up directly. Interval maps are avoided because they become slower to change as they grow.
  */
 export function matchMap(prefix: string, map: MatchMap): NftSet {
   const types = [
@@ -98,8 +98,8 @@ function element({ link, source, destination, mark }: MatchElement): NftElement 
 const networkAddress = (cidr: string): string => cidr.slice(0, cidr.indexOf("/"));
 
 /**
- * The part of a rule that gives a packet the mark of its entry service. As in a routing table, a network that the host is
- * connected to wins against a service's route, unless the route is more specific.
+ * The part of a rule that gives a packet the mark of its entry service. As in a routing table, a connected network
+ * takes precedence over a service's route, unless the route is more specific.
  */
 export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): string {
   const { family, destinationLength = 0 } = map;
@@ -129,7 +129,9 @@ export function mapName(prefix: string, map: MapShape): string {
   return `${prefix}${map.family}${source}${destination}${map.byRules ? "_by_rules" : ""}`;
 }
 
-/** An interface's network can have the same prefix lengths as a route. This gives the second map another name. */
+/**
+ * Gives each exit map a unique name prefix, because an interface's network can have the same prefix lengths as a route.
+ */
 export function exitMapsWithPrefix(maps: readonly MatchMap[]): { map: MatchMap; prefix: string }[] {
   const seen = new Set<string>();
   return maps.map((map) => {
@@ -152,24 +154,27 @@ export function elementsText(elements: readonly NftElement[]): string {
   return elements.map(({ key, value }) => (value === undefined ? key : `${key} : ${value}`)).join(", ");
 }
 
-/** Removes networks that lie inside another one, because nft rejects overlapping intervals. */
+/** Removes networks that lie inside another network, because nft rejects overlapping intervals. */
 const outermostOf = (networks: readonly string[]): string[] =>
   outermost(networks.flatMap((text) => parseCidr(text) ?? [])).map(formatCidr);
 
 export const familyOf = (cidr: string): 4 | 6 => (cidr.includes(":") ? 6 : 4);
 
-/** By its number, because nft knows its name only from /etc/protocols, which small systems lack. */
+/** ICMPv6 as a number, because nft needs /etc/protocols to resolve the name, and minimal systems lack that file. */
 export const ICMPV6 = 58;
 
 /** A SYN without an ACK. */
 export const IS_SYN = "tcp flags & (fin | syn | rst | ack) == syn";
 
-/** Matches the packet that creates a connection's entry. Later ones have the state `new`, too, until a reply comes. */
+/**
+ * Matches the packet that creates a conntrack entry. `ct state new` would also match later packets, until a reply
+ * arrives.
+ */
 export const IS_FIRST = "ct status & confirmed == 0";
 
 /**
- * The properties of a set that packets fill. The kernel limits it to 65,535 elements. With a stated size, it would allocate all its
- * buckets at once, and walk them every second.
+ * The properties of a set that packets fill. The kernel limits such a set to 65,535 elements. The size is left out,
+ * because with an explicit size the kernel would allocate all buckets at once and walk them every second.
  */
 export function expiring(timeout: string): string {
   return `flags dynamic,timeout; timeout ${timeout}`;

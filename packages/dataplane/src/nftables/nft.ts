@@ -79,7 +79,7 @@ export function joinedParts(parts: readonly TableParts[]): TableParts {
   return { sets: [...setByName.values()], chains: parts.flatMap((part) => part.chains) };
 }
 
-/** The counters start with `counts`, or at zero. */
+/** Builds the inner table's contents. The counters start at `counts`, or at zero. */
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
   const access = accessParts(ruleset);
   return {

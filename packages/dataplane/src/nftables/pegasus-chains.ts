@@ -6,22 +6,25 @@ import { meterAttempt } from "./excess-chains.ts";
 import { type Chain, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
 
 /**
- * How TCP reaches Pegasus. The kernel answers a client only if the destination has answered within the last second
- * (endpoint-chains.ts). Otherwise it drops the SYN and gives Pegasus a copy. When the exit has connected, Pegasus sends that
- * packet again, through the loopback interface.
+ * The rules that deliver TCP to Pegasus. The kernel answers a client's SYN only if the destination has answered within
+ * the last second (endpoint-chains.ts). Otherwise it drops the SYN and gives Pegasus a copy. When the exit has
+ * connected, Pegasus reinjects the SYN through the loopback interface.
  */
 
 const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = IS_SYN;
 
-/** A new connection may follow another one of the same client, whose socket still exists. So this leaves out first packets. */
+/**
+ * Delivers the packets of open connections to Pegasus. SYNs are excluded, because the socket of the same client's
+ * previous connection may still exist.
+ */
 export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`;
 
 type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup">;
 
 /**
- * Gives a TCP connection to the process that listens on the port. If there is none, TPROXY lets the packet continue, and the
- * host would forward it. So a reset follows.
+ * Delivers a TCP connection to the process that listens on the port. Without a listener, TPROXY lets the packet
+ * continue and the host would forward it, so the last rule sends a reset.
  */
 export function tproxyRules(port: number, { packetLogGroup: group }: Capture): string[] {
   const to = { 4: `tproxy ip to 127.0.0.1:${port}`, 6: `tproxy ip6 to [::1]:${port}` };
@@ -49,7 +52,7 @@ export function tproxyRules(port: number, { packetLogGroup: group }: Capture): s
   ];
 }
 
-/** Takes the packets that Pegasus sends again. They are not tracked, so that other programs' NAT does not change them. */
+/** Accepts the SYNs that Pegasus reinjects. They are untracked, so that other programs' NAT does not change them. */
 export function connectedChain({ capturePort, packetLogGroup }: Capture): Chain[] {
   if (packetLogGroup === undefined) return [];
   const listener = connectedListener(packetLogGroup);

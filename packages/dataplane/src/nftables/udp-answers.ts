@@ -3,10 +3,10 @@ import { VXLAN_PREFIX } from "../planning/names.ts";
 import { type Chain, expiring, type NftSet, PRIORITY } from "./nft-objects.ts";
 
 /**
- * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP does so.
- * For connection tracking this is a new flow, from the server to the client. Maps store the service of each request.
- * Entry and exit have separate maps, so that a peer cannot forge an answer to its own request.
- * Debian 12's nft cannot write such rules for IPv6.
+ * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP
+ * needs this. Connection tracking sees such an answer as a new flow from the server to the client, so maps record the
+ * service of each request. Entry and exit have separate maps, so that a peer cannot forge an answer to its own request.
+ * Debian 12's nft cannot express these rules for IPv6.
  */
 
 export const REQUEST_TYPE = "ipv4_addr . ipv4_addr . inet_service";
@@ -27,7 +27,7 @@ export const ANSWER_MAPS: readonly NftSet[] = [
   requestMap("udp_requests", "mark"),
 ];
 
-/** The client, the server and the client's port, in a packet to the server and in one from it. */
+/** The client, the server and the client's port, in a request and in an answer respectively. */
 export const REQUEST_KEY = "ip saddr . ip daddr . udp sport";
 export const ANSWER_KEY = "ip daddr . ip saddr . udp dport";
 
@@ -40,7 +40,7 @@ export const ACCEPT_ANSWERS = [
 /** At the entry, for the client's packets to the port that has answered. */
 export const FOLLOW_ANSWER = `ct mark & ${markText(ENTRY_ROLE)} != 0 meta mark set ct mark accept`;
 
-/** At the exit, for packets from a server. Under rules, a route of the server's own comes first. */
+/** At the exit, for packets from a server. For traffic under access rules, the server's own route takes precedence. */
 export const RETURN_ANSWERS = [
   `ct state new meta l4proto udp ct mark set ${ANSWER_KEY} map @udp_requests`,
   "ct mark @exit_flows ct mark != @by_rules goto replies",

@@ -6,9 +6,10 @@ import type { TableParts } from "./nft.ts";
 import { expiring, FAMILIES, FAMILY, type NftSet, setOf, setText } from "./nft-objects.ts";
 
 /**
- * An exit raises the host's UDP timeout to two minutes, as RFC 4787 asks of a NAT. But each flow holds a port for that long, and
- * all masqueraded clients of one server share 64,512 ports, or 511 if their own ports are below 512. So flows that come in large
- * numbers keep the host's usual timeout: those of DNS, those from privileged ports, and those to any busy server.
+ * An exit raises the host's UDP timeout to two minutes, as RFC 4787 asks of a NAT. But each flow holds a port for that
+ * long, and all masqueraded clients of one server share 64,512 ports, or 511 if their own ports are below 512. Flows
+ * that come in large numbers therefore keep the host's usual timeout: DNS, flows from privileged ports, and flows to
+ * any busy server.
  */
 
 /** At this rate, the flows with the long timeout hold 5 % of a server's ports. */
@@ -54,7 +55,10 @@ export async function hasCtTimeouts(runner: Runner): Promise<boolean> {
   return (await runner.run(["nft", "--check", "-f", "-"], table)).code === 0;
 }
 
-/** The kernel does not update such an object, so its name has the value. `unreplied` lasts until a flow becomes a stream. */
+/**
+ * The kernel does not update a timeout object, so the name includes the value. `unreplied` applies until a flow becomes
+ * a stream.
+ */
 const timeoutObject = (seconds: number): NftSet => ({
   kind: "ct timeout",
   name: `udp_${seconds}s`,

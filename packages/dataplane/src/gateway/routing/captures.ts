@@ -22,14 +22,14 @@ import { leadsOutward, outwardLinks } from "../../planning/site.ts";
 import { forwardsByItself } from "./forwarding.ts";
 
 /**
- * Which of the host's packets must go into the veth, and nowhere else. The inner namespace chooses their route or refuses them.
- * The two safeguards, the routing rules and the nftables table, are both built from this.
+ * Describes which of the host's packets must go into the veth and nowhere else. The inner namespace then routes or
+ * refuses them. Both safeguards, the routing rules and the nftables table, are built from this description.
  */
 export interface Captures {
   readonly routes: readonly CapturedRoute[];
   /** The networks of other sites. */
   readonly foreign: readonly Cidr[];
-  /** Routes of the host that lie inside a captured destination. They win against shorter prefixes. */
+  /** The host's routes that lie inside a captured destination. They take precedence over shorter prefixes. */
   readonly hostRoutes: readonly RivalRoute[];
   /** Endpoints of the cluster that a captured destination contains. They keep their ordinary routes. */
   readonly exempt: readonly ExemptEndpoint[];
@@ -50,7 +50,7 @@ export interface CapturedRoute {
 }
 
 export interface RivalRoute extends HostRoute {
-  /** A network that the host is connected to also wins against a service's route of the same length. */
+  /** A connected network also takes precedence over a service's route of the same length. */
   readonly isConnected: boolean;
 }
 
@@ -60,11 +60,11 @@ export interface ExemptEndpoint {
   readonly port: number;
   /** Set for a gateway's port for devices. The other endpoints are exempt in both TCP and UDP. */
   readonly protocol?: "udp";
-  /** Whether only the host's own packets are exempt, because no handshake has proven the endpoint. */
+  /** Whether only the host's own packets are exempt, because no handshake has verified the endpoint. */
   readonly isOwnOnly: boolean;
 }
 
-/** Pure. */
+/** Computes the captures for a plan. Pure. */
 export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: HostInfo, config: HostConfig): Captures {
   const ofRules = (plan.access?.captured ?? []).flatMap(({ source_cidr = "", dest_cidr }) => {
     const destination = parseCidr(dest_cidr);
@@ -102,8 +102,9 @@ const portsOf = (protocol: OwnPort["protocol"], ports: readonly number[]): OwnPo
   [...new Set(ports)].map((port) => ({ protocol, port }));
 
 /**
- * No packet from one of the host's networks to another network leaves by an uplink, whichever addresses it has. This captures
- * those that no route takes: to a network's other addresses, and to a part that the host routes by an uplink.
+ * Returns extra captures that keep traffic from the host's networks to other networks off the uplinks, whichever
+ * addresses it uses. They cover packets that match no route: packets to a mapped network's other addresses, and packets
+ * to a part of a network that the host routes through an uplink.
  */
 function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostInfo): CapturedRoute[] {
   const own = table.networks.map(({ real }) => real);
@@ -111,11 +112,12 @@ function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostIn
   const outward = outwardLinks(table, host);
   const routes = host.routes.filter(({ network, selectors }) => network.prefix > 1 && selectors === undefined);
   const connected = new Set(connectedNetworksOf(host.links).map(({ network }) => formatCidr(network)));
-  // A wider route by an uplink says as little about these addresses as the default route.
+  // Ignore a wider route through an uplink: like the default route, it says nothing about these addresses.
   const leadsTo = (route: HostRoute, one: Cidr): boolean =>
     contains(route.network, one) &&
     (route.network.prefix === one.prefix || !leadsOutward(route, outward) || connected.has(formatCidr(route.network)));
-  // A network is mapped because others use its addresses, too. They may be in use at this site.
+  // A network is mapped because its addresses are also used elsewhere, possibly at this site. Capture them only if they
+  // are unused here.
   const isUnused = (one: Cidr): boolean =>
     !own.some((real) => overlaps(real, one)) && !routes.some((route) => leadsTo(route, one));
   const unmapped = table.access?.unmapped?.flatMap((text) => parseCidr(text) ?? []) ?? [];
@@ -128,12 +130,16 @@ function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostIn
   const fromOwn = own.flatMap((source) =>
     destinations.filter(({ family }) => family === source.family).map((destination) => ({ source, destination })),
   );
-  // A packet from another site keeps such a destination if connection tracking cannot follow it.
+  // Also capture this site's own mapped addresses: a packet from another site keeps such a destination if conntrack
+  // cannot track it.
   const ownMapped = table.mapped.filter(({ seen }) => !own.some((real) => overlaps(real, seen)));
   return [...fromOwn, ...ownMapped.map(({ seen }) => ({ source: undefined, destination: seen }))];
 }
 
-/** Whether the host's routing rules send a packet into the veth. A route that only some packets use counts as unused. */
+/**
+ * Returns a test for whether the host's routing rules send a packet into the veth. It ignores routes that apply to only
+ * some packets.
+ */
 export function captureTest(
   { routes, hostRoutes, exempt, ownPorts }: Captures,
   isLocal: (address: IpAddress) => boolean,
@@ -173,7 +179,8 @@ function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes, hostInfo: Ho
     return addresses.flatMap((address) => ports.map((port) => ({ address, port, isOwnOnly: true })));
   });
   const proven = plan.cluster_endpoints.map((endpoint) => ({ ...endpoint, isOwnOnly: false }));
-  // A host that forwards only for Arctic has no other path for a visiting device, so its tunnel stays captured there.
+  // A host that forwards only for Arctic has no other path for a visiting device, so the device's tunnel stays captured
+  // there.
   const hasOwnPath = ({ address }: { readonly address: string }) =>
     forwardsByItself(address.includes(":") ? 6 : 4, hostInfo);
   const ofDevices = (plan.device_endpoints ?? []).filter(hasOwnPath).map((one) => ({
@@ -185,7 +192,7 @@ function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes, hostInfo: Ho
     const address = parseAddress(endpoint.address);
     if (address === undefined) return [];
     const around = destinations.longestAround(single(address));
-    // The host's own packets never take a route to all addresses.
+    // The host's own packets never take a /0 route into the veth, so they need no exemption from it.
     if (around === undefined || (endpoint.isOwnOnly && around.prefix === 0)) return [];
     return [{ ...endpoint, family: address.family, address: formatAddress(address) }];
   });

@@ -6,15 +6,21 @@ import { type DesiredObjects, type DesiredRoute, merged } from "../../planning/d
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../../planning/host-info.ts";
 import { ALIAS_PREFIX, DEVICE_LINK, DEVICE_TABLES } from "../../planning/names.ts";
 
-/** The host's interface for devices, and the routes to them. It is one more LAN, so their traffic with other sites takes the veth. */
+/**
+ * The host's interface for devices, and the routes to them. The devices form one more LAN, so their traffic with other
+ * sites passes through the veth.
+ */
 
-/** WireGuard's usual MTU. A device may choose a smaller one. */
+/** WireGuard's usual MTU. A device may choose a smaller MTU. */
 const MTU = 1420;
 const owner = "devices";
 /** The source of the ICMPv6 errors to devices, if the host has no other IPv6 address. */
 const LINK_LOCAL_CIDR = "fe80::d/64";
 
-/** The host's state with the devices as a LAN that it routes to. Without a namespace, the host has no devices. */
+/**
+ * Returns the host's state with routes to the devices added, as for a LAN. A host without an inner namespace has no
+ * devices.
+ */
 export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
   { access }: NetworkPlan,
   host: T,
@@ -27,7 +33,7 @@ export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
   return { ...host, routes: [...host.routes, ...networks.map((network) => ({ network, links: [DEVICE_LINK] }))] };
 }
 
-/** The link and its routes. `hostRouting` has the rules that lead to them. */
+/** The devices' interface and its routes. `hostRouting` creates the rules that lead to these routes. */
 export function deviceObjects(table: RouteTable, hostInfo: HostInfo): Partial<DesiredObjects> {
   return merged(ipv4Objects(table), familiesOf(hostInfo).includes(6) ? IPV6_OBJECTS : {});
 }

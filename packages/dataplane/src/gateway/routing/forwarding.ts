@@ -2,23 +2,32 @@ import type { DesiredSysctl } from "../../planning/desired.ts";
 import type { HostInfo } from "../../planning/host-info.ts";
 import { type HostLink, isForeignLink, mayBringTraffic } from "../../planning/host-links.ts";
 
-/** The host's forwarding settings. A host that does not forward by itself goes on forwarding nothing but its services' traffic. */
+/**
+ * The host's forwarding settings. A host that was not a router before still forwards nothing except its services'
+ * traffic.
+ */
 
 export interface Forwarding {
   readonly sysctls: DesiredSysctl[];
   readonly openedLinks: OpenedLinks;
 }
 
-/** Links from which the host forwards only into the veth. A routing rule and nftables drop everything else. */
+/** Interfaces from which the host forwards only into the veth. A routing rule and nftables drop everything else. */
 export interface OpenedLinks extends Readonly<Record<4 | 6, readonly string[]>> {
-  /** Whether links that appear later forward IPv6, too. */
+  /** Whether interfaces that appear later also forward IPv6. */
   readonly areAll6: boolean;
 }
 
-/** How this host forwards IPv6. Linux 6.17 and newer can do it link by link; older kernels only for all links together. */
+/**
+ * How this host enables IPv6 forwarding. Linux 6.17 and later can enable it per interface, older kernels only for all
+ * interfaces together.
+ */
 type Ipv6Forwarding = "unchanged" | "per_link" | "all_links";
 
-/** @param own the data plane's links on the host. @param families that services use. */
+/**
+ * @param own the data plane's interfaces on the host.
+ * @param families the address families that services use.
+ */
 export function forwardingFrom(own: readonly string[], families: readonly (4 | 6)[], hostInfo: HostInfo): Forwarding {
   const foreign = (family: 4 | 6): string[] =>
     hostInfo.links
@@ -36,7 +45,7 @@ export function forwardingFrom(own: readonly string[], families: readonly (4 | 6
       })),
       ...(ipv6 === "per_link" ? own.map((link) => ownSysctl(forcePath(link))) : []),
       ...perLink6.map((name) => foreignSysctl(forcePath(name), "1")),
-      // A router ignores router advertisements, unless accept_ra is 2. So that comes first.
+      // Set accept_ra to 2 first, because a router otherwise ignores router advertisements.
       ...(ipv6 === "all_links"
         ? [...keepRouterAdvertisements(hostInfo), foreignSysctl(forwardingPath(6, "all"), "1")]
         : []),
@@ -64,7 +73,9 @@ function ipv6Forwarding({ baseSysctl }: HostInfo): Ipv6Forwarding {
   return hasLinkSetting ? "per_link" : "all_links";
 }
 
-/** For the links that accept router advertisements now, and for those that appear later. */
+/**
+ * Keeps accepting router advertisements on the interfaces that accept them now, and on interfaces that appear later.
+ */
 function keepRouterAdvertisements({ links, baseSysctl }: HostInfo): DesiredSysctl[] {
   const names = ["default", ...links.filter(isForeignLink).map(({ name }) => name)];
   return names

@@ -24,9 +24,9 @@ import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
 
 /**
- * The host's routing rules and tables that lead into the veth. Each source network has a table of its destinations. A `throw`
- * route in it leaves a more specific route of the host to the host's own rules. An `unreachable` route stands behind each
- * destination, so nothing takes the default route while the veth is away.
+ * The host's routing rules and tables that lead into the veth. Each source network has a table of its destinations. A
+ * `throw` route in that table hands a more specific host route back to the host's own rules. Each destination also has
+ * an `unreachable` fallback route, so that nothing takes the default route while the veth is missing.
  */
 
 export interface RoutingInput {
@@ -64,7 +64,7 @@ const FIRST_SOURCE_TABLE = 1_000_000;
 const SOURCE_TABLES = 9_000_000;
 const owner = "host";
 
-/** Pure. */
+/** Computes the host's routes, rules and neighbour entries. Pure. */
 export function hostRouting(input: RoutingInput): Pick<DesiredObjects, "routes" | "rules" | "neighbours"> {
   const parts = familiesOf(input.hostInfo).flatMap((family): Parts[] => {
     const first = firstPriority(family, input.hostInfo);
@@ -104,7 +104,9 @@ interface Parts {
 
 const isStep = (text: string): text is Step => STEPS.some((step) => step === text);
 
-/** Before the rules of other programs. A VPN's rule for all packets would take the services' packets otherwise. */
+/**
+ * Returns a priority ahead of other programs' rules. Otherwise a VPN's catch-all rule would take the services' packets.
+ */
 function firstPriority(family: 4 | 6, { foreignRulePriorities }: HostInfo): number {
   const foreign = foreignRulePriorities[family].filter((priority) => priority > 0);
   return Math.max(1, Math.min(USUAL_PRIORITY, ...foreign.map((priority) => priority - STEPS.length)));
@@ -136,14 +138,15 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       ...(config.exitPolicy.allowHost.length === 0
         ? []
         : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
-      // A flowtable looks up the way of a connection's replies by its link alone.
+      // A flowtable looks up the route for a connection's replies by the interface alone.
       ...(hasExits ? [rule("marked", { outLink: VETH.host.name }, VETH_TABLE)] : []),
       rule("exempt", marked(HOST_MARK.ordinary), "end"),
       ...(vrfsOf(hostInfo.links).length === 0 ? [] : [rule("exempt", { isInVrf: true }, "end")]),
       ...(hasNetworks
         ? [...ownExempt, ...exempt, ...policyExemptions(family, captures)].map((match) => rule("exempt", match, "end"))
         : []),
-      // A route to all addresses would take the host's own traffic to its peers, its name server and its operator.
+      // Skip /0 routes for the host's own packets. They would capture its traffic to its peers, its name server and its
+      // operator.
       ...(hasNetworks ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
       ...(input.hasDevices && family === 4
@@ -161,7 +164,10 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
   };
 }
 
-/** The host's refusals find a device. The device's own IPv6 is not forwarded, even without the nftables table. */
+/**
+ * Routes the host's IPv6 refusals to devices. Blocks the forwarding of devices' own IPv6, even without the nftables
+ * table.
+ */
 function deviceIpv6Parts(rule: MakeRule): Parts {
   const rules = [
     rule("hairpin", { inLink: DEVICE_LINK }, "blackhole"),
@@ -170,12 +176,18 @@ function deviceIpv6Parts(rule: MakeRule): Parts {
   return { routes: [], rules };
 }
 
-/** ifupdown2 moves the rule `lookup local` behind ours. Of two rules with one priority, the newer one comes second. */
+/**
+ * Places a rule after `lookup local`, which ifupdown2 moves behind Arctic's rules. If two rules have the same priority,
+ * the newer rule comes second.
+ */
 function afterLocal(rule: DesiredRule, { localRulePriorities }: HostInfo): DesiredRule {
   return { ...rule, priority: Math.max(rule.priority, localRulePriorities?.[rule.family] ?? 0) };
 }
 
-/** The host's own addresses, if its rule `lookup local` does not come first. Our tables must then leave them to that rule. */
+/**
+ * Returns the host's own addresses if its rule `lookup local` does not come first. Arctic's tables must then leave
+ * these addresses to that rule.
+ */
 function exposedAddresses(family: 4 | 6, { localRulePriorities, localNetworks }: HostInfo): Cidr[] {
   if (localRulePriorities?.[family] === undefined) return [];
   return localNetworks.flatMap((text) => parseCidr(text) ?? []).filter((network) => network.family === family);
@@ -202,7 +214,7 @@ function networkParts(family: 4 | 6, rule: MakeRule, { captures, config, hostInf
   return { routes: parts.flatMap(({ routes }) => routes), rules: parts.flatMap(({ rules }) => rules) };
 }
 
-/** The number follows from the source, so a table keeps it while others come and go. */
+/** Derives the table number from the source, so that a table keeps its number while other tables come and go. */
 function tableFor(key: string, taken: Set<number>): number {
   let table = FIRST_SOURCE_TABLE + (createHash("sha256").update(key).digest().readUInt32BE() % SOURCE_TABLES);
   while (taken.has(table)) table += 1;
@@ -233,7 +245,10 @@ function wins({ network, isConnected }: RivalRoute, destinations: Prefixes): boo
   return around !== undefined && (around.prefix < network.prefix || isConnected);
 }
 
-/** A route in a policy table wins only for the packets that use this table. The others would take the default route. */
+/**
+ * A route in a policy table takes precedence only for the packets that use that table. Exempt only those packets,
+ * because the others would take the default route.
+ */
 function policyExemptions(family: 4 | 6, { routes, hostRoutes }: Captures): Match[] {
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   return hostRoutes
@@ -241,7 +256,10 @@ function policyExemptions(family: 4 | 6, { routes, hostRoutes }: Captures): Matc
     .flatMap(({ network, selectors = [] }) => selectors.map((one) => ({ ...one, destination: ruleNetwork(network) })));
 }
 
-/** All that a service's interface forwards goes to the service's own next hop. Its own address answers through that interface. */
+/**
+ * Routes everything that a service's interface forwards to the service's own next hop. Replies from the interface's own
+ * address leave through that interface.
+ */
 function interfaceParts(family: 4 | 6, rule: MakeRule, { interfaces, hostInfo, config }: RoutingInput): Parts {
   const parts = interfaces.map((one): Required<Parts> => {
     const { serviceIndex, service } = one.numbered;
@@ -287,6 +305,6 @@ function intoVeth(
   ];
 }
 
-/** `ip` prints a single address without its length. */
+/** Formats a network as `ip` prints it: a single address has no prefix length. */
 const ruleNetwork = (network: Cidr): string =>
   formatCidr(network).replace(network.family === 4 ? /\/32$/ : /\/128$/, "");

@@ -3,8 +3,9 @@ import { linkSet, OUR_LINKS } from "./expressions.ts";
 import type { Exemptions } from "./stages.ts";
 
 /**
- * Packets that cross the host's IP hooks, but not its routing: frames between two ports of a bridge, once br_netfilter is loaded,
- * and the packets of a VRF. They may have any address, also one of another site. No safeguard may drop them.
+ * Exempts packets that pass the host's IP hooks but not its routing: frames between two ports of a bridge (if
+ * br_netfilter is loaded), and the packets of a VRF. They may have any address, including another site's, and the
+ * safeguards must not drop them.
  */
 export function bystanderExemptions(links: readonly HostLink[]): Exemptions {
   const bridges = links.filter(({ kind, name }) => kind === "bridge" && isPlainName(name));
@@ -12,7 +13,7 @@ export function bystanderExemptions(links: readonly HostLink[]): Exemptions {
   const inVrfs = links.filter(({ name, master = name }) => isPlainName(name) && vrfs.includes(master));
   const toVrf = inVrfs.length === 0 ? [] : [`oifname ${names(inVrfs)} iifname != ${OUR_LINKS} return`];
   const crossing = bridges.map(({ name, mac }) => `iifname "${name}" oifname "${name}" ether daddr != ${mac} return`);
-  // In postrouting, only a bridged frame has a link header without having an incoming interface.
+  // In postrouting, only a bridged frame has a link-layer header but no incoming interface.
   const leaving =
     bridges.length === 0 ? [] : [`oifname ${names(bridges)} iif 0 @ll,96,16 != 0 fib saddr type != local return`];
   return { forward: [...crossing, ...toVrf], output: toVrf, postrouting: [...leaving, ...toVrf] };

@@ -26,9 +26,9 @@ import { ownAddresses, ownSourceRules } from "./own-networks.ts";
 import { step } from "./stages.ts";
 
 /**
- * The host's chains for devices. Traffic between a device and the real addresses of its own site never takes the veth, so these
- * chains apply the rules to it. Only a packet that this table has marked finds a route to a device, or passes the interface's
- * reverse path filter. So that traffic stops while another program has flushed the table.
+ * The host's chains for devices. Traffic between a device and the real addresses of its own site bypasses the veth, so
+ * these chains apply the access rules to it. A packet needs this table's mark to find a route to a device, or to pass
+ * the interface's reverse path filter. That traffic therefore stops if another program flushes the table.
  */
 
 export interface DeviceInput {
@@ -40,12 +40,14 @@ export interface DeviceInput {
 
 const REFUSE = ["meta l4proto tcp reject with tcp reset", "reject with icmpx type admin-prohibited"];
 
-/** Arctic carries no IPv6 for devices. A refusal makes their programs try IPv4 at once. */
+/**
+ * Refuses the devices' IPv6, which Arctic does not carry. The refusal makes their programs fall back to IPv4 at once.
+ */
 const IPV6_STEP = step("device_ipv6", [`iifname != ${DEVICE_NAME} return`, "meta nfproto ipv4 return", ...REFUSE]);
 
 /**
- * For the table that outlasts a flush. The kernel delivers a packet to the host's own programs before any routing rule of ours
- * sees it. So this table drops a device's packet that the other table has not marked.
+ * Drops a device's packets that the main table has not marked. It belongs in the table that survives a flush. It is
+ * needed because the kernel delivers packets to the host's own programs before any of Arctic's routing rules apply.
  */
 export const DEVICE_GUARD: TableParts = {
   sets: [],
@@ -63,7 +65,8 @@ const ROUTING_STEPS: readonly Chain[] = [
     `iifname ${DEVICE_NAME} ${setMark(HOST_MARK.device)}`,
     `ip daddr @devices4 ${setMark(HOST_MARK.device)}`,
   ]),
-  // The second safeguard beside the routes to devices. The label lets `outdated_flows` stop a flow once its device is deleted.
+  // A second safeguard, in addition to the routes to devices. The label lets `outdated_flows` stop a flow once its
+  // device is deleted.
   step("device_routed", [
     `iifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
     `oifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
@@ -71,7 +74,7 @@ const ROUTING_STEPS: readonly Chain[] = [
   ]),
 ];
 
-/** Pure. */
+/** Builds the chains and sets for devices. Pure. */
 export function deviceParts(input: DeviceInput): TableParts {
   const sets = new AddressSets();
   const chains = [IPV6_STEP, ...ROUTING_STEPS, ...verdictChains(input, sets), ...sourceChains(input, sets)];
@@ -105,7 +108,8 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
       ],
     },
     {
-      // The internet contains the uplink's port forwards, so the rules apply to the address that the device has dialled.
+      // The uplink's port forwards count as part of the internet, so apply the rules to the address that the device
+      // dialled.
       name: "device_port_forward",
       rules: sets
         .conditionsOf(hasInternet && portForwards.length > 0 ? rules : [], AS_BEGUN)
@@ -113,7 +117,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
     },
     { name: "device_denied", rules: [...denialRules(config.hostDenialLogGroup), ...REFUSE] },
     step("device_forward", [
-      // The inner namespace knows a device by its address alone.
+      // Drop spoofed device addresses, because the inner namespace identifies a device by its address alone.
       ...toMapped(table).map((match) => `iifname != ${DEVICE_NAME} ip saddr @devices4 ${match} drop`),
       `iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} return`,
       `iifname ${VETH_NAME} return`,
@@ -123,7 +127,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
     ]),
     step("device_input", [
       `iifname != ${DEVICE_NAME} return`,
-      // A flow to the host's own programs never reaches `device_routed`, and `arctic top` finds flows by their labels.
+      // Label the flow here for `arctic top`, because a flow to the host's own programs never reaches `device_routed`.
       `${IS_FIRST} ct label set ${LABEL.device}`,
       "ct direction reply ct state related accept",
       // The gateway's own programs get their address from `own_source`.
@@ -135,9 +139,9 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
     step("device_own", [
       `oifname != ${DEVICE_NAME} return`,
       "iif != 0 return",
-      // These are the refusals of `device_ipv6`.
+      // Let the refusals from `device_ipv6` pass.
       "meta nfproto ipv6 ct direction reply return",
-      // This step follows source NAT.
+      // This step runs after source NAT, so the host's own source may already be mapped.
       ...ipv4In("saddr", table.mappedForDevices.length === 0 ? [] : ownMapped).map(
         (match) => `${match} goto device_own_rules`,
       ),
@@ -159,13 +163,14 @@ function rulesWithinSite(table: RouteTable, hasInternet: boolean): Rule[] {
   return [...real, ...fromMapped];
 }
 
-/** The checks of a request that a rule allows. The chain returns to refuse the packet. */
+/** The checks for a request that a rule allows. Returning from the chain refuses the packet. */
 function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portForwards: readonly string[]): string[] {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
   const masquerade = `ct label set ${LABEL.masqueraded}`;
   const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => name);
   const unrouted = cidrsOf(site.faults.filter(({ code }) => code === "no_route").map(({ cidr }) => cidr));
-  // A cloud's network may lie behind the default route. A packet from an uplink with any other source of this site is forged.
+  // A packet from an uplink with a device's or a LAN's source is forged. Other networks of this site are not checked,
+  // because a cloud network may lie behind the default route.
   const forged = ["ip saddr @devices4", ...ipv4In("saddr", cidrsOf(site.lans))];
   const refused = [
     "iif != 0 ip saddr != @own4",
@@ -189,7 +194,7 @@ function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portFor
   ];
 }
 
-/** Source NAT for the packets to devices, and for those of devices that the inner namespace translates. */
+/** Source NAT for packets to devices, and for packets from devices that the inner namespace translates. */
 function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[] {
   const { mappedForDevices } = table;
   const hasMapped = mappedForDevices.length > 0;
@@ -209,7 +214,8 @@ function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[]
       ...toMapped(table).map((match) => `iifname ${DEVICE_NAME} ${match} ${keepSource(4)}`),
       `oifname != ${DEVICE_NAME} return`,
       "meta nfproto ipv6 return",
-      // A device answers by its gateway in any case, and has no route to the address that a masquerade would choose.
+      // Keep the source: a device always replies through its gateway, and has no route to the address that masquerading
+      // would choose.
       `iifname ${VETH_NAME} ${keepSource(4)}`,
       ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
       "fib saddr type local jump own_source",

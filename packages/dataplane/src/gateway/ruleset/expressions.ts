@@ -21,7 +21,10 @@ export const setMark = (mark: number): string => `meta mark set meta mark & ${FO
 /** Translates the source to itself, so that no later NAT rule changes it. */
 export const keepSource = (family: 4 | 6): string => `snat ${FAMILY[family].ip} to ${FAMILY[family].ip} saddr`;
 
-/** Matches a packet between one of the host's networks and another site's. `own` is the packet's field with the host's network. */
+/**
+ * Matches a packet between one of the host's networks and another site's network. `own` is the address field that lies
+ * in the host's network.
+ */
 export function betweenSites(family: 4 | 6, own: "saddr" | "daddr" = "saddr"): string {
   const { ip } = FAMILY[family];
   return `${ip} ${own} @own${family} ${ip} ${own === "saddr" ? "daddr" : "saddr"} @networks${family}`;

@@ -9,8 +9,8 @@ import { longestFirst, returnBy } from "./route-lookups.ts";
 import { step } from "./stages.ts";
 
 /**
- * Refuses three kinds of forwarded packets: those in a routing loop, those to a LAN that the host has lost, and those that the
- * host forwards only because Arctic has switched forwarding on.
+ * Refuses three kinds of forwarded packets: packets in a routing loop, packets to a LAN that the host has lost, and
+ * packets that the host forwards only because Arctic has enabled forwarding.
  */
 
 export interface ForwardChecks {
@@ -25,7 +25,7 @@ export interface ForwardChecks {
   readonly hasDevices: boolean;
 }
 
-/** The set of the destinations whose packets have lately been in a routing loop. */
+/** The name of the set of destinations whose packets were recently in a routing loop. */
 export const routingLoopSet = (family: 4 | 6): string => `routing_loop${family}`;
 
 export function forwardCheckParts({
@@ -61,11 +61,13 @@ export function forwardCheckParts({
       ],
     },
     {
-      // A packet of the host's own LAN that returns from a service and would enter one again is in a routing loop.
+      // A packet from the host's own LAN is in a routing loop if it returns from a service and would enter a service
+      // again.
       name: "loop_check",
       rules: addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
     },
-    // An error to a server in that network would follow the default route, too, and quotes the packet.
+    // Drop other packets silently: an ICMP error to a server in the lost network would also follow the default route,
+    // and it quotes the packet.
     {
       name: "lost_network",
       rules: [...senders.map((link) => `iifname ${link} reject with icmpx type host-unreachable`), "drop"],
@@ -92,7 +94,9 @@ export function forwardCheckParts({
   return { sets, chains };
 }
 
-/** Matches packets whose source and destination lie in the same network. A network around one of the LANs does not count. */
+/**
+ * Matches packets whose source and destination lie in the same network. Ignores networks that enclose one of the LANs.
+ */
 function withinOne(networks: readonly Cidr[], lans: readonly Cidr[]): string[] {
   const innermost = networks.filter((one) => !lans.some((lan) => one.prefix < lan.prefix && contains(one, lan)));
   return [...Map.groupBy(innermost, ({ family, prefix }) => `${family} ${prefix}`).values()].flatMap((alike) => {

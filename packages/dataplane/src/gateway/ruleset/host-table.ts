@@ -21,8 +21,9 @@ import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
 
 /**
- * Assembles the host's nftables tables from the steps of each feature. stages.ts has their order. The tables accept nothing that
- * the host's firewall drops, and they drop the packets that would leave for another site in the clear. All functions are pure.
+ * Assembles the host's nftables tables from the steps of each feature, in the order that stages.ts defines. The tables
+ * accept nothing that the host's firewall drops, and they drop packets that would leave for another site unencrypted.
+ * All functions are pure.
  */
 
 export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
@@ -68,9 +69,10 @@ export function hostTable(ruleset: HostRuleset): TableParts {
 export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }]);
 
 /**
- * The table that the host keeps across a firewall's reload. Undefined if it has neither exits nor devices. Only services get the
- * answer guard, which drops for two minutes after a request, whatever the plan says by then. The host captures all packets to the
- * clients of rules anyway.
+ * The table that survives a firewall reload. Undefined if the host has neither exits nor devices.
+ *
+ * Only services get the answer guard, which drops answers for two minutes after a request, even if the plan changes
+ * meanwhile. Rules do not need it, because the host captures all packets to their clients.
  */
 export function keptTable(table: RouteTable): TableParts | undefined {
   const parts = [
@@ -81,7 +83,7 @@ export function keptTable(table: RouteTable): TableParts | undefined {
   return parts.length === 0 ? undefined : staged(parts);
 }
 
-/** Whether requests come out of the veth: those of exits, or those of devices to mapped addresses. */
+/** Whether requests come out of the veth: requests of exits, or requests from devices to mapped addresses. */
 export const needsReturnPath = (table: RouteTable): boolean =>
   table.legsBy("exit").length > 0 || table.mappedForDevices.length > 0;
 
@@ -89,8 +91,8 @@ export const needsReturnPath = (table: RouteTable): boolean =>
 const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };
 
 /**
- * Lets WireGuard answer a device only from the address that the device has dialled. When a shared address leaves this host,
- * WireGuard sends from the host's own address. The device would roam to that address, and never fail over again.
+ * Lets WireGuard answer a device only from the address that the device dialled. When a shared address leaves this host,
+ * WireGuard sends from the host's own address. The device would roam to that address and never fail over again.
  */
 function sharedAddressParts({ devicePort = 0 }: HostConfig): TableParts {
   return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };

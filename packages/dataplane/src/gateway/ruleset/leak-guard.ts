@@ -7,9 +7,10 @@ import { type Lookup, longestFirst, returnBy } from "./route-lookups.ts";
 import { step } from "./stages.ts";
 
 /**
- * The safeguard beside the routes: it drops a captured packet that does not go into the veth. It decides by addresses and
- * interfaces, so it also holds for untracked packets and for flows that are older than the plan. Connection tracking grants one
- * exception, for the replies of a connection that came by another interface, and never between two networks.
+ * A safeguard in addition to the routes: drops a captured packet that does not go into the veth. It matches on
+ * addresses and interfaces, so it also covers untracked packets and flows that are older than the plan. The one
+ * exception uses connection tracking: replies may pass if their connection arrived through another interface, unless it
+ * is between two networks.
  */
 export function leakGuard(lookups: readonly Lookup[], captures: Captures, config: HostConfig): Chain[] {
   const winners = returnBy(
@@ -45,7 +46,7 @@ export function leakGuard(lookups: readonly Lookup[], captures: Captures, config
       ],
     },
     { name: "leak", rules: ["fib saddr type local goto own_leak", "goto forwarded_leak"] },
-    // A flowtable learns a flow's route in the hook `forward`. Its later packets meet no hook at all.
+    // Check in the `forward` hook, where a flowtable learns a flow's route. The flow's later packets bypass all hooks.
     step(
       "passing",
       captured(lookups, () => "goto forwarded_leak"),
@@ -54,7 +55,8 @@ export function leakGuard(lookups: readonly Lookup[], captures: Captures, config
       "leaving",
       captured(lookups, (length) => (length > 0 ? "goto leak" : "goto forwarded_leak")),
     ),
-    // The kernel routes a datagram of an unbound socket before it has a source, so a rule by source misses it.
+    // The kernel routes a datagram from an unbound socket before it has a source, so a source-based routing rule misses
+    // it. Mark it for rerouting.
     { name: "own_rerouted", rules: own(setMark(HOST_MARK.veth)) },
     step(
       "own_sent",
@@ -64,11 +66,12 @@ export function leakGuard(lookups: readonly Lookup[], captures: Captures, config
 }
 
 /**
- * Connection tracking keeps the NAT that a flow's first packet got. So after a rule, a network or a device is deleted, a running
- * flow would take the default route and skip the site's NAT. These steps stop it until outdated-flows.ts has deleted its entry.
+ * Stops an outdated flow until outdated-flows.ts has deleted its conntrack entry. Connection tracking keeps the NAT
+ * that a flow's first packet got. After a rule, a network or a device is deleted, a running flow would otherwise take
+ * the default route and skip the site's NAT.
  */
 export const OUTDATED_FLOW_STEPS: readonly Chain[] = [
-  // The entries of TCP connections stay, so the client learns by a reset that it must connect again.
+  // The entries of TCP connections are not deleted, so send a reset that tells the client to reconnect.
   step("outdated_connections", [
     `ct label ${LABEL.captured} oifname != ${OUR_LINKS} ct direction original ct state established meta l4proto tcp reject with tcp reset`,
   ]),
@@ -76,7 +79,7 @@ export const OUTDATED_FLOW_STEPS: readonly Chain[] = [
     `oifname ${OUR_LINKS} return`,
     'oifname "lo" return',
     `ct label ${LABEL.captured} ct direction original drop`,
-    // The host's own errors about a device's flow go to the other end.
+    // Let the host's own ICMP errors about a device's flow reach the other end.
     `ct label ${LABEL.device} iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} ct state new,established drop`,
   ]),
 ];
@@ -93,8 +96,8 @@ function toEndpoints({ exempt }: Captures, isOwn: boolean): string[] {
 }
 
 /**
- * A visiting device's tunnel is exempt from capture, so it takes the site's own uplink. A site whose internet goes through another
- * site may have no NAT for that.
+ * Masquerades the tunnel of a visiting device. The tunnel is exempt from capture, so it takes the site's own uplink,
+ * and a site that reaches the internet through another site may have no NAT there.
  */
 export function deviceTunnelSteps({ exempt }: Captures): Chain[] {
   const matches = endpointMatches(exempt.filter(({ protocol }) => protocol === "udp"));

@@ -11,9 +11,12 @@ import type { Captures } from "../routing/captures.ts";
 import { betweenSites, keepSource, VETH_NAME } from "./expressions.ts";
 import { step } from "./stages.ts";
 
-/** The host's chains for the networks whose gateway it is. Rules need a client's real address, so this NAT precedes that of other programs. */
+/**
+ * The host's chains for the networks for which it is the gateway. Rules need a client's real address, so this NAT runs
+ * before other programs' NAT.
+ */
 
-/** The gateway's own programs choose among this many of its addresses. */
+/** The maximum number of the gateway's addresses that are considered as sources for its own programs. */
 const MAX_OWN_SOURCES = 16;
 
 interface OwnNetworksInput {
@@ -26,7 +29,7 @@ interface OwnNetworksInput {
   readonly devicePort: number | undefined;
 }
 
-/** Pure. */
+/** Builds the chains and sets for the host's own networks. Pure. */
 export function ownNetworkParts(input: OwnNetworksInput): TableParts {
   const { table, captures, links, portForwards, exitPolicy, devicePort } = input;
   const own = table.networks.map(({ real }) => real);
@@ -62,7 +65,8 @@ export function ownNetworkParts(input: OwnNetworksInput): TableParts {
         "reject with icmpx type admin-prohibited",
       ],
     },
-    // Clients of the internet reach the uplink's port forwards, and its port for devices, but not the host's own programs.
+    // Clients that use this host for the internet may reach the uplink's port forwards and its port for devices, but
+    // not the host's own programs.
     step("port_forwards", [
       `iifname != ${VETH_NAME} return`,
       "ct direction reply return",
@@ -83,8 +87,9 @@ export function ownAddresses({ networks }: RouteTable, links: readonly HostLink[
 }
 
 /**
- * The gateway's own programs connect from an address that a rule allows, whichever address the kernel chose.
- * @param shownAs the form in which the other end sees an address.
+ * Source NAT that makes the gateway's own programs connect from an address that a rule allows, whichever address the
+ * kernel chose.
+ * @param shownAs converts an address to the form that the other end sees.
  */
 export function ownSourceRules(
   table: RouteTable,

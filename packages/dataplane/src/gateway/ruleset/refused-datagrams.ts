@@ -11,9 +11,10 @@ import { betweenSites, VETH_NAME } from "./expressions.ts";
 import { step } from "./stages.ts";
 
 /**
- * Refuses a datagram to another site that no rule allows, before the host tracks its flow. If only the inner namespace refused it,
- * the host's firewall would take the datagrams of the way back for replies. And a datagram that this firewall has dropped would
- * leave an entry in the inner namespace, which would let this one pass as a reply.
+ * Refuses a datagram to another site that no rule allows, before the host tracks its flow. If only the inner namespace
+ * refused it, the host's firewall would treat datagrams in the opposite direction as replies. Also, a datagram that the
+ * host's firewall has dropped leaves a conntrack entry in the inner namespace, which would let the forbidden datagram
+ * pass as a reply.
  *
  * TCP and ping are left to the inner namespace, because their requests never look like replies.
  */
@@ -36,7 +37,10 @@ export function refusedDatagramParts(table: RouteTable, logGroup: number | undef
   };
 }
 
-/** Only these rules are in the host's table, so that a change to any other leaves the table alone. */
+/**
+ * Returns the rules that concern datagrams. The host's table has only these, so changing any other rule does not
+ * rewrite it.
+ */
 function datagramRules(table: RouteTable): Match[] {
   return realRules(table).flatMap((rule) => {
     const ports = rule.ports?.filter(({ protocol }) => protocol !== PROTOCOLS.tcp && protocol !== PROTOCOLS.icmp);

@@ -15,8 +15,9 @@ import { FOREIGN_BITS, setMark, VETH_NAME } from "./expressions.ts";
 import { step } from "./stages.ts";
 
 /**
- * The return path: the host's chains that send a connection's replies into the veth, if it came from there. So an exit needs no
- * routes to its clients, and its firewall sees their real addresses. These chains do not depend on the plan.
+ * The return path: the host's chains that send a connection's replies into the veth if the connection came from there.
+ * An exit therefore needs no routes to its clients, and its firewall sees their real addresses. These chains do not
+ * depend on the plan.
  */
 
 const OUR_MARKS = Object.values(HOST_MARK).map(markText);
@@ -26,10 +27,12 @@ const CLEAR_MARK = `meta mark & ${markText(HOST_MARK_MASK)} { ${OUR_MARKS.join("
 const RETURNING = [`ct direction reply ct label ${LABEL.fromVeth}`, `ct direction original ct label ${LABEL.toVeth}`];
 
 /**
- * In a zone of their own, a peer's packets cannot take over a connection of the host's that has the same addresses. If a `raw` rule
- * of the owner has chosen a helper, the kernel ignores the zone. The connections that the helper expects must then have none either.
- * A connection that changed its zone would be reset. The first zone that a packet gets counts, so it is enough if one of the two
- * tables with these chains remembers the connection.
+ * The exceptions to the veth's conntrack zone. That zone keeps a peer's packets from taking over a host connection with
+ * the same addresses.
+ *
+ * If one of the owner's `raw` rules has chosen a conntrack helper, the kernel ignores the zone. The connections that
+ * the helper expects must then have no zone either. A connection that changed its zone would be reset. The first zone
+ * assigned to a packet wins, so only one of the two tables with these chains has to remember the connection.
  */
 const ZONELESS_RULES = FAMILIES.flatMap((family) => {
   const { ip } = FAMILY[family];
@@ -53,7 +56,7 @@ const CHAINS: readonly Chain[] = [
   step("veth_arrived", [`iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`]),
   step("veth_zoneless", [`iifname != ${VETH_NAME} return`, ...ZONELESS_RULES]),
   step("veth_zone", [`iifname ${VETH_NAME} ct original zone set ${VETH_ZONE}`]),
-  // A masqueraded client must not take over a connection that has the same addresses, but does not lead to it.
+  // A masqueraded client must not take over a connection that has the same addresses but does not lead to that client.
   { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
   step("veth_return", [
     `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
@@ -80,11 +83,13 @@ const CHAINS: readonly Chain[] = [
     RETURNING.map((packets) => `${packets} oifname != ${VETH_NAME} drop`),
   ),
   step("veth_masquerade", [
-    // At a hub, the next service needs the client's address. Without ports, the two legs need different addresses.
+    // Do not masquerade at a hub, because the next service needs the client's address. Protocols without ports are the
+    // exception: their two legs need different addresses.
     `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ${ICMPV6} } return`,
     `ct label ${LABEL.masqueraded} masquerade`,
   ]),
-  // A server on the host needs a route to its client, and the host may have none to the real one.
+  // Translate the source, because a server on the host needs a route to its client, and the host may have no route to
+  // the real address.
   step("veth_to_host", [
     ...FAMILIES.map(
       (family) =>

@@ -16,7 +16,7 @@ export interface Lookup {
   readonly match: string;
 }
 
-/** A rule, and its place in an order from the longest prefix to the shortest. */
+/** A rule and its rank in the order from the longest prefix to the shortest. */
 export interface Ranked {
   readonly rank: number;
   readonly rule: string;

@@ -12,12 +12,13 @@ import { clusterTraffic } from "./leak-guard.ts";
 import { step } from "./stages.ts";
 
 /**
- * The replies that the return path misses. An exit has no routes to the clients of a service, so the return path relies on
- * connection tracking. A reply without a conntrack entry would take the default route. These steps recognise it by its addresses.
- * The clients of rules need no such steps, because the host captures all packets to them.
+ * Handles the replies that the return path misses. An exit has no routes to the clients of a service, so the return
+ * path relies on connection tracking, and a reply without a conntrack entry would take the default route. These steps
+ * recognise such a reply by its addresses. The clients of rules do not need them, because the host captures all packets
+ * to those clients.
  */
 
-/** The two ends of a service's route. An end is undefined if it has all addresses. */
+/** The two ends of a service's route. An end is undefined if it covers all addresses. */
 interface Ends {
   readonly servers: Cidr | undefined;
   readonly clients: Cidr | undefined;
@@ -25,7 +26,7 @@ interface Ends {
 
 const IS_KNOWN = "ct state established,related";
 
-/** Drops those packets of exits that would leave by an uplink because connection tracking does not know them. */
+/** Drops the packets of exits that would leave through an uplink because they have no conntrack entry. */
 export function replyGuard(legs: readonly Leg[], routes: readonly HostRoute[]): Chain[] {
   const uplinks = uplinksOf({ routes });
   const exits = legs.filter(({ role }) => role === "exit");
@@ -52,7 +53,7 @@ export function replyGuard(legs: readonly Leg[], routes: readonly HostRoute[]): 
       "icmp type echo-request return",
       "icmpv6 type echo-request return",
       ...dropping(toClients),
-      // If a route does not name its clients, the addresses do not tell a reply from the servers' other traffic.
+      // If a route does not name its clients, addresses cannot distinguish a reply from the servers' other traffic.
       "ct state invalid goto stray_segment",
       "ct state new meta l4proto tcp goto stray_segment",
     ]),
@@ -60,9 +61,9 @@ export function replyGuard(legs: readonly Leg[], routes: readonly HostRoute[]): 
 }
 
 /**
- * Sends the replies of transparent services into the veth if the host's owner exempts them from connection tracking. Requests are
- * tracked in any case, because setting their zone overrides `notrack`. A route need not name its clients, so a set remembers the
- * client and the server of each request whose reply connection tracking has not seen.
+ * Sends the replies of transparent services into the veth if the host's owner exempts them from connection tracking.
+ * Requests are always tracked, because setting their zone overrides `notrack`. A route need not name its clients, so a
+ * set records the client and the server of each request for which conntrack has seen no reply.
  */
 export function untrackedReturnParts(
   legs: readonly Leg[],
@@ -99,7 +100,7 @@ export function untrackedReturnParts(
         ...clusterTraffic(captures, "own"),
         ...remembered.map((match) => `${match} ${intoVeth}`),
       ]),
-      // The second safeguard, for the case that another program has removed the routing rules.
+      // A second safeguard, in case another program has removed the routing rules.
       step("untracked_routed", [
         isTracked,
         `oifname ${OUR_LINKS} return`,
@@ -127,7 +128,10 @@ function matchOf({ servers, clients }: Ends): string[] {
   return sides.length === 0 ? [] : [sides.join(" ")];
 }
 
-/** The same for named clients, except those to which the host has a route of its own that is at least as specific. */
+/**
+ * Like `matchOf`, but only for named clients, and without clients to which the host has its own route that is at least
+ * as specific.
+ */
 function toUnroutedClients({ servers, clients }: Ends, routes: readonly HostRoute[]): string[] {
   if (clients === undefined) return [];
   const routed = routes.map(({ network }) => network).filter((network) => contains(clients, network));

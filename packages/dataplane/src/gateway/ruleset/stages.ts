@@ -1,13 +1,14 @@
 import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
 
 /**
- * The base chains of the host's table. Each is a stage: it does nothing but jump to its steps, in the order of this table. A step
- * is a regular chain that one feature contributes. docs/host-ruleset.md explains each stage and step.
+ * The base chains of the host's table. Each base chain is a stage, which only jumps to its steps in the order given
+ * here. A step is a regular chain that one feature contributes. docs/host-ruleset.md explains each stage and step.
  *
- * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because that skips the later ones.
+ * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because accepting skips
+ * the later steps.
  */
 
-/** Stands among a stage's steps. Bridged frames and the packets of a VRF skip the steps that follow it. */
+/** A marker in a stage's list of steps. Bridged frames and the packets of a VRF skip the steps that follow it. */
 export const BYSTANDERS = "bystanders";
 
 /** Before the chains of all other programs. */
@@ -20,7 +21,7 @@ interface Stage extends Hook {
   readonly steps: readonly string[];
 }
 
-/** In the order in which packets meet them. No two stages of a hook have the same priority. */
+/** The stages, in the order in which packets pass them. No two stages of a hook have the same priority. */
 export const STAGES = [
   {
     name: "prerouting_first",
@@ -29,7 +30,8 @@ export const STAGES = [
     priority: FIRST,
     steps: ["veth_arrived", "tunnel_fragments"],
   },
-  // These are two stages so that the exceptions of both tables with a return path come before the zone of either.
+  // Two tables have a return path. Separate stages make both tables' zone exceptions run before either table sets the
+  // zone.
   {
     name: "prerouting_no_zone",
     hook: "prerouting",
@@ -66,7 +68,7 @@ export const STAGES = [
     priority: LAST,
     steps: ["outside", "veth_return", "untracked_return", "device_marks"],
   },
-  // This stage reads the mark that the next one clears.
+  // This stage reads the mark that the next stage clears.
   { name: "input_marked", hook: "input", type: "filter", priority: FIRST - 1, steps: ["device_unmarked"] },
   {
     name: "input_first",
@@ -92,7 +94,8 @@ export const STAGES = [
     steps: [BYSTANDERS, "udp_timeout", "datagrams"],
   },
   { name: "output_raw", hook: "output", type: "filter", priority: PRIORITY.raw, steps: ["stun_out"] },
-  // NAT routes the packet anew, and drops it if the host has no route to the client. So the return path also comes before it.
+  // NAT reroutes the packet, and drops it if the host has no route to the client. The return path therefore also runs
+  // before NAT.
   {
     name: "output_tracked",
     hook: "output",
@@ -123,7 +126,8 @@ export const STAGES = [
       "outdated_flows",
     ],
   },
-  // The first NAT rule that matches decides. So this stage wins against the host's own source NAT, and the next one loses.
+  // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stage
+  // yields to it.
   {
     name: "postrouting_nat_before",
     hook: "postrouting",
@@ -147,12 +151,15 @@ export const STAGES = [
   },
 ] as const satisfies readonly Stage[];
 
-/** The chain of the table `arctic_uplinks`. It comes before connection tracking, and before STUN gets the tunnel's port. */
+/**
+ * The hook of the table `arctic_uplinks`. It runs before connection tracking, and before STUN packets get the tunnel's
+ * port.
+ */
 export const STEERING_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 10 };
 
 /**
- * The chain of the table `arctic_repair`. It routes each duplicate again. Connection tracking and NAT follow it, and treat a
- * duplicate like its original.
+ * The hook of the table `arctic_repair`, which reroutes each duplicate. Connection tracking and NAT run later, and
+ * treat a duplicate like its original.
  */
 export const REPAIR_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 5 };
 
@@ -161,10 +168,13 @@ export type StepName = Exclude<(typeof STAGES)[number]["steps"][number], typeof 
 /** The chain of a step. The stages that list its name jump to it. */
 export const step = (name: StepName, rules: readonly string[]): Chain => ({ name, rules });
 
-/** The rules by which bystanders leave a stage, for each hook. */
+/** For each hook, the rules that let bridged frames and VRF packets leave a stage. */
 export type Exemptions = Readonly<Partial<Record<Hook["hook"], readonly string[]>>>;
 
-/** Returns the base chains for the steps among these chains, followed by the chains. A stage without a step is left out. */
+/**
+ * Returns the base chains for the steps among the given chains, followed by the given chains. Stages without a step are
+ * left out.
+ */
 export function withStages(chains: readonly Chain[], exemptions: Exemptions = {}): Chain[] {
   const present = new Set(chains.map(({ name }) => name));
   const stages = STAGES.flatMap(({ name, steps, ...hook }: Stage): Chain[] => {

@@ -1,4 +1,4 @@
-/** Steps for the packets on the tunnel's UDP port that need more than WireGuard does: STUN, and fragments. */
+/** Steps for packets on the tunnel's UDP port that need handling outside WireGuard: STUN and fragments. */
 
 import type { TableParts } from "../../nftables/nft.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, setOf } from "../../nftables/nft-objects.ts";
@@ -10,7 +10,7 @@ import { step } from "./stages.ts";
 
 /** STUN's magic cookie (RFC 8489). */
 const COOKIE = "2112a442";
-/** A binding request and its answer. No WireGuard packet begins with these bytes. */
+/** Matches a STUN binding request or response. No WireGuard packet begins with these bytes. */
 const IS_BINDING = "@th,64,16 { 1, 257 }";
 
 /**
@@ -33,8 +33,9 @@ const OVERHEAD_BYTES = 8 + 16 + 16;
 const IPV4_MORE_FRAGMENTS = "0x2000";
 
 /**
- * Records the senders of WireGuard packets that arrive in fragments, before the kernel reassembles them. The tunnel then ignores
- * their MTU probes of that size. It cannot forbid fragmentation instead, because WireGuard does not copy the DF bit.
+ * Records the senders of WireGuard packets that arrive in fragments, before the kernel reassembles them. The tunnel
+ * then ignores those senders' MTU probes of that size. Forbidding fragmentation is not an option, because WireGuard
+ * does not copy the DF bit.
  *
  * Each size has its own sets, because nft before 1.0.3 does not accept a length as part of a key.
  */

@@ -7,7 +7,7 @@ import { step } from "./stages.ts";
 
 /** Sends a server's answer from another port into the veth, to the client that asked. nftables/udp-answers.ts explains why. */
 
-/** The map that leads the answer to its client. */
+/** The map from a request to its client, which is used to deliver the answer. */
 const HOST_CLIENTS = "host_clients";
 /** The keys of that map. Older kernels refuse a rule that only tests whether a map has a key. */
 const HOST_REQUESTS = "host_requests";
@@ -37,8 +37,8 @@ export const UDP_ANSWERS: TableParts = {
 };
 
 /**
- * For the table that outlasts a flush. If the host's table was flushed after a request, the answer would take the default route.
- * This step drops such an answer, and the client asks again.
+ * Drops an answer that would take the default route because the host's table was flushed after the request. The client
+ * then retries. This step belongs in the table that survives a flush.
  */
 export const ANSWER_GUARD: TableParts = {
   sets: [setOf("requests", `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, [])],

@@ -28,7 +28,10 @@ export function vethTrafficParts(
   };
 }
 
-/** A connection that reaches the host by another interface is answered there, as a port forward needs it. Not so between two networks. */
+/**
+ * Sends the replies of a connection that arrived through another interface back that way, as port forwards require.
+ * This does not apply to connections between two networks.
+ */
 function outsideSteps({ routes }: Captures): Chain[] {
   const fromDestinations = addressIn(
     "saddr",
@@ -40,7 +43,7 @@ function outsideSteps({ routes }: Captures): Chain[] {
     step("outside", [
       ...notBetweenSites,
       `iifname != ${OUR_LINKS} ${answer}`,
-      // Such a packet comes from the network's other gateway. The host's error about it has the uplink's address.
+      // Such a packet comes from the network's other gateway. The host's ICMP error about it has the uplink's address.
       ...FAMILIES.map((family) => `${betweenSites(family, "daddr")} return`),
       ...fromDestinations.map(
         (match) => `ct state new iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
@@ -50,7 +53,10 @@ function outsideSteps({ routes }: Captures): Chain[] {
   ];
 }
 
-/** A service that takes packets by their source or by its interface needs their real source. Docker, for one, masquerades everywhere. */
+/**
+ * Keeps the real source of packets that a service matches by source or by interface. Docker, for example, masquerades
+ * on every interface.
+ */
 function keepSourceStep(lookups: readonly Lookup[], serviceLinks: readonly string[]): Chain {
   return step("keep_source", [
     `oifname != ${VETH_NAME} return`,
@@ -65,7 +71,7 @@ const VETH_CHAINS: readonly Chain[] = [
   step("own_source_forged", [
     `iifname ${OUR_LINKS} ct state new,invalid,untracked meta nfproto ipv4 fib saddr type local drop`,
   ]),
-  // These labels tell later which flows are older than their route.
+  // These labels later identify the flows that are older than their route.
   step("entering_veth", [
     `oifname != ${OUR_LINKS} return`,
     `${IS_FIRST} iifname "${SERVICE_LINK_PREFIX}*" ct label set ${LABEL.ofInterface}`,
@@ -75,7 +81,8 @@ const VETH_CHAINS: readonly Chain[] = [
     name: "unknown_server",
     rules: [...FAMILIES.map((family) => `${FAMILY[family].ip} saddr @servers${family} return`), "drop"],
   },
-  // Pegasus resets a segment that belongs to no connection. A scanner would take that for a machine, even if there is none.
+  // Drop resets from unknown servers. Pegasus resets any segment that belongs to no connection, and a scanner would
+  // take that reset for a machine that may not exist.
   step("tcp_answers", [
     `iifname != ${VETH_NAME} return`,
     ...FAMILIES.map(
@@ -92,7 +99,10 @@ const VETH_CHAINS: readonly Chain[] = [
 
 const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
 
-/** Drops the answers to a trace's ping, which would follow the default route towards the client. A late answer has no conntrack entry. */
+/**
+ * Drops the replies to a trace's ping, which would follow the default route towards the client. A late reply has no
+ * conntrack entry, so it is matched by its payload.
+ */
 const TRACE_STEPS: readonly Chain[] = [
   step("trace_sent", [`${IS_TRACE} ct label set ${LABEL.traced}`]),
   step("trace_answered", [`ct direction reply ct label ${LABEL.traced} drop`, `ct state invalid ${IS_TRACE} drop`]),
