@@ -5,28 +5,29 @@ import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
 
 /**
- * Runs one `udhcpc` (BusyBox), a DHCP client (RFC 2131), on a link. It probes an offered address by ARP, declines one that
- * another host uses, renews the lease and releases it at the end. The data plane itself sets the address on the link.
+ * Runs BusyBox's `udhcpc`, a DHCP client (RFC 2131), on one interface. The client probes an offered address with ARP,
+ * declines the address if another host uses it, renews the lease, and releases it at the end. The data plane itself
+ * assigns the address to the interface.
  */
 
 export interface DhcpClientOptions {
   readonly link: string;
   /** The event script, see {@link EVENT_SCRIPT}. */
   readonly script: string;
-  /** The address that the link had before, without its prefix length. The client asks for it first. */
+  /** The interface's previous address, without its prefix length. The client requests this address first. */
   readonly address: string | undefined;
   /** Called for each new or renewed lease, and with `undefined` when the server refuses the address or the lease has ended. */
   readonly onLease: (lease: { readonly cidr: string; readonly seconds: number } | undefined) => void;
   /** Called for each line that the client logs. */
   readonly onMessage: (text: string) => void;
-  /** Called when the process ends by itself, with its last message. */
+  /** Called with the process's last message if it exits unexpectedly. */
   readonly onEnd: (reason: string) => void;
 }
 
 export interface DhcpClient {
-  /** Gives the address back to the server and ends. */
+  /** Releases the lease and stops the client. */
   release(): Promise<void>;
-  /** Ends without releasing the lease, so that a later client can continue it. */
+  /** Stops the client without releasing the lease, so that a later client can continue it. */
   kill(): void;
 }
 
@@ -50,11 +51,12 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   onLines(child.stdout, (line) => {
     const [event, cidr = "", seconds] = line.split(" ");
     if (event === "bound" || event === "renew") onLease({ cidr, seconds: Number(seconds) });
-    // The first event asks for a link without addresses. The previous address stays until its lease ends.
+    // Ignore the initial `deconfig` event, which asks to clear the interface. The previous address stays until its
+    // lease ends.
     else if (event === "nak" || (event === "deconfig" && hasStarted)) onLease(undefined);
     hasStarted = true;
   });
-  // It sleeps for most of a lease and answers no question, so only its state tells.
+  // The client sleeps for most of a lease and cannot be queried, so only its process state reveals a hang.
   const endWatch = watchForHang(
     () => !isStopped(child.pid),
     () => {

@@ -13,7 +13,7 @@ export interface LeasedLink {
 }
 
 export interface LeasedAddressesOptions {
-  /** For the leases and the event script. Its file system must allow programs. */
+  /** Holds the leases and the event script. Its file system must allow execution. */
   readonly state: StateDir;
   readonly log: Log;
   /** Called when an address was added, changed or lost. */
@@ -26,7 +26,7 @@ const leasesSchema = z.record(z.string(), z.object({ cidr: z.string(), ends_at: 
 
 const SCRIPT_FILE = "dhcp-event";
 const RESTART_AFTER_MS = 1_000;
-/** The remaining time of an address whose lease is not stored. */
+/** The remaining lease time to assume for an address whose lease is not stored. */
 const UNKNOWN_LEASE_MS = 3_600_000;
 const CHECK_EVERY_MS = 1_000;
 
@@ -51,7 +51,7 @@ export class LeasedAddresses {
   }
 
   /**
-   * Continues the stored leases. Their clients ask for the same addresses again.
+   * Resumes the stored leases. Their clients request the same addresses again.
    * @param found addresses that are still on the interfaces, by service id.
    */
   async open(found: ReadonlyMap<string, string>): Promise<void> {
@@ -65,12 +65,12 @@ export class LeasedAddresses {
       this.#endByService.set(serviceId, ends_at);
     }
     this.#expiry = setInterval(() => this.#expire(), CHECK_EVERY_MS).unref();
-    // On a full disk the last script stays.
+    // If the disk is full, the previous script stays in place.
     await this.#options.state.save(SCRIPT_FILE, EVENT_SCRIPT);
     await chmod(this.#script, 0o700).catch(() => {});
   }
 
-  /** Starts a client on each link that has none. */
+  /** Starts a client on each interface that does not have one yet. */
   start(links: readonly LeasedLink[]): void {
     for (const link of links) {
       const { serviceId } = link;
@@ -109,7 +109,7 @@ export class LeasedAddresses {
       address: this.#cidrByService.get(serviceId)?.split("/")[0],
       onMessage: (text) => this.#options.log.debug({ link, text }, "dhcp_client"),
       onLease: (lease) => {
-        // The client reports the end of a lease that it got itself. This time matters after a restart.
+        // A running client reports the expiry of its own lease. The stored expiry time is needed after a restart.
         if (lease !== undefined)
           this.#endByService.set(serviceId, Date.now() + (lease.seconds * 1000 || UNKNOWN_LEASE_MS));
         this.#renewed.add(serviceId);

@@ -2,7 +2,7 @@ import { lastError, libc, SOCK_CLOEXEC, SOCK_STREAM } from "./libc.ts";
 
 /**
  * BBR, a TCP congestion control that does not treat packet loss as congestion (draft-ietf-ccwg-bbr). Linux has it as
- * the module `tcp_bbr`. It is chosen socket by socket, so other connections of the host keep theirs.
+ * the module `tcp_bbr`. Arctic selects it per socket, so the host's other connections are not affected.
  */
 
 /**
@@ -22,7 +22,7 @@ export function useBbr(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, NAME, NAME.length) === 0;
 }
 
-/** Every kernel has Reno, and lets every process use it. It does not pace. */
+/** Selects Reno, which does not pace. Every kernel has Reno and lets every process use it. */
 export function useReno(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, RENO, RENO.length) === 0;
 }

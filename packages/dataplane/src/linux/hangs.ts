@@ -3,15 +3,18 @@ import { readFileSync } from "node:fs";
 /** Finds child processes that hang, so that their owners can replace them. */
 
 const CHECK_EVERY_MS = 1000;
-/** Checks are counted, not seconds. So a pause of the whole host, or of this process, is not blamed on the child. */
+/**
+ * The watch counts checks instead of seconds, so that a pause of the whole host or of this process is not blamed on the
+ * child.
+ */
 const SILENT_CHECKS = 10;
 
-/** The reason to give for a child that was ended because it hung. */
+/** The reason to report for a child that was killed because it hung. */
 export const HUNG = `it gave no sign of life for ${(SILENT_CHECKS * CHECK_EVERY_MS) / 1000} s`;
 
 /**
  * Calls `onHang` once, after ten seconds without a sign of life.
- * @param showsLife whether there was one since its last call.
+ * @param showsLife returns whether there was a sign of life since its last call.
  * @returns a function that ends the watch.
  */
 export function watchForHang(showsLife: () => boolean, onHang: () => void): () => void {
@@ -26,8 +29,8 @@ export function watchForHang(showsLife: () => boolean, onHang: () => void): () =
 }
 
 /**
- * The sign of life of a program that has work to finish: it computes, or waits for the processor, a disk or a kernel module.
- * So a slow host may take any time.
+ * Returns a liveness check for a program that has work to finish. The program is alive while it computes, or waits for
+ * the CPU, a disk or a kernel module. It may therefore take any amount of time on a slow host.
  */
 export function makesProgress(pid: number | undefined): () => boolean {
   let ticksBefore: number | undefined;
@@ -45,9 +48,10 @@ const ENDLESS_LOOP_CPU_MS = 20_000;
 const TICK_MS = 10;
 
 /**
- * The sign of life of a process that sends messages from its event loop. Without a message, it is alive while it makes progress,
- * until it has used so much CPU time that it must be in an endless loop. So a busy host may delay it for any time.
- * @param wasHeard whether a message has arrived since its last call.
+ * Returns a liveness check for a process that sends messages from its event loop. A silent process counts as alive
+ * while it makes progress, until it has used so much CPU time that it must be in an endless loop. A busy host may
+ * therefore delay it indefinitely.
+ * @param wasHeard returns whether a message has arrived since its last call.
  */
 export function runsEventLoop(
   pid: number | undefined,
@@ -70,7 +74,10 @@ export function runsEventLoop(
 /** Whether a signal or a debugger has stopped the process. */
 export const isStopped = (pid: number | undefined): boolean => schedulingOf(pid).state?.toUpperCase() === "T";
 
-/** The state, and the processor time of the process and its ended children (proc_pid_stat(5)). Empty if it has ended. */
+/**
+ * Reads the process's state, and the CPU time of the process and its exited children (proc_pid_stat(5)). Empty if the
+ * process has exited.
+ */
 function schedulingOf(pid: number | undefined): { readonly state?: string | undefined; readonly ticks?: number } {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

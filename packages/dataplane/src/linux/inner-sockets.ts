@@ -11,13 +11,16 @@ type Take = (socket: number | SocketError) => void;
 interface Stock {
   readonly spare: number[];
   readonly waiting: Take[];
-  /** Sockets that the pool is creating. */
+  /** The number of sockets that the pool is creating. */
   ordered: number;
 }
 
-/** Sockets are ordered this many at a time, so that the pool's thread wakes up rarely. */
+/** The number of sockets to request at once, so that the pool's thread rarely wakes up. */
 const BATCH = 16;
-/** The most calls for which koffi can keep memory. It maps and unmaps that of each further one, which costs more than the call. */
+/**
+ * The maximum number of calls for which koffi can keep memory. For each further call it maps and unmaps memory, which
+ * costs more than the call itself.
+ */
 const MAX_ORDERED = 2 * BATCH;
 const DOMAIN = { 4: 2, 6: 10 } as const;
 const TYPE = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
@@ -26,12 +29,15 @@ const stocks: Readonly<Record<4 | 6, Stock>> = {
   6: { spare: [], waiting: [], ordered: 0 },
 };
 
-/** Call it before the first use of the C library. */
+/** Reserves koffi's memory for asynchronous calls. Call it before the first use of the C library. */
 export function reserveCallMemory(): void {
   koffi.config({ resident_async_pools: MAX_ORDERED });
 }
 
-/** Starts the pool's threads in this thread's namespace. It keeps no socket, because one of root's could not share a port. */
+/**
+ * Starts the pool's threads in this thread's namespace. It closes its socket, because a socket created by root could
+ * not share a port.
+ */
 export function startPool(): Promise<void> {
   return new Promise((resolve) =>
     libc().socket.async(DOMAIN[4], TYPE, 0, (_error: unknown, fd: number) => {
@@ -41,7 +47,7 @@ export function startPool(): Promise<void> {
   );
 }
 
-/** Calls `take` once with a new non-blocking socket or the error, at once if a spare one exists. */
+/** Calls `take` once with a new non-blocking socket or an error. The call is immediate if a spare socket exists. */
 export function takeInnerSocket(family: 4 | 6, take: Take): void {
   const stock = stocks[family];
   const fd = stock.spare.pop();
@@ -71,7 +77,7 @@ function orderIfDue(family: 4 | 6): void {
   for (let count = 0; count < BATCH; count += 1) libc().socket.async(DOMAIN[family], TYPE, 0, deliver);
 }
 
-/** errno belongs to the pool's thread, so this one repeats the call to learn it. */
+/** Repeats the failed call on this thread to get its errno, which is local to the pool's thread. */
 function failureOf(family: 4 | 6): SocketError {
   const fd = libc().socket(DOMAIN[family], TYPE, 0);
   const error = lastError("socket", `IPv${family}`);

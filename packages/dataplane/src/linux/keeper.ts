@@ -9,7 +9,7 @@ import { SYSTEM_PATH, startProcess } from "./runner.ts";
  */
 export interface Keeper {
   readonly pid: number;
-  /** Says what it holds. */
+  /** Identifies the object that the keeper holds. */
   readonly label: string;
 }
 
@@ -47,7 +47,7 @@ export async function endKeeper(keeper: Keeper): Promise<void> {
 function labelOf(pid: number, namespace: string): string | undefined {
   if (namespaceOf(pid) !== namespace) return undefined;
   try {
-    // Any user can set the variable.
+    // Accept only root's processes, because any user can set the variable.
     if (!/^Uid:\t0\t0\t/m.test(readFileSync(`/proc/${pid}/status`, "latin1"))) return undefined;
     const variables = readFileSync(`/proc/${pid}/environ`, "latin1").split("\0");
     return variables.find((one) => one.startsWith(`${VARIABLE}=`))?.slice(VARIABLE.length + 1);

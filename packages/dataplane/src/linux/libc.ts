@@ -53,7 +53,7 @@ export const SOCK_CLOEXEC = 0o2000000;
 export const SOL_SOCKET = 1;
 export const CLONE_NEWNET = 0x40000000;
 
-/** The same number on all architectures. */
+/** The system call number of fsopen, which is the same on all architectures. */
 const FSOPEN = 430;
 
 let loaded: Libc | undefined;
@@ -128,7 +128,10 @@ export function lastError(call: string, what: string): SocketError {
   return new SocketError(call, what, koffi.errno());
 }
 
-/** Whether the last call failed only because it would have had to wait. Much cheaper than an error with its stack. */
+/**
+ * Whether the last call failed only because it would have blocked. Much cheaper than creating an error with a stack
+ * trace.
+ */
 export const wouldBlock = (): boolean => koffi.errno() === koffi.os.errno.EAGAIN;
 
 const ERRNO_NAMES: ReadonlyMap<number, string> = new Map(

@@ -22,7 +22,7 @@ export function createLog(options: LogOptions): Log {
 }
 
 /**
- * Creates a log for an event that can occur thousands of times a second, and whose fields are fixed. It does not search them for
+ * Creates a log for events that have fixed fields and can occur thousands of times a second. It does not redact
  * secrets, and it writes the lines of one task together.
  */
 export function createBatchedLog({ write = writeToStdout, ...options }: LogOptions): Log {
@@ -56,7 +56,10 @@ const writeToStdout = (line: string): void => {
   process.stdout.write(line);
 };
 
-/** `2026-03-01T12:00:00.000Z INFO  plan_applied services=2 reason="a b"`. A text is quoted unless it is one word. */
+/**
+ * Formats a line as text: `2026-03-01T12:00:00.000Z INFO  plan_applied services=2 reason="a b"`. A string is quoted
+ * unless it is a single word.
+ */
 function textLine(json: string): string {
   const { time, level, event, ...rest } = JSON.parse(json) as Record<string, unknown>;
   const fields = Object.entries(rest).map(
@@ -84,7 +87,7 @@ export class RecentLines {
   add(line: string): void {
     this.#lines.push(line);
     this.#length += line.length;
-    // Dropping many at once costs less than one with each new line.
+    // Trim in batches, which is cheaper than dropping a line for each new line.
     if (this.#length < 2 * KEPT_CHARS) return;
     while (this.#length > KEPT_CHARS) this.#length -= this.#lines.shift()?.length ?? this.#length;
   }

@@ -3,8 +3,9 @@ import { runInNewContext } from "node:vm";
 import { libc } from "./libc.ts";
 
 /**
- * Returns a process's memory to the host after a load. V8 collects garbage only while a program allocates, and the C library
- * keeps what was freed. A collection pauses all work, so it waits until the process is quiet and has much to gain.
+ * Returns a process's memory to the host after a period of load. V8 collects garbage only while a program allocates,
+ * and the C library keeps freed memory. A collection pauses all work, so it runs only when the process is quiet and has
+ * much memory to free.
  */
 
 export interface ProcessSize {
@@ -13,18 +14,21 @@ export interface ProcessSize {
 }
 
 const CHECK_EVERY_MS = 5000;
-/** The process is quiet if it uses less of a processor than this. */
+/** The process is quiet if it uses less than this fraction of a CPU. */
 const QUIET_SHARE = 0.1;
-/** A collection also discards optimised code, so the next load starts slowly. Shorter pauses belong to a load. */
+/**
+ * The number of quiet checks before a collection. Shorter pauses count as part of the load, because a collection also
+ * discards optimised code, and the next load then starts slowly.
+ */
 const QUIET_CHECKS = 4;
 const MOST_QUIET_CHECKS = 64;
 const WORTH_BYTES = 16 * 1024 * 1024;
 
-/** @param release lets go of the memory that the program keeps for reuse. */
+/** @param release frees the memory that the program keeps for reuse. */
 export function returnMemoryWhenQuiet(flowCount = (): number => 0, release = (): void => {}): void {
   const size = (): ProcessSize => ({ residentBytes: process.memoryUsage.rss(), flows: flowCount() });
   const startBytes = size().residentBytes;
-  // The first collection takes what the start has left.
+  // Start from zero, so that the first collection frees the garbage left by startup.
   let last = { residentBytes: 0, flows: 0 };
   const quiet = new QuietTime();
   let usedBefore = process.cpuUsage();
@@ -41,7 +45,10 @@ export function returnMemoryWhenQuiet(flowCount = (): number => 0, release = ():
   }, CHECK_EVERY_MS).unref();
 }
 
-/** What a quiet process takes again after a collection, it needs. So the pauses between collections grow until the next load. */
+/**
+ * Lengthens the pause between collections until the next load. If a quiet process allocates memory again after a
+ * collection, it needs that memory.
+ */
 export class QuietTime {
   #checksLeft = 0;
   #nextPause = QUIET_CHECKS;
@@ -62,7 +69,7 @@ export class QuietTime {
 }
 
 /**
- * Whether the process has grown, or is large and has lost half of the flows that made it so.
+ * Whether the process has grown, or is large and has lost half of the flows that made it large.
  * @param last its size after the last collection.
  */
 export function isWorthCollecting(now: ProcessSize, last: ProcessSize, startBytes: number): boolean {
@@ -73,7 +80,7 @@ export function isWorthCollecting(now: ProcessSize, last: ProcessSize, startByte
 let collect: ((options: object) => void) | undefined;
 
 function returnMemory(): void {
-  // The flag gives `gc` to new contexts.
+  // The flag exposes `gc` in new contexts.
   setFlagsFromString("--expose-gc");
   collect ??= runInNewContext("gc");
   // This flavor also shrinks the young generation.

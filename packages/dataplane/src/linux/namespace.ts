@@ -4,14 +4,14 @@ import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "./k
 import { CLONE_NEWNET, lastError, libc } from "./libc.ts";
 
 /**
- * The inner namespace: the network namespace (network_namespaces(7)) that holds the data plane's own rules and links. A keeper
- * holds it while the data plane restarts, so that open connections continue.
+ * The inner namespace: the network namespace (network_namespaces(7)) that holds the data plane's own rules and
+ * interfaces. A keeper holds it while the data plane restarts, so that open connections continue.
  */
 export interface InnerNamespace {
-  /** A file that names it, for child processes. */
+  /** A file that refers to the namespace, for child processes. */
   readonly path: string;
   readonly within: Within;
-  /** Starts a new keeper if the last one has ended. */
+  /** Starts a new keeper if the previous keeper has exited. */
   keep(): void;
 }
 
@@ -23,7 +23,7 @@ export const HERE: Within = (work) => work();
 
 const LABEL = "namespace";
 const KEPT_FD = 3;
-/** A link in the state folder, for `nsenter --net=`. */
+/** A symbolic link in the state folder, for `nsenter --net=`. */
 const LINK_NAME = "namespace";
 
 /**
@@ -65,7 +65,10 @@ export async function releaseInnerNamespace(stateDir: string): Promise<void> {
 /** A descriptor of this thread's network namespace. */
 export const openOwnNamespace = (): number => openSync("/proc/thread-self/ns/net", "r");
 
-/** Moves this thread alone. @throws SocketError */
+/**
+ * Moves only the calling thread into a namespace.
+ * @throws SocketError
+ */
 export function enterNamespace(fd: number): void {
   if (libc().setns(fd, CLONE_NEWNET) !== 0) throw lastError("setns", "a network namespace");
 }
@@ -86,6 +89,6 @@ function linkTo(keeper: Keeper, stateDir: string): void {
     rmSync(join(stateDir, LINK_NAME), { force: true });
     symlinkSync(keptPath(keeper), join(stateDir, LINK_NAME));
   } catch {
-    // Only people use the link, and a full disk must not stop the data plane.
+    // The symbolic link is only a convenience for people, and a full disk must not stop the data plane.
   }
 }

@@ -23,11 +23,14 @@ const NEEDED = [
 
 export interface MissingCapability {
   readonly name: string;
-  /** The consequence, for a person. */
+  /** The human-readable consequence. */
   readonly without: string;
 }
 
-/** Finds capabilities that this process lacks although it runs as root, such as after a service manager has dropped them. */
+/**
+ * Finds capabilities that this process lacks although it runs as root, for example because a service manager dropped
+ * them.
+ */
 export async function missingCapabilities(statusPath = "/proc/self/status"): Promise<MissingCapability[]> {
   const mask = /^CapEff:\s*([0-9a-f]+)$/m.exec(await readFile(statusPath, "utf8"))?.[1];
   if (mask === undefined) return [];
@@ -38,7 +41,10 @@ export async function missingCapabilities(statusPath = "/proc/self/status"): Pro
   }));
 }
 
-/** Options of `setpriv` for a child that reads the network's input. It ends with this process and cannot enter namespaces. */
+/**
+ * The `setpriv` options for a child that parses input from the network. The child dies with this process and cannot
+ * enter namespaces.
+ */
 export function confinement(): string[] {
   const mask = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
   const mayDrop = (BigInt(`0x${mask}`) & (1n << 8n)) !== 0n;
@@ -51,7 +57,7 @@ export function isKernelAtLeast(release: string, [leastMajor, leastMinor]: reado
   return major > leastMajor || (major === leastMajor && minor >= leastMinor);
 }
 
-/** The oldest kernel that has all that the data plane uses. */
+/** The oldest kernel that has every feature that the data plane uses. */
 const MIN_KERNEL = [5, 10] as const;
 
 /** @param release as `uname -r` prints it. @throws Error if the kernel is too old. */
@@ -62,7 +68,7 @@ export function requireKernel(release: string): void {
   );
 }
 
-/** All user ids: only the first user namespace has them under their own numbers (user_namespaces(7)). */
+/** Matches the identity mapping of all user ids, which only the initial user namespace has (user_namespaces(7)). */
 const ALL_IDS = /^\s*0\s+0\s+4294967295\s*$/;
 
 /**

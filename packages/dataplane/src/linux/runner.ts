@@ -11,11 +11,11 @@ export interface RunResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
-  /** Present if the program was ended because it printed too much. */
+  /** Present if the program was killed because it printed too much. */
   readonly isCutOff?: true;
 }
 
-/** A program was ended because it printed too much. */
+/** A program was killed because it printed too much. */
 export class TooMuchOutput extends Error {}
 
 /** Runs a program until it ends. Does not throw if the program fails, so check the code. */
@@ -32,7 +32,7 @@ export interface StartOptions {
   readonly stdio?: StdioOptions;
   /** Adds an IPC channel as file descriptor 3. */
   readonly ipc?: boolean;
-  /** Starts it in a session of its own, so that Ctrl-C does not reach it. */
+  /** Starts the process in its own session, so that Ctrl-C does not reach it. */
   readonly isDetached?: boolean;
 }
 
@@ -56,7 +56,10 @@ export async function endProcess(child: ChildProcess, limitMs: number): Promise<
   clearTimeout(timer);
 }
 
-/** Ends programs that work without end. On a busy host the first ruleset takes minutes, because the kernel loads its modules for it. */
+/**
+ * The time limit for a program that keeps working but never finishes. On a busy host the first ruleset takes minutes,
+ * because the kernel loads modules for it.
+ */
 const DEFAULT_LIMIT_MS = 5 * 60_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 
@@ -75,7 +78,10 @@ export function runnerInside(runner: Runner, path: string): Runner {
   return { run: (argv, stdin) => runner.run(["nsenter", `--net=${path}`, ...argv], stdin) };
 }
 
-/** Returns the ends for reading and for writing. @throws SocketError */
+/**
+ * Opens a pipe, and returns its read end and its write end.
+ * @throws SocketError
+ */
 export function openPipe(): readonly [read: number, write: number] {
   const fds = new Int32Array(2);
   if (libc().pipe2(fds, SOCK_CLOEXEC) !== 0) throw lastError("pipe2", "a program's input");
@@ -83,12 +89,13 @@ export function openPipe(): readonly [read: number, write: number] {
 }
 
 function runProgram(command: string, args: string[], stdin: string | undefined, limitMs: number): Promise<RunResult> {
-  // Node would give the program a socket. nft 1.0.9 refuses one as its input, and /dev/stdin cannot open one.
+  // Use a real pipe, because Node would give the program a socket. nft 1.0.9 refuses a socket as its input, and
+  // /dev/stdin cannot open one.
   const pipe = stdin === undefined ? undefined : openPipe();
   const child = spawn(command, args, { stdio: [pipe?.[0] ?? "ignore", "pipe", "pipe"] });
   if (pipe !== undefined) {
     closeSync(pipe[0]);
-    // A program may exit without reading its input. Its exit code decides.
+    // Ignore write errors: a program may exit without reading its input, and its exit code decides the result.
     writeFile(pipe[1], stdin ?? "", () => closeSync(pipe[1]));
   }
   return new Promise((resolve) => {

@@ -6,9 +6,9 @@ const PATH_BYTES = 108;
 
 /**
  * Returns a function that sends messages to the service manager, see sd_notify(3). A message that cannot be delivered
- * is lost. Node has no datagram sockets of this family.
+ * is lost. It uses the C library, because Node has no unix datagram sockets.
  * @param path from NOTIFY_SOCKET.
- * @throws Error if there is no socket to send with.
+ * @throws Error if the socket cannot be created.
  */
 export function notifierFor(path: string): (message: string) => void {
   if (Buffer.byteLength(path) >= PATH_BYTES) throw new Error(`NOTIFY_SOCKET is longer than ${PATH_BYTES - 1} bytes`);

@@ -16,7 +16,7 @@ export interface StateDir {
    * full, the old text stays, and the next call tries again.
    */
   save(name: string, text: string | undefined): Promise<void>;
-  /** Leaves an empty file, which works on a full disk, too. */
+  /** Truncates the file, which works even on a full disk. */
   empty(name: string): Promise<void>;
   remove(name: string): Promise<void>;
 }

@@ -5,7 +5,7 @@ import { HERE, type Within } from "./namespace.ts";
 
 /** Kernel settings by their path below /proc/sys. */
 export interface Sysctls {
-  /** Undefined if this kernel or link has no such setting. */
+  /** Undefined if this kernel or interface has no such setting. */
   read(path: string): Promise<string | undefined>;
   write(path: string, value: string): Promise<void>;
 }
@@ -14,7 +14,7 @@ export function procSysctls(within: Within = HERE): Sysctls {
   return {
     read: async (path) => {
       try {
-        // Synchronous, because the kernel answers at once and there are hundreds of settings.
+        // Read synchronously, because the kernel answers at once and there are hundreds of settings.
         return within(() => readFileSync(`/proc/sys/${path}`, "utf8")).trim();
       } catch (error) {
         if (isMissing(error)) return undefined;
@@ -28,14 +28,14 @@ export function procSysctls(within: Within = HERE): Sysctls {
 const journalEntrySchema = z.strictObject({
   before: z.string(),
   ours: z.string(),
-  /** A setting that overwrites this one when it is written, and the value that it had then. */
+  /** Another setting whose writing overwrites this setting, and the value that it had when this entry was made. */
   overwritten_by: z.strictObject({ path: z.string(), value: z.string() }).optional(),
 });
 /** The values of foreign settings before the data plane changed them, by path. Saved before the kernel is changed. */
 export const sysctlJournalSchema = z.record(z.string(), journalEntrySchema);
 export type SysctlJournal = z.infer<typeof sysctlJournalSchema>;
 
-/** Is the value still the one that the data plane wrote? If not, another program has taken the setting over. */
+/** Whether a setting still has the value that the data plane wrote. If not, another program has taken it over. */
 export async function isStillOurs(sysctls: Sysctls, path: string, entry: SysctlJournal[string]): Promise<boolean> {
   const { ours, overwritten_by: by } = entry;
   return (await sysctls.read(path)) === ours && (by === undefined || (await sysctls.read(by.path)) === by.value);
@@ -43,7 +43,7 @@ export async function isStillOurs(sysctls: Sysctls, path: string, entry: SysctlJ
 
 export interface SysctlFailure {
   readonly setting: DesiredSysctl;
-  /** A command with which a person can write the setting. */
+  /** A command with which the user can write the setting. */
   readonly command: string;
 }
 

@@ -3,8 +3,8 @@ import type { DesiredObjects } from "../planning/desired.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 
 /**
- * Finds the IPv4 addresses that service interfaces are about to get, but that other hosts on the LAN use (RFC 5227). For
- * IPv6 the kernel does this, and for leased addresses the DHCP client.
+ * Finds the IPv4 addresses that service interfaces are about to get, but that other hosts on the LAN use (RFC 5227).
+ * The kernel does this check for IPv6, and the DHCP client does it for leased addresses.
  * @returns the MACs of those hosts, by address.
  */
 export async function findAddressOwners(
@@ -21,9 +21,9 @@ export async function findAddressOwners(
 }
 
 /**
- * Announces the IPv4 addresses that service interfaces have just got (RFC 5227, 2.3). Neighbours would keep the MAC of a former
- * owner otherwise. Does not wait for the second announcement.
- * @param before the host before it got them.
+ * Announces the IPv4 addresses that service interfaces have just received (RFC 5227, 2.3). Neighbours would otherwise
+ * keep the MAC of a previous owner. Does not wait for the second announcement.
+ * @param before the host's state before the addresses were added.
  */
 export function announceAddresses(runner: Runner, desired: DesiredObjects, before: Pick<HostInfo, "links">): void {
   for (const { address, link } of newAddresses(desired, before))

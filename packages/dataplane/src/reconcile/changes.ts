@@ -27,17 +27,26 @@ export interface LinkRemoval extends Change {
 export const argumentsOf = ({ family, line }: Change): string => (family === undefined ? line : `-${family} ${line}`);
 
 export interface Changes {
-  /** Links to delete or to create again. First, so that no link remains without its rules. */
+  /** Interfaces to delete or to recreate. This runs first, so that no interface remains without its rules. */
   readonly linkRemovals: readonly LinkRemoval[];
-  /** New links, still down. The alias belongs here: after a crash, a link without it would look like another program's. */
+  /**
+   * New interfaces, still down. This step also sets the alias: after a crash, an interface without it would seem to
+   * belong to another program.
+   */
   readonly creations: readonly Change[];
-  /** Rules, the veth, and routes that lead into it, refuse or deliver locally. Before nftables, whose marked packets need them. */
+  /**
+   * Routing rules, the veth, and the routes that lead into the veth, refuse packets or deliver them locally. This runs
+   * before nftables, whose marked packets need them.
+   */
   readonly foundations: readonly Change[];
-  /** Other links come up, with the routes through them. After nftables, so that no packet arrives before the rules for it. */
+  /**
+   * Brings up the other interfaces and adds the routes through them. This runs after nftables, so that no packet
+   * arrives before the rules for it.
+   */
   readonly additions: readonly Change[];
-  /** For `tc`, when the links exist. */
+  /** Lines for `tc`. They run once the interfaces exist. */
   readonly limits: readonly Change[];
-  /** Routes and rules to delete. After nftables, so that no marked packet loses its route. */
+  /** Routes and rules to delete. This runs after nftables, so that no marked packet loses its route. */
   readonly removals: readonly Change[];
 }
 
@@ -48,12 +57,13 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
   const desired = withoutLinks(wanted, new Set(taken.map(nameOf)));
   const recreated = new Set(desired.links.filter((link) => mustRecreate(link, linksByName.get(link.name))).map(nameOf));
   const wantedNames = new Set(desired.links.map(nameOf));
-  // A TUN device ends with its process. The links above another go first, because they would go with it.
+  // Skip TUN devices, which disappear with their process. Delete upper interfaces first, because deleting a lower
+  // interface also deletes them.
   const gone = observed.links
     .filter(({ isOurs, kind, name }) => isOurs && kind !== "tun" && !wantedNames.has(name))
     .sort((a, b) => Number(a.lower === undefined) - Number(b.lower === undefined));
   const lost = new Set([...recreated, ...gone.map((link) => link.name)]);
-  // When a link loses its last address, the kernel deletes all routes through it.
+  // When an interface loses its last address, the kernel deletes all routes through it.
   const readdressed = desired.links.filter(
     (link) => surplusAddresses(link, linksByName.get(link.name), desired.addresses).length > 0,
   );
@@ -80,7 +90,8 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
     ],
     creations: [
       ...ofLinks.flatMap(({ creations }) => creations),
-      // The kernel refuses these lines, so the report names the conflict.
+      // Try to create these interfaces although their names are taken. The kernel refuses, so the report names the
+      // conflict.
       ...taken.flatMap((link) => creation(link).map((line) => ({ line, owner: link.owner }))),
     ],
     foundations: [...missing(isFoundation), ...without(desired.rules, observed.rules, ruleKey).map(addRule)],
@@ -88,13 +99,16 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
     limits: limitChanges(desired, observed, lost),
     removals: [
       ...without(observed.rules, desired.rules, ruleKey).map((rule) => ruleChange("delete", rule, "host")),
-      // A route in the same place was replaced already.
+      // Skip a route that a desired route has already replaced.
       ...routesWithout(routes, desired.routes, isSamePlace).map(deleteRoute),
     ],
   };
 }
 
-/** Whether the interface of this name belongs to another program. If our own has lost its alias, its addresses identify it. */
+/**
+ * Whether the interface with this name belongs to another program. If Arctic's own interface has lost its alias, its
+ * addresses identify it.
+ */
 function isForeign(link: DesiredLink, found: HostLink | undefined, { addresses }: DesiredObjects): boolean {
   if (found === undefined || found.isOurs) return false;
   if (link.kind !== "given") return found.mac !== link.mac;
@@ -115,7 +129,7 @@ function withoutLinks(desired: DesiredObjects, names: ReadonlySet<string>): Desi
   };
 }
 
-/** Returns the items whose key none of the others has. */
+/** Returns the items whose key does not occur in `others`. */
 function without<A, B>(items: readonly A[], others: readonly B[], keyOf: (item: NoInfer<A | B>) => string): A[] {
   const keys = new Set(others.map(keyOf));
   return items.filter((item) => !keys.has(keyOf(item)));
@@ -152,7 +166,7 @@ function linkChanges(
   const { name, owner } = link;
   if (link.kind === "given" && found === undefined) return { creations: [], rest: [] };
   const kept = isNew ? undefined : found;
-  // The link gets only the addresses that are named here. One on the LAN needs a link-local address.
+  // Disable automatic addresses, except for an interface on the LAN, which needs a link-local address.
   const isOnLan = link.kind === "macvlan" && link.lower !== VETH.inner.name;
   const creations = [
     ...(isNew ? creation(link) : []),
@@ -195,11 +209,11 @@ function missingAddresses(
   return addresses
     .filter((address) => address.link === link.name && !kept?.addresses.some((own) => own.cidr === address.cidr))
     .map(({ cidr, metric }) => {
-      // No other host sees the addresses of a given link, so duplicate detection is unnecessary.
+      // No other host sees the addresses of a `given` interface, so duplicate address detection is unnecessary.
       const options = [
         ...(metric === undefined ? [] : [`metric ${metric}`]),
         ...(link.kind === "given" && cidr.includes(":") ? ["nodad"] : []),
-        // Programs then never choose it as their source.
+        // Link scope keeps programs from choosing the address as their source.
         ...(cidr.startsWith("169.254.") ? ["scope link"] : []),
       ];
       return [`address add ${cidr} dev ${link.name}`, ...options].join(" ");
@@ -252,7 +266,7 @@ const metricOf = ({ family, metric = DEFAULT_METRIC[family] }: Route): number =>
 const linkOf = ({ type, link }: Route): string | undefined =>
   type === "unreachable" || type === "throw" ? undefined : link;
 
-/** Both compare routes of one table and destination. */
+/** This function and `isSameRoute` compare routes that have the same table and destination. */
 const isSamePlace = (one: Route, other: Route): boolean =>
   one.family === other.family && metricOf(one) === metricOf(other);
 const isSameRoute = (one: Route, other: Route): boolean =>
@@ -290,7 +304,7 @@ function deleteRoute(route: ObservedRoute): Change {
   return { line, family: route.family, owner: "host" };
 }
 
-/** The key is equal for rules with the same line, and much cheaper to compute than the line. */
+/** Returns a key that is equal for rules with the same `ip` line, and much cheaper to compute than that line. */
 function ruleKey(rule: ObservedRule): string {
   const { family, priority, action, source, destination, inLink, outLink, sport, dport, protocol, mark, mask } = rule;
   const marked = mark === undefined || mask === undefined ? "" : `${mark}/${mask}`;
@@ -323,7 +337,7 @@ function ruleChange(verb: "add" | "delete", rule: ObservedRule, owner: string): 
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
 
-/** Twenty milliseconds at the full rate, but at least some full packets. */
+/** The burst is 20 ms at the full rate, but at least a few full-size packets. */
 const BURST_S = 0.02;
 const MIN_BURST_BYTES = 15_000;
 /** The longest wait in a class's queue. The queue still holds two full packets. */
@@ -333,8 +347,8 @@ const MIN_QUEUE_BYTES = 3_000;
 const ROUNDING = 0.002;
 
 /**
- * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by `meta priority`.
- * Links in `lost` are created again and have no queues yet.
+ * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by
+ * `meta priority`. Interfaces in `lost` are being recreated and have no qdiscs yet.
  */
 function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
   const shaped = new Set(observed.links.filter(({ qdisc }) => qdisc === "htb").map(nameOf));
@@ -356,8 +370,8 @@ function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: R
 }
 
 /**
- * Sets a class's rate and the size of its queue. The queue is a token bucket that never throttles: unlike a FIFO, it splits a
- * batch of datagrams (GSO) that it could not hold whole.
+ * Sets a class's rate and the size of its queue. The queue is a token bucket filter that never throttles. Unlike a
+ * FIFO, it splits a GSO batch of datagrams that does not fit as a whole.
  */
 export function classChanges({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change[] {
   const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * BURST_S));

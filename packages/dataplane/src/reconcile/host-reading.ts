@@ -9,7 +9,7 @@ import { CONNTRACK_EVENTS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from ".
 import type { KernelAccess } from "./namespace-writer.ts";
 import type { ObservedKernel } from "./observed.ts";
 
-/** The part of {@link HostInfo} that the host itself tells. */
+/** The part of {@link HostInfo} that is read from the host itself. */
 export type HostReading = Pick<
   HostInfo,
   | "links"
@@ -38,7 +38,7 @@ export async function readHost(
   };
 }
 
-/** Whether other programs' links or routes differ from those of an earlier reading. */
+/** Whether other programs' interfaces or routes have changed since an earlier reading. */
 export function hasHostChanged(before: HostReading, { links, foreign }: ObservedKernel): boolean {
   const others = (all: readonly HostLink[]): HostLink[] => all.filter(({ isOurs }) => !isOurs);
   return !isDeepStrictEqual(

@@ -1,6 +1,9 @@
 /** The interval between checks for changes by other programs. */
 const CHECK_EVERY_MS = 100;
-/** If other programs change the kernel all the time, repairs take a tenth of the time. No repair waits longer than this. */
+/**
+ * The longest pause between repairs. If other programs change the kernel constantly, the pauses limit repairs to a
+ * tenth of the time, up to this maximum.
+ */
 const MAX_PAUSE_MS = 800;
 
 export interface KernelGuardOptions {
@@ -11,7 +14,7 @@ export interface KernelGuardOptions {
   readonly repair: () => Promise<void>;
 }
 
-/** Repairs at once what another program removes, such as a firewall that flushes the whole ruleset when it reloads. */
+/** Promptly restores what another program removes, for example when a firewall reload flushes the whole ruleset. */
 export class KernelGuard {
   readonly #options: KernelGuardOptions;
   #timer: NodeJS.Timeout | undefined;

@@ -29,7 +29,7 @@ export interface KernelAccess {
   readonly udpGro: UdpGro;
 }
 
-/** Remembers the values that foreign settings had before. */
+/** Stores the original values of foreign sysctls. */
 export interface JournalStore {
   journal: SysctlJournal;
   save(journal: SysctlJournal): Promise<void>;
@@ -41,12 +41,15 @@ export type Pending = Change & { readonly error?: string };
 export interface Applied {
   /** The lines that were missing. */
   readonly added: string[];
-  /** Those that another program had removed or changed. */
+  /** The tables that another program had removed or changed. */
   readonly lostTables: string[];
   readonly hasChanged: boolean;
 }
 
-/** wireguard-go listens to the events of all the host's links, and exits if a burst of them overflows its netlink socket. */
+/**
+ * Limits the size of a batch: wireguard-go listens to the events of all the host's interfaces, and exits if a burst of
+ * events overflows its netlink socket.
+ */
 const LINK_CHANGES_AT_ONCE = 16;
 
 /** Makes one network namespace match its desired state. Call one method at a time. */
@@ -56,18 +59,18 @@ export class NamespaceWriter {
   sysctlFailures: readonly SysctlFailure[] = [];
   readonly #log: Log;
   readonly #store: JournalStore;
-  /** Whether no other program has links here, or listens to their events. */
+  /** Whether this is the inner namespace, where no other program has interfaces or listens to their events. */
   readonly #isInner: boolean;
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
-  /** The observation whose links have GRO. */
+  /** The observation for whose interfaces GRO has been enabled. */
   #observedWithGro: ObservedKernel | undefined;
   #isChangedSinceApply = false;
   /** The last comparison. It is valid until the desired or the observed state changes. */
   #compared:
     | { readonly desired: DesiredObjects; readonly observed: ObservedKernel; readonly changes: Changes }
     | undefined;
-  /** The settings of our own links that were right since the kernel was last read, by path. */
+  /** The sysctls of Arctic's own interfaces that were verified since the kernel was last read, by path. */
   readonly #verifiedSysctls = new Map<string, string>();
 
   /** @param store only for the host's namespace */
@@ -79,7 +82,10 @@ export class NamespaceWriter {
     this.#isInner = store === undefined;
   }
 
-  /** @param onLinksChanged runs after interfaces were deleted and created, while the former table and routes are still in force. */
+  /**
+   * @param onLinksChanged runs after interfaces were deleted and created, while the previous table and routes are still
+   * in force.
+   */
   async apply(desired: DesiredNamespace, onLinksChanged?: () => Promise<void>): Promise<Applied> {
     const writes = this.table.writes;
     this.#errorsByLine.clear();
@@ -91,7 +97,8 @@ export class NamespaceWriter {
       ...changes.creations,
     ]);
     await onLinksChanged?.();
-    // Foreign settings are restored while the old table still protects them, and written when the new table does.
+    // Restore foreign sysctls while the old table still protects them, and write new values only once the new table
+    // does.
     await this.#setSysctls(desired.sysctls.filter(({ path, isForeign }) => !isForeign || path in this.#store.journal));
     await this.#runIp(changes.foundations);
     const isTableLost = desired.table !== undefined && (await this.table.write(desired.table));
@@ -101,9 +108,10 @@ export class NamespaceWriter {
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
     if (hasLines || this.#observed !== this.#observedWithGro) this.#enableGro(desired);
-    // The kernel does not report all changes, for example of aliases and neighbours.
+    // Read the state again, because the kernel does not report all changes, for example to aliases and neighbours.
     if (hasLines) this.forget();
-    // Until here the changes were our own. Continue if something is missing although no program reported an error.
+    // All changes so far were this writer's own. Ask for another pass if something is missing although no program
+    // reported an error.
     const pending = await this.pending(desired);
     this.#observedWithGro = this.#observed;
     this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
@@ -122,7 +130,10 @@ export class NamespaceWriter {
     });
   }
 
-  /** Checks for changes first. Changes during the reading cause another one next time. */
+  /**
+   * Returns the kernel's state, from the cache if nothing has changed. It checks for changes before it reads, so a
+   * change during the read causes another read next time.
+   */
   async observe(): Promise<ObservedKernel> {
     if (!this.#hasKernelChanged() && this.#observed !== undefined) return this.#observed;
     const observed = await observeKernel(this.access.runner);
@@ -168,7 +179,8 @@ export class NamespaceWriter {
 
   async #runIp(changes: readonly Change[]): Promise<void> {
     const byFamily = Map.groupBy(changes, ({ family }) => family);
-    // Links and addresses have no family. Routes need them, but the families are independent.
+    // Apply interfaces and addresses first: they have no family, and routes depend on them. The two families are
+    // independent.
     const ofLinks = byFamily.get(undefined) ?? [];
     while (ofLinks.length > 0)
       await this.#runBatch(["ip"], ofLinks.splice(0, this.#isInner ? ofLinks.length : LINK_CHANGES_AT_ONCE));
@@ -191,7 +203,7 @@ export class NamespaceWriter {
     const store = this.#store;
     const unverified = wanted.filter(({ path, value }) => this.#verifiedSysctls.get(path) !== value);
     const { journal, failures } = await applySysctls(this.access.sysctls, unverified, store.journal, store.save);
-    // On the host, other programs may write them at any time.
+    // Cache verified sysctls only in the inner namespace. On the host, other programs may write them at any time.
     if (this.#isInner && failures.length === 0)
       for (const { path, value, isForeign } of unverified) if (!isForeign) this.#verifiedSysctls.set(path, value);
     store.journal = journal;
@@ -199,7 +211,10 @@ export class NamespaceWriter {
   }
 }
 
-/** The kernel pauses for tens of milliseconds after each deletion, but only once for a group of links. */
+/**
+ * Deletes interfaces as one group. The kernel pauses for tens of milliseconds after each deletion, but only once for a
+ * group.
+ */
 function inOneGroup(deletions: readonly LinkRemoval[]): readonly Change[] {
   if (deletions.length < 2) return deletions;
   return [
@@ -209,8 +224,9 @@ function inOneGroup(deletions: readonly LinkRemoval[]): readonly Change[] {
 }
 
 /**
- * Returns the errors of `ip -force -batch` or `tc -force -batch`, by line. Each error ends with `Command failed -:LINE`. But a word
- * that the program does not know ends the batch without a line number. Its error then applies to all lines after the last numbered one.
+ * Returns the errors of `ip -force -batch` or `tc -force -batch`, by line. Each error ends with
+ * `Command failed -:LINE`. However, an unknown keyword ends the batch without a line number. That error then applies to
+ * all lines after the last numbered error.
  */
 export function batchErrors(
   { code, stderr }: Pick<RunResult, "code" | "stderr">,

@@ -10,7 +10,10 @@ import type { HostInfo, HostRoute, RuleSelector } from "../planning/host-info.ts
 import { type HostLink, isPlainName, linksFromIp } from "../planning/host-links.ts";
 import { NFT_TABLE, ROUTE_PROTOCOL } from "../planning/names.ts";
 
-/** The state of a network namespace without the nftables table: all its links, and the data plane's own routes and rules. */
+/**
+ * The state of a network namespace without the nftables table: all its interfaces, and the data plane's own routes and
+ * rules.
+ */
 export interface ObservedKernel {
   readonly links: readonly HostLink[];
   readonly neighbours: readonly ObservedNeighbour[];
@@ -57,7 +60,7 @@ export interface ObservedLimit {
   readonly link: string;
   readonly serviceIndex: number;
   readonly bitsPerSecond: number;
-  /** Whether the class has a queue of ours. The kernel's own has no handle. */
+  /** Whether the class has Arctic's leaf qdisc. The kernel's default qdisc has no handle. */
   readonly hasQueue: boolean;
 }
 
@@ -90,7 +93,7 @@ export async function observeKernel(runner: Runner): Promise<ObservedKernel> {
 
 const PROTOCOL = String(ROUTE_PROTOCOL);
 
-/** Asks for numbers, because the host's owner may give any table or protocol a name. */
+/** Reads routes and rules in numeric form, because the host's owner may give any table or protocol a name. */
 async function observeRouting(runner: Runner, family: 4 | 6): Promise<Routing> {
   const lists = (...filters: string[]) =>
     listsFrom(
@@ -105,7 +108,7 @@ async function observeRouting(runner: Runner, family: 4 | 6): Promise<Routing> {
     // A kernel that was booted with `ipv6.disable=1` refuses to list IPv6 rules.
     if (family === 6 && !existsSync("/proc/sys/net/ipv6")) return routingFromIp(family, "", "");
     if (!(error instanceof TooMuchOutput)) throw error;
-    // The host has the routes of the whole internet. Those of routing daemons are left out.
+    // The host has a full internet routing table. List it again without the routes from routing daemons.
     const protocols = [PROTOCOL, "kernel", "boot", "static", "dhcp", "ra"];
     const parts = await Promise.all(protocols.map((protocol) => lists(`proto ${protocol}`)));
     const routes = parts.flatMap(([, list], at) =>
@@ -162,7 +165,7 @@ const hopSchema = z.object({
   via: lenient(z.object({ family: z.string(), host: z.string() })),
 });
 
-/** As `ip` takes it after `via`. */
+/** Formats the next hop as `ip` expects it after `via`. */
 const gatewayOf = ({ gateway, via }: z.infer<typeof hopSchema>): string | undefined =>
   gateway ?? (via && `${via.family} ${via.host}`);
 
@@ -265,7 +268,7 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
   };
 }
 
-/** The packets that look up each table. An inverted rule, as VPNs have it, stands for all packets. */
+/** Returns the packets that look up each table. An inverted rule, as VPNs use, counts as matching all packets. */
 function selectorsOf(family: 4 | 6, rules: readonly z.infer<typeof ruleSchema>[]): Map<string, RuleSelector[]> {
   const simple = rules.filter(
     (one) => (one.oif ?? one.uid_start ?? one.ipproto ?? one.sport ?? one.dport) === undefined,
@@ -282,7 +285,10 @@ function selectorsOf(family: 4 | 6, rules: readonly z.infer<typeof ruleSchema>[]
 const isAnyPacket = ({ source, inLink, mark = 0 }: RuleSelector): boolean =>
   (source ?? inLink) === undefined && mark === 0;
 
-/** `ip` names the protocol as /etc/protocols does, or by its number. Our rules match only these three. */
+/**
+ * `ip` prints a protocol by its name in /etc/protocols, or by its number. Arctic's rules match only these three
+ * protocols.
+ */
 const protocolFrom = (name: string): ObservedRule["protocol"] =>
   /^(tcp|(ipproto-)?6)$/.test(name) ? "tcp" : /^(udp|(ipproto-)?17)$/.test(name) ? "udp" : "icmp";
 

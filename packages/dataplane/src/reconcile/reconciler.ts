@@ -53,13 +53,13 @@ export interface ReconcilerOptions extends HostAccess {
   readonly exitReports: () => ExitReports;
   readonly yieldedNetworks?: () => ReadonlySet<string>;
   readonly hasWorkersInHostNamespace: () => Promise<boolean>;
-  /** The names of the uplinks, the best one first. */
+  /** The names of the uplinks, from best to worst. */
   readonly uplinks?: { readonly ranking: readonly string[] };
   /** Runs the reconciler's delayed work at a time when no other method of the reconciler is running. */
   readonly enqueue?: (work: () => Promise<void>) => void;
 }
 
-/** The observed state of the kernel, compared with the desired one. */
+/** The observed state of the kernel, compared with the desired state. */
 export interface KernelReport {
   readonly desired: DesiredState;
   /** The state of the host that the desired state was computed from. */
@@ -69,7 +69,10 @@ export interface KernelReport {
   readonly counts: Counts;
   /** Packets that the bandwidth limit dropped on this host, by service id. */
   readonly limitDrops: ReadonlyMap<string, number>;
-  /** Kernel state that was missing although the plan is unchanged. Another program removed it, or it was impossible before. */
+  /**
+   * Kernel state that was missing although the plan is unchanged. Another program removed it, or it could not be
+   * created before.
+   */
   readonly restored: readonly string[];
   readonly pending: readonly Pending[];
   readonly sysctlFailures: readonly SysctlFailure[];
@@ -79,26 +82,31 @@ export interface KernelReport {
   readonly tunnelPeers: ReadonlyMap<string, TunnelPeerStatus>;
 }
 
-/** On a busy host, a packet that is on its way during a change may restore an outdated conntrack entry. */
+/**
+ * The delay before a second search for outdated flows. On a busy host, a packet in flight during a change may recreate
+ * an outdated conntrack entry.
+ */
 const SECOND_LOOK_MS = 1_000;
 
 const FEW_LINKS = 32;
 const REREAD_MS_PER_LINK = 1_000;
 
-/** Makes the host's namespace and the inner one match a plan, and reports their state. Call one method at a time. */
+/**
+ * Makes the host's namespace and the inner namespace match a plan, and reports their state. Call one method at a time.
+ */
 export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #journal: JournalStore;
   readonly #host: NamespaceWriter;
-  /** The same as the host's if the inner part runs in the host's namespace. */
+  /** The same writer as `#host` if the inner part runs in the host's namespace. */
   readonly #inner: NamespaceWriter;
   #allocations: Allocations | undefined;
   #last: { readonly plan: NetworkPlan; readonly desired: DesiredState; readonly hostInfo: HostInfo } | undefined;
-  /** The plan's rate and the current rate, by link and class. */
+  /** The planned rate and the current rate, by interface and class. */
   readonly #classRates = new Map<string, { readonly planned: number; readonly current: number }>();
   #secondLook: NodeJS.Timeout | undefined;
   #innerForgottenAt = performance.now();
-  /** Whether the host changed during the last apply, when changes count as our own. */
+  /** Whether the host changed during the last apply. Changes in that period otherwise count as the reconciler's own. */
   #isOutdated = false;
   #hasAddressOwners = false;
 
@@ -119,8 +127,8 @@ export class Reconciler {
   }
 
   /**
-   * Makes the kernel match the plan. The report's counters are those of the last {@link report}.
-   * @param onProtected runs when the host has its safeguards. Until the inner namespace follows, clients wait.
+   * Makes the kernel match the plan. The result has the counters from the last {@link report}.
+   * @param onProtected runs when the host has its safeguards. Clients wait until the inner namespace is also updated.
    */
   async apply(plan: NetworkPlan, onProtected?: (desired: DesiredState) => Promise<void>): Promise<KernelReport> {
     const { runner, state, inner, returnPath, tunnel } = this.#options;
@@ -133,7 +141,8 @@ export class Reconciler {
     await this.#removeOrphanedVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
     await this.#options.devices?.follow(plan.access?.devices);
-    // Once the table is gone, nothing stops a flow whose conntrack entry skips the site's NAT. So those entries go first.
+    // Delete outdated entries before removing the table. Without the table, nothing stops a flow whose conntrack entry
+    // skips the site's NAT.
     const wasGuarded = before ? hasTraffic(before.plan) : this.#options.generation.hasTable(NFT_TABLE) === true;
     const beforeUnguarded = wasGuarded && !hasTraffic(plan) ? () => this.#deleteOutdatedFlows() : undefined;
     const applied = [await this.#host.apply(this.#withClassRates(desired.host), beforeUnguarded)];
@@ -184,8 +193,8 @@ export class Reconciler {
   }
 
   /**
-   * Forgets the last observations, so that the changes that the kernel does not report are found. No other program has a reason to
-   * write in the inner namespace, so the pause between two readings of it grows with its links.
+   * Discards the cached observations, to find changes that the kernel does not report. No other program has a reason to
+   * write in the inner namespace, so it is read less often as its number of interfaces grows.
    */
   forgetObserved(): void {
     this.#host.forget();
@@ -228,7 +237,7 @@ export class Reconciler {
     return { desired: desiredState(plan, { ...hostInfo, addressOwners }, config), hostInfo };
   }
 
-  /** The inner namespace comes first, because its entries decide what the host's new ones get. */
+  /** Starts with the inner namespace, because its entries determine how the host's new entries are treated. */
   async #deleteOutdatedFlows(): Promise<void> {
     if (this.#last === undefined) return;
     const { inner, deleteFlows, log } = this.#options;
@@ -238,7 +247,8 @@ export class Reconciler {
         ((await inner?.deleteFlows(tests.inner)) ?? 0) + (await deleteFlows(inner ? tests.host : tests.combined));
       if (count === 0) return;
       log.info({ count }, "outdated_flows_deleted");
-      // These sets remember the deleted flows' requests. A server's next datagram would find them, and take the old path again.
+      // Flush the sets that remember the deleted flows' requests. Otherwise a server's next datagram would match them
+      // and take the old path again.
       await this.#host.table.flushSets(ANSWER_SETS);
     } catch (error) {
       log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");

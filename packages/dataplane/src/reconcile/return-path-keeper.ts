@@ -8,17 +8,17 @@ import { hookText, setText } from "../nftables/nft-objects.ts";
 import { RETURN_PATH_TABLE } from "../planning/names.ts";
 
 /**
- * Keeps a copy of the chains that an exit's open connections need, in a table with the flag `owner`. `nft flush ruleset` spares
- * such a table, and it lasts as long as the process that created it. Without the copy, the host would reset masqueraded
- * connections, or send their replies by its default route, until the data plane has restored its own table. Linux before 5.13
- * refuses the flag.
+ * Keeps a copy of the chains that an exit's open connections need, in a table with the flag `owner`. Such a table
+ * survives `nft flush ruleset`, and lasts as long as the process that created it. Without the copy, the host would
+ * reset masqueraded connections, or send their replies through its default route, until the data plane has restored its
+ * main table. Linux before 5.13 refuses the flag.
  */
 export interface ReturnPathKeeper {
   /** `undefined` removes the table. */
   set(parts: TableParts | undefined): Promise<void>;
 }
 
-/** Every release finds the keepers of the others by this prefix. */
+/** All releases use this prefix, so that they find each other's keepers. */
 const PREFIX = "way-back";
 
 export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
@@ -35,7 +35,10 @@ export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
   };
 }
 
-/** The keeper outlives this process, so nobody reads its errors. A dry run under another name shows them. */
+/**
+ * Logs why nft refuses the table, using a dry run under another name. The keeper outlives this process, so its own
+ * errors are not read.
+ */
 async function logRefusal(parts: TableParts, runner: Runner, log: Log): Promise<void> {
   const { code, stderr } = await runner.run(
     ["nft", "--check", "-f", "-"],
@@ -46,7 +49,7 @@ async function logRefusal(parts: TableParts, runner: Runner, log: Log): Promise<
   log.warn({ reason, error: stderr.trim().split("\n")[0] }, "return_path_not_kept");
 }
 
-/** `nft -i` reads one command from each line. */
+/** Builds the table as a single line, because `nft -i` reads one command per line. */
 function commandFor({ sets, chains }: TableParts, table: string): string {
   const texts = [
     ...sets.map((set) => `${setText(set)};`),
@@ -58,14 +61,14 @@ function commandFor({ sets, chains }: TableParts, table: string): string {
   return `table inet ${table} { flags owner; ${texts.join(" ")} }\n`;
 }
 
-/** Other chains need another keeper. */
+/** The label includes a hash of the command, so that changed chains get a new keeper. */
 const labelOf = (command: string): string =>
   `${PREFIX} ${createHash("sha256").update(command).digest("hex").slice(0, 16)}`;
 
 function start(command: string): Keeper | undefined {
   const [read, write] = openPipe();
   writeSync(write, command);
-  // nft holds both ends, so its input never ends.
+  // nft holds both ends of the pipe, so its input never ends.
   const keeper = startKeeper(labelOf(command), ["nft", "-i"], [read, "ignore", "ignore", write]);
   for (const fd of [read, write]) closeSync(fd);
   return keeper;

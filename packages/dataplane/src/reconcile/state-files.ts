@@ -39,7 +39,10 @@ export const readSysctlJournal = async (state: StateDir) =>
 export const readExitNetworks = async (state: StateDir): Promise<string[]> =>
   (await state.recall(EXIT_NETWORKS_FILE, z.array(z.string()))) ?? [];
 
-/** Saves the host's two safeguards. `arctic-boot-table.service` loads them at boot, so also if the data plane fails to start. */
+/**
+ * Saves the host's two safeguards. `arctic-boot-table.service` loads them at boot, even if the data plane fails to
+ * start.
+ */
 export async function saveForBoot(state: StateDir, { table, routes, rules }: DesiredNamespace): Promise<void> {
   await state.save("boot.nft", table && nftTransaction(table(), NO_TABLE));
   const refusing = merged({ routes: routes.filter(({ link }) => link === undefined), rules });

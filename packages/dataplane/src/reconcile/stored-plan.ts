@@ -3,7 +3,10 @@ import { type Log, messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { EMPTY_PLAN, PLAN_FILE, readPlan } from "./state-files.ts";
 
-/** The agent's last plan. It applies even if the disk does not take it, and an outdated plan never stays on the disk. */
+/**
+ * The agent's last plan. The plan applies even if it cannot be written to disk, and the outdated plan is then erased
+ * from the disk.
+ */
 export class StoredPlan {
   readonly #state: StateDir;
   readonly #log: Log;
@@ -34,12 +37,12 @@ export class StoredPlan {
       const reason = `${messageOf(error)}: the plan applies, but a restart waits for the agent. Free some space in ${this.#state.path}`;
       if (this.#isOnDisk) this.#log.error({ reason }, "plan_not_stored");
       this.#isOnDisk = false;
-      // The previous plan may carry traffic that this one refuses.
+      // Erase the previous plan, because it may carry traffic that the new plan refuses.
       await this.#state.empty(PLAN_FILE).catch(() => {});
     }
   }
 
-  /** Writes the plan again if the disk has refused it. */
+  /** Writes the plan again if the last write failed. */
   async retry(): Promise<void> {
     if (!this.#isOnDisk && this.plan !== undefined) await this.set(this.plan);
   }

@@ -15,7 +15,10 @@ export interface TableWriterOptions {
   readonly setCounters: SetCounters;
   readonly readTable: ReadTable;
   readonly log: Log;
-  /** Whether other programs have tables in this namespace. If not, any change of nftables counts as a change of our table. */
+  /**
+   * Whether other programs have tables in this namespace. If not, any change to nftables counts as a change to Arctic's
+   * table.
+   */
   readonly isShared: boolean;
 }
 
@@ -24,7 +27,7 @@ const READ_ATTEMPTS = 3;
 /** The table that was written last, and how to recognise it. */
 interface Written {
   readonly parts: TableParts;
-  /** As long as the kernel's counter is the same, no table has changed. */
+  /** The kernel's generation counter. While it is unchanged, no table has changed. */
   readonly generation: number | undefined;
   /** The digest of the table just after writing. Undefined if the table was not read then. */
   readonly digest: string | undefined;
@@ -101,7 +104,7 @@ export class TableWriter {
     return this.#verifiedTable() !== undefined;
   }
 
-  /** Returns the counters. If `isFresh` is false, they are those of the last reading. */
+  /** Returns the counters. If `isFresh` is false, returns the values from the last read. */
   counts(isFresh: boolean): Counts {
     if (isFresh && this.#written !== undefined) this.#counts = observeCounts(this.#options.setCounters);
     return this.#counts;
@@ -126,7 +129,7 @@ export class TableWriter {
     await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
   }
 
-  /** A reading takes several requests. It is repeated if another program changes nftables between them. */
+  /** Reads the table. That takes several requests, so it retries if another program changes nftables in between. */
   #read(): TableReading | undefined {
     const { generation, readTable } = this.#options;
     for (let attempt = 1; ; attempt += 1) {
@@ -144,7 +147,8 @@ export class TableWriter {
   async #commit(text: string, parts: TableParts, generationBefore: number | undefined): Promise<void> {
     await this.#run(text);
     const generation = this.#options.generation.read();
-    // If the counter advanced by more than one, another program wrote too. Then only a reading can detect changes.
+    // If the counter advanced by more than one, another program also wrote. Only reading the table can then detect
+    // changes.
     const isOursAlone = generation !== undefined && generation === nextOf(generationBefore);
     const digest = isOursAlone && !this.#options.isShared ? undefined : this.#read()?.digest;
     this.#written = { parts, generation: isOursAlone ? generation : undefined, digest };

@@ -16,7 +16,7 @@ const neighbourSchema = z.object({ dst: z.string(), dev: z.string(), state: z.ar
 export interface TwinWatchOptions {
   readonly runner: Runner;
   readonly log: Log;
-  /** Called when the host gives way or returns. */
+  /** Called when the host yields a network to another gateway, or takes it back. */
   readonly onChange: () => void;
 }
 

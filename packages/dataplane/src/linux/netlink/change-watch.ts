@@ -1,9 +1,9 @@
 import { drainNetlink, listenNetlink, NETLINK_ROUTE } from "./netlink.ts";
 
 /**
- * Detects whether links, addresses, routes, rules, queues or forwarding of this network namespace may have
- * changed. The kernel reports such changes by netlink, so that they need not be read again and again. It reports neither
- * aliases nor neighbours.
+ * Detects whether the interfaces, addresses, routes, rules, qdiscs or forwarding settings of this network namespace may
+ * have changed. The kernel reports such changes by netlink, which avoids polling. The watch does not cover aliases or
+ * neighbours.
  */
 export interface ChangeWatch {
   /** Returns true the first time, and if anything may have changed since the last call. */
@@ -22,7 +22,7 @@ export function kernelChangeWatch(): ChangeWatch {
   };
 }
 
-/** Without neighbours, which change all the time on a busy network. */
+/** The notification groups. Neighbours are left out, because they change constantly on a busy network. */
 const GROUPS =
   0x1 | // links
   0x8 | // queues and classes

@@ -14,8 +14,9 @@ import {
 } from "./netlink.ts";
 
 /**
- * Reads the counters and times of conntrack's entries, and the events of their creation and destruction
- * (linux/netfilter/nfnetlink_conntrack.h). A table may have hundreds of thousands of entries, so each becomes one flat object.
+ * Reads the counters and timestamps of conntrack entries, and the events of their creation and destruction
+ * (linux/netfilter/nfnetlink_conntrack.h). A table may have hundreds of thousands of entries, so each entry is parsed
+ * into one flat object.
  */
 
 /** An address as a cheap key that sorts correctly. IPv4 is a number. IPv6 is `x` and 32 hexadecimal digits. */
@@ -27,7 +28,10 @@ export const packAddress = ({ family, value }: IpAddress): PackedAddress =>
 export const unpackAddress = (address: PackedAddress): IpAddress =>
   typeof address === "number" ? { family: 4, value: BigInt(address) } : { family: 6, value: BigInt(`0${address}`) };
 
-/** A field is zero if the kernel's message lacks it. An event of creation has no counters, and one of destruction has no labels. */
+/**
+ * A field is zero if the kernel's message lacks it. A creation event has no counters, and a destruction event has no
+ * labels.
+ */
 export class AccountedEntry {
   /** The kernel may give the same id to a later entry with the same addresses and ports. */
   id = 0;
@@ -54,7 +58,7 @@ export class AccountedEntry {
   /** Unix milliseconds. */
   startedAt = 0;
   stoppedAt = 0;
-  /** The lowest bits of the start in nanoseconds. They distinguish entries with the same id. */
+  /** The lowest bits of the start time in nanoseconds. They distinguish entries with the same id. */
   startNonce = 0;
 }
 
@@ -83,7 +87,7 @@ const SO_RCVBUFFORCE = 33;
 const SO_RCVBUF = 8;
 const SO_MEMINFO = 55;
 const SK_MEMINFO_DROPS = 8;
-/** Holds some ten thousand events. The kernel allocates only what waits. */
+/** Holds on the order of ten thousand events. The kernel allocates memory only for queued events. */
 const EVENT_BUFFER_BYTES = 32 * 1024 * 1024;
 const REFUSED = "the kernel does not list its connections: load nf_conntrack_netlink";
 
@@ -154,7 +158,10 @@ const HIGH_LABELS_BYTE = 15;
 const ATTRIBUTE_HEADER_BYTES = 4;
 const MISSING = -1;
 
-/** Parses the attributes from `start` on. In this function and its helpers, a position is that of an attribute's header. */
+/**
+ * Parses the attributes from `start` on. In this function and its helpers, a position is the offset of an attribute's
+ * header.
+ */
 function entryFrom(bytes: Buffer, start: number): AccountedEntry {
   const entry = new AccountedEntry();
   for (let at = start; at < bytes.length; at = following(bytes, at)) {

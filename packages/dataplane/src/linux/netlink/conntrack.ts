@@ -27,10 +27,10 @@ export interface TrackedFlow {
   readonly original: Tuple;
   readonly reply: Tuple;
   readonly mark: number;
-  /** Of the original direction. */
+  /** The zone of the original direction. */
   readonly zone: number;
   readonly hasSeenReply: boolean;
-  /** Whether a helper of the firewall has admitted it, as part of another connection. */
+  /** Whether a conntrack helper has admitted the flow as related to another connection. */
   readonly isExpected: boolean;
   hasLabel(bit: number): boolean;
 }
@@ -63,7 +63,7 @@ export function kernelConntrack(within: Within): DeleteFlows {
         if (messages === undefined)
           throw new Error("the kernel does not list its connections: load nf_conntrack_netlink");
         const outdated = messages.filter(({ body }) => [flowFrom(body)].some((entry) => entry && isOutdated(entry)));
-        // The whole entry names itself by its tuple, its zone and its id.
+        // Send the whole entry back: its tuple, zone and id identify it.
         for (const { body } of outdated) sendRequest(deleting, IPCTNL_MSG_CT_DELETE, NLM_F_REQUEST, body);
         deleted += outdated.length;
         await nextTurn();

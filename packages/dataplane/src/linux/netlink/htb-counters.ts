@@ -47,7 +47,7 @@ export function classCountsFrom(messages: readonly NetlinkMessage[]): Map<number
   return new Map(
     messages.flatMap(({ type, body }): [number, ClassCount][] => {
       if (type !== RTM_NEWTCLASS || body.length < TCMSG_BYTES) return [];
-      // The queue of a class reports a class of its own, with another major number.
+      // Skip the class that a leaf qdisc reports for itself, which has another major number.
       if (body.readUInt16LE(10) !== HTB_MAJOR) return [];
       const statistics = attributesFrom(body.subarray(TCMSG_BYTES)).find((one) => one.type === TCA_STATS2)?.value;
       const parts = statistics === undefined ? [] : attributesFrom(statistics);

@@ -7,7 +7,10 @@ import { attribute, changeByNetlink, NETLINK_ROUTE } from "./netlink.ts";
 export interface NeighbourProbe {
   readonly address: string;
   readonly link: string;
-  /** Whether the neighbour table has its MAC. The kernel then confirms that MAC, and keeps using it meanwhile. */
+  /**
+   * Whether the neighbour table has the neighbour's MAC address. The kernel then confirms that address, and keeps using
+   * it meanwhile.
+   */
   readonly isResolved: boolean;
 }
 

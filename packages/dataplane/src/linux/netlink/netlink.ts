@@ -41,7 +41,7 @@ const NLM_F_ACK = 0x4;
 const NLMSG_ERROR = 2;
 const NLMSG_DONE = 3;
 const RECEIVE_BYTES = 64 * 1024;
-/** Notifications beyond this count as lost. */
+/** The maximum number of datagrams to read at once. Further notifications count as lost. */
 const MAX_DATAGRAMS = 1000;
 
 /** Sends one request on a new socket. Returns undefined if the kernel refuses or does not answer within a second. */
@@ -146,7 +146,7 @@ export function messagesFrom(datagram: Buffer): NetlinkMessage[] {
   return messages;
 }
 
-/** Parses a sequence of attributes. Nested ones remain encoded. */
+/** Parses a sequence of attributes. Nested attributes remain encoded. */
 export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
   const attributes: NetlinkAttribute[] = [];
   for (let at = 0; at + 4 <= bytes.length; ) {
@@ -158,7 +158,7 @@ export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
   return attributes;
 }
 
-/** Follows a path of types through nested attributes. Empty if one is missing. */
+/** Follows a path of types through nested attributes. Returns an empty buffer if an attribute is missing. */
 export function valueAt(bytes: Buffer, ...path: readonly number[]): Buffer {
   let at = 0;
   let end = bytes.length;
@@ -183,10 +183,15 @@ function receiveAll(fd: number, isDump: boolean): NetlinkMessage[] | undefined {
   return all;
 }
 
-/** Most answers are tiny, and some come 20 times a second. So each is copied from here. */
+/**
+ * A shared receive buffer from which each answer is copied. Most answers are tiny, and some arrive 20 times a second.
+ */
 const answerBuffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
 
-/** The messages of each datagram of an answer, until its end. The last item is undefined if the kernel refuses or stays silent. */
+/**
+ * Yields the messages of each datagram of an answer. The last item is undefined if the kernel refuses or does not
+ * answer.
+ */
 export function* datagramsOn(fd: number): Generator<NetlinkMessage[] | undefined> {
   for (;;) {
     const length = Math.max(0, Number(libc().recv(fd, answerBuffer, answerBuffer.length, 0)));
@@ -204,7 +209,10 @@ const ONE_SECOND = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0])
 
 const SOCKADDR_BYTES = 12;
 
-/** Subscribes to notifications: `groups` is a mask of the first 32. The caller polls the socket. Returns undefined if the kernel refuses. */
+/**
+ * Subscribes to notifications. `groups` is a bit mask of the first 32 groups. The caller polls the socket. Returns
+ * undefined if the kernel refuses.
+ */
 export function listenNetlink(family: number, groups = 0): number | undefined {
   const fd = libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, family);
   if (fd < 0) return undefined;

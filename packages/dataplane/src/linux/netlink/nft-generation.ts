@@ -14,13 +14,13 @@ import {
  * with a thousand services.
  */
 export interface NftGeneration {
-  /** Undefined if the kernel does not answer. Then list the table instead. */
+  /** Undefined if the kernel does not answer. The caller must then list the table instead. */
   read(): number | undefined;
   /** Whether a table of the family `inet` exists. Undefined if the kernel does not answer. */
   hasTable(name: string): boolean | undefined;
 }
 
-/** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
+/** Keeps its socket open, because closing a socket blocks until the kernel has freed deleted rules. */
 export function kernelGeneration(): NftGeneration {
   let fd: number | undefined;
   return {

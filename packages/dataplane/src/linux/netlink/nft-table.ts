@@ -56,7 +56,7 @@ const STATEFUL: ReadonlySet<string> = new Set(["counter", "quota", "last"]);
 /** Returns the attributes of each of the table's objects of one kind. */
 type Dump = (kind: number, ...filters: readonly Buffer[]) => Buffer[];
 
-/** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
+/** Keeps its socket open, because closing a socket blocks until the kernel has freed deleted rules. */
 export function kernelTableReader(): ReadTable {
   let fd: number | undefined;
   return (name) =>
@@ -70,7 +70,7 @@ export function kernelTableReader(): ReadTable {
         fd = undefined;
         throw new Error(`the kernel does not list the table inet ${name}: check that the module nf_tables is loaded`);
       }
-      // The kernel applies the filter only to some kinds.
+      // Filter by table again, because the kernel applies the filter only to some kinds of objects.
       return answer.map(({ body }) => body.subarray(INET.length)).filter((one) => textAt(one, TABLE_NAME) === name);
     });
 }
@@ -112,7 +112,7 @@ function expressionsOf(rule: Buffer): string {
     .join();
 }
 
-/** The order of a hash set's elements changes when the kernel resizes it. */
+/** Returns a set's elements sorted, because their order changes when the kernel resizes a hash set. */
 function elementsOf(set: string, dump: Dump): string {
   const elements = dump(GET.element, textAttribute(ELEMENT_LIST.set, set))
     .flatMap((list) => attributesFrom(valueAt(list, ELEMENT_LIST.elements)))

@@ -19,7 +19,9 @@ import {
  */
 
 export interface PacketLog {
-  /** A socket that another process can inherit and read. Only this process may have opened it (CAP_NET_ADMIN). */
+  /**
+   * A socket that another process can inherit and read. This process must open it, because that needs CAP_NET_ADMIN.
+   */
   readonly fd: number;
   /** The group that a rule has to name. */
   readonly group: number;
@@ -29,7 +31,7 @@ export interface LoggedPacket {
   readonly mark: number;
   /** The text that the rule adds. */
   readonly prefix: string;
-  /** From the IP header on. */
+  /** The packet, starting at the IP header. */
   readonly bytes: Buffer;
 }
 
@@ -42,7 +44,7 @@ const NFULA_PAYLOAD = 9;
 const NFULA_PREFIX = 10;
 const NFGENMSG_BYTES = 4;
 const SO_RCVBUFFORCE = 33;
-/** For a burst of some thousand packets. The client of a lost one waits a second. */
+/** Holds a burst of a few thousand packets. If a packet is lost, its client waits a second. */
 const BUFFER_BYTES = 8 * 1024 * 1024;
 
 /** Undefined if the kernel has no NFLOG, or all groups are taken. */
@@ -73,7 +75,7 @@ export function receivePackets(fd: number, take: (packet: LoggedPacket) => void)
     isReadDue = false;
     if (!readPackets(fd, take)) readSoon();
   };
-  // libuv does nothing else for as long as signals arrive faster than their handler returns.
+  // Defer the read, because libuv does nothing else while signals arrive faster than their handler returns.
   const readSoon = (): void => {
     if (!isReadDue) setImmediate(read);
     isReadDue = true;
@@ -106,14 +108,15 @@ function readPackets(fd: number, take: (packet: LoggedPacket) => void): boolean 
 export interface BatchReceiver {
   /** The longest time that a packet may wait for others. */
   delayMs(): number;
-  /** Takes a packet from its IP header on. The bytes are valid only during the call. */
+  /** Receives a packet, starting at its IP header. The bytes are valid only during the call. */
   take(packet: Buffer): void;
   endBatch(): void;
 }
 
 /**
- * Receives packets in batches, because waking the process costs more CPU than handling a packet. A single packet waits for the
- * whole delay. While packets are dense, a timer reads them once per delay, and their arrival wakes nothing.
+ * Receives packets in batches, because waking the process costs more CPU than handling a packet. A single packet waits
+ * for the whole delay. At high packet rates, a timer reads once per delay, and arriving packets do not wake the
+ * process.
  */
 export function receiveBatches(fd: number, receiver: BatchReceiver): void {
   let packets = 0;
@@ -144,7 +147,10 @@ export function receiveBatches(fd: number, receiver: BatchReceiver): void {
   poll.unref();
 }
 
-/** The kernel answers only if it refuses, and has then answered when `send` returns. */
+/**
+ * Binds the socket to a log group. The kernel replies only if it refuses, and that reply is queued before `send`
+ * returns.
+ */
 function bindGroup(fd: number, group: number): boolean {
   const header = Buffer.from([0, 0, group >> 8, group & 0xff]);
   const body = Buffer.concat([header, attribute(NFULA_CFG_CMD, Buffer.from([NFULNL_CFG_CMD_BIND]))]);

@@ -20,7 +20,7 @@ export interface ElementCounter {
   readonly bytes: number;
 }
 
-/** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
+/** Keeps its socket open, because closing a socket blocks until the kernel has freed deleted rules. */
 export function kernelSetCounters(): SetCounters {
   let fd: number | undefined;
   return (table, set) => {

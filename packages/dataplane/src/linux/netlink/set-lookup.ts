@@ -17,7 +17,7 @@ const ELEMENT_KEY = 1;
 const DATA_VALUE = 1;
 const REGISTER_BYTES = 4;
 
-/** Keeps its socket open, because closing one blocks until the kernel has freed deleted rules. */
+/** Keeps its socket open, because closing a socket blocks until the kernel has freed deleted rules. */
 export function kernelSetLookup(): SetLookup {
   let fd: number | undefined;
   return (table, set, key) => {

@@ -4,15 +4,15 @@ import { lastError, libc } from "../libc.ts";
 import { attribute, genericFamily, nested, requestGeneric } from "./netlink.ts";
 
 /**
- * UDP GRO: the kernel merges datagrams of one flow that leave a tunnel close together, forwards them as one, and splits them
- * again on the outgoing link. Without it, each packet passes all routes and rules separately.
+ * UDP GRO: the kernel coalesces datagrams of one flow that leave a tunnel close together, forwards them as one packet,
+ * and segments them again on the outgoing interface. Without GRO, each packet passes all routes and rules separately.
  */
 export interface UdpGro {
-  /** Enables it on links above the tunnel, if the kernel supports it. Idempotent. */
+  /** Enables GRO on interfaces above the tunnel, if the kernel supports it. Idempotent. */
   enable(links: readonly string[], tunnel: string): void;
 }
 
-/** @param isInner whether it is called inside the inner namespace, whose links /sys does not show. */
+/** @param isInner whether the calls run in the inner namespace, whose interfaces /sys does not show. */
 export function kernelUdpGro(isInner: boolean): UdpGro {
   let sys: string | undefined;
   return {
@@ -50,8 +50,8 @@ function mountSysfs(): string {
 }
 
 /**
- * Assigns each flow to one processor as it leaves the tunnel. Datagrams wait on their processor to be merged, and WireGuard's
- * threads move between processors. Without this, datagrams of a flow could overtake each other.
+ * Enables RPS, which pins each flow to one CPU as it leaves the tunnel. Datagrams wait on their CPU to be coalesced,
+ * and WireGuard's threads move between CPUs, so a flow's datagrams could otherwise be reordered.
  */
 function keepFlowsTogether(tunnelFolder: string): void {
   const path = `${tunnelFolder}/queues/rx-0/rps_cpus`;
@@ -59,7 +59,7 @@ function keepFlowsTogether(tunnelFolder: string): void {
   writeFileSync(path, cpuMask(cpus().length));
 }
 
-/** The mask of the first processors in the format of /sys: hexadecimal, in groups of 32, the highest first. */
+/** The mask of the first `count` CPUs in the format of /sys: hexadecimal, in groups of 32 bits, highest group first. */
 export function cpuMask(count: number): string {
   const groups = Array.from({ length: Math.ceil(count / 32) }, (_, at) => Math.min(32, count - 32 * at));
   return groups
@@ -68,7 +68,7 @@ export function cpuMask(count: number): string {
     .join(",");
 }
 
-/** The time that a datagram waits for the next one of its flow, in nanoseconds. */
+/** How long a datagram waits for the next datagram of its flow, in nanoseconds. */
 const WAIT_NS = "50000";
 
 const ETHTOOL_MSG_FEATURES_SET = 12;
