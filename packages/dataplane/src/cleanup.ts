@@ -18,7 +18,10 @@ import { TunnelController } from "./tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "./tempest/userspace-wireguard.ts";
 import { removeTable } from "./uplinks/quick-table.ts";
 
-/** Removes everything that a stopped data plane has left on the host: processes, kernel state and derived files. Keys stay. */
+/**
+ * Removes what a stopped data plane has left on the host: processes, kernel state and derived files. The keys of
+ * Tempest and Pegasus are kept.
+ */
 export async function removeEverything(access: HostAccess): Promise<void> {
   const { state, runner, host, log } = access;
   await endWorkers(join(state.path, PEGASUS_FOLDER), log);

@@ -5,7 +5,10 @@ import { readUplinks, type UplinkSetting } from "./contract/uplinks.ts";
 import { readLogFormat, readLogLevel } from "./linux/log.ts";
 import type { HostConfig } from "./planning/host-info.ts";
 
-/** All settings of `arctic-dataplane`. A flag wins over the environment, and that over the default. `--help` prints this table. */
+/**
+ * All settings of `arctic-dataplane`. A flag overrides the environment, which overrides the default. `--help` prints
+ * this table.
+ */
 export const SETTINGS = [
   {
     flag: "state-dir",
@@ -152,11 +155,11 @@ const SWITCHES = [
 export interface RunSettings {
   readonly pegasusPort: number;
   readonly workers: number;
-  /** Record every flow, and log those that enter here when they end. */
+  /** Record every flow, and log each flow that enters at this host when it ends. */
   readonly flowLog: boolean;
   /** Log the packets that no access rule allows. */
   readonly denialLog?: boolean;
-  /** Send copies of small packets on lossy paths. Default: true. */
+  /** Duplicate small packets on lossy paths. Default: true. */
   readonly lossRepair?: boolean;
   /** The interval between regular comparisons of the kernel with the plan. */
   readonly reconcileEveryMs: number;
@@ -185,7 +188,7 @@ export interface Config extends RunSettings, Omit<HostConfig, "hasInnerNamespace
   readonly notifySocket: string | undefined;
 }
 
-/** Throws an error that names the flag and its allowed values. */
+/** Reads the settings. For an invalid value, throws an error that names the flag and its allowed values. */
 export function readConfig(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): Config {
   const given = parseFlags(argv);
   const text = (flag: Flag): string => {
@@ -270,7 +273,8 @@ function parseFlags(argv: readonly string[]) {
   try {
     return parseArgs({ args: [...argv], strict: true, allowPositionals: true, options });
   } catch (error) {
-    // For an unknown option, Node advises on arguments that begin with a dash. There are none here.
+    // For an unknown option, Node's message explains how to pass arguments that begin with a dash. This program takes
+    // no such arguments, so it writes its own message.
     const { tokens } = parseArgs({ args: [...argv], strict: false, tokens: true, options });
     const unknown = tokens.find((token) => token.kind === "option" && !Object.hasOwn(options, token.name));
     const reason = unknown?.kind === "option" ? `Unknown option '${unknown.rawName}'` : (error as Error).message;

@@ -29,20 +29,20 @@ import { Tunnels } from "./tunnels.ts";
 
 export interface DataplaneOptions extends PegasusControlOptions {
   readonly version: string;
-  /** Called when the kernel has the stored plan's rules. From then on the network may start. */
+  /** Called when the kernel has the stored plan's rules. The host's network can then start. */
   readonly onKernelReady?: () => void;
 }
 
 const AGENT_SILENT = "the agent of this host has been silent for too long: start arctic-agent";
 
-/** First installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
+/** Starts a data plane: installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
 export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
   const dataplane = new Dataplane(options, await findWireguard(options.runner));
   await dataplane.start();
   return dataplane;
 }
 
-/** The complete data plane of a host. It brings its parts to the plan in the right order, one operation at a time. */
+/** The complete data plane of a host. It applies the plan to its components in order, one operation at a time. */
 export class Dataplane {
   readonly #options: DataplaneOptions;
   readonly #tunnels: Tunnels;
@@ -58,14 +58,17 @@ export class Dataplane {
   readonly lossRepair: LossRepair | undefined;
   readonly #twins: TwinWatch;
   readonly #stored: StoredPlan;
-  /** The plan in force. */
   readonly #bulkYield: BulkYield;
+  /** The plan in force. */
   #plan = EMPTY_PLAN;
   readonly #resting = new RestingPeers();
   readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
-  /** Rejected if the kernel refused the last change. Observations then fail too, so the agent learns of a failed repair. */
+  /**
+   * Rejected if the kernel refused the last change. Observations then fail too, which tells the agent about the
+   * failure.
+   */
   #lastApply: Promise<unknown> | undefined;
   #desired: KernelReport["desired"] | undefined;
   #isSilenced = false;
@@ -105,7 +108,7 @@ export class Dataplane {
         void this.#queue.add(() => this.#makeCurrent(this.#plan)).catch(this.#failed("lease_not_followed")),
     });
     this.#guard = new KernelGuard({
-      // During an operation the kernel's changes are the data plane's own.
+      // Ignore changes during an operation, because the data plane makes them itself.
       mayHaveChanged: () => this.#isIdle && this.#reconciler.mayHaveChanged(),
       isUrgent: () => this.#isIdle && this.#reconciler.isTableMissing(),
       repair: () => this.#tick(),
@@ -168,7 +171,7 @@ export class Dataplane {
         onFormerWorkerEnded: () => void this.#tick(),
       });
     };
-    // Without a readable plan, the kernel keeps its safeguards until the agent sends one.
+    // Without a readable plan, the kernel keeps its safeguards until the agent sends a plan.
     if (plan === undefined) await startPegasus();
     else await this.#queue.add(() => this.#makeCurrent(plan, startPegasus));
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
@@ -192,7 +195,7 @@ export class Dataplane {
     return this.#queue.add(() => this.#observe());
   }
 
-  /** A missing module comes first, because it causes other faults. */
+  /** Lists the host's faults. Missing kernel modules come first, because they cause other faults. */
   async faults(): Promise<HostFault[]> {
     const [modules, observed] = await Promise.all([this.modules.findings(this.#desired), this.observer.faults()]);
     const { error } = this.#twins;
@@ -244,12 +247,12 @@ export class Dataplane {
     await releaseInnerNamespace(this.#options.state.path);
   }
 
-  /** @param startPegasus at the start: runs as soon as the host has its safeguards. */
+  /** @param startPegasus given only at startup. It runs as soon as the host has its safeguards. */
   async #makeCurrent(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
     await this.#applyPegasus(plan);
     this.#plan = plan;
-    // The interface still needs its address while the client releases it.
+    // Release leases first, because the interface still needs its address while the DHCP client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
     const report = await this.#applyKernel(plan, startPegasus);
     this.#bulkYield.follow(plan);
@@ -278,7 +281,7 @@ export class Dataplane {
     return report;
   }
 
-  /** Sends traffic to other exits or by other uplinks, first TCP. */
+  /** Reapplies the plan to move traffic to other exits or uplinks. TCP moves first. */
   async #applyAgain(changed: "exits" | "uplinks"): Promise<void> {
     await this.#queue
       .add(async () => {
@@ -341,7 +344,7 @@ export class Dataplane {
     await this.#stored.retry();
     this.#reconciler.forgetObserved();
     const report = await this.#applyKernel(this.#plan);
-    // Usually the agent's polls show that traffic has begun, but the agent may be down.
+    // The agent's polls usually detect that traffic has started, but the agent may be down, so check here too.
     if (this.#resting.ids.size > 0) await this.#observationOf(report);
     const { restored } = report;
     if (restored.length === 0) return;
@@ -362,7 +365,7 @@ export class Dataplane {
     if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
   }
 
-  /** Logs why work in the background failed. */
+  /** Returns a handler that logs the failure of background work. */
   #failed(event: string): (error: unknown) => void {
     return (error) => {
       if (!this.#queue.isClosed) this.#options.log.error({ reason: messageOf(error) }, event);

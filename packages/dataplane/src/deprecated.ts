@@ -1,4 +1,4 @@
-/** The names of version 0.1. */
+/** Deprecated exports from version 0.1. */
 import type { Observation } from "./contract/plan.ts";
 import { connectDataplane as connect, type DataplaneClient } from "./control/control-client.ts";
 
@@ -9,7 +9,7 @@ export interface ObservedChange {
 }
 
 interface Watching {
-  /** @deprecated Call `observe` yourself. This does so twice a second, until the connection ends. */
+  /** @deprecated Call `observe` instead. This method polls it twice a second, until the connection ends. */
   watch(listener: (change: ObservedChange) => void): Promise<void>;
 }
 
@@ -29,7 +29,7 @@ async function watch(client: DataplaneClient, listener: (change: ObservedChange)
     before = after;
     if (change.services.length + change.peers.length > 0) listener(change);
   };
-  // A lost connection shows in `onClose`.
+  // Ignore errors: `onClose` reports a lost connection.
   const timer = setInterval(() => client.observe().then(compare, () => {}), WATCH_EVERY_MS);
   client.onClose(() => clearInterval(timer));
 }

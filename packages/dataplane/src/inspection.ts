@@ -29,12 +29,15 @@ import { findWireguard } from "./tempest/find-wireguard.ts";
 
 /** Answers questions about a data plane and its host. Changes nothing. */
 
-/** Leaves time to answer a person within five seconds. */
+/** Leaves enough time to answer the user within five seconds. */
 const PROBE_LIMIT_MS = 3_500;
-/** The texts of all peers fit into a relayed answer. */
+/** Limits each text, so that the texts of all peers fit into a relayed response. */
 const TEXT_CHARS = 40_000;
 
-/** Returns a function that follows a connection over this host's end of a service. Traces at the same time share one reading of the host. */
+/**
+ * Returns a function that follows a connection through this host's end of a service. Concurrent traces share one
+ * snapshot of the host.
+ */
 export function hostTracer(dataplane: Dataplane, options: DataplaneOptions): (request: TraceRequest) => Promise<Trace> {
   const survey = coalesced(() => surveyHost(dataplane, options));
   return async (request) => traceHost(request, await survey(), dataplane, options);
@@ -46,7 +49,7 @@ async function surveyHost(dataplane: Dataplane, options: DataplaneOptions) {
     dataplane.observe(),
     readForeignChains(options.runner),
   ]);
-  // The trace asks the firewall about its own connection, so it needs no finding about a whole service.
+  // Drop the findings about whole services, because the trace evaluates the firewall for its own connection.
   const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
   return { host, observation, chains, conflicts };
 }
@@ -62,7 +65,7 @@ async function traceHost(
   const { links, routes, allocations } = host.hostInfo;
   const findingsFor = (serviceId: string): HostFinding[] => {
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
-    // Probes show whether a closed port stops anything.
+    // Ignore a closed port unless probes show that it blocks traffic.
     const stopping = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
     return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
   };
@@ -84,7 +87,7 @@ async function traceHost(
   return withUplinks(trace, observation.uplinks);
 }
 
-/** Reports the problems of this host. With texts: also its plan, its rules and its log. */
+/** Reports the problems of this host. `withTexts` adds its plan, its rules and its log. */
 export async function inspectHost(
   withTexts: boolean,
   dataplane: Dataplane,
@@ -174,14 +177,17 @@ function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tc
     .map(({ text }) => text);
 }
 
-/** The tables with the elements that the plan gives their sets. A listing would also load every element that packets have added. */
+/**
+ * Prints the planned tables, with the set elements from the plan. Listing the kernel's tables would also load every
+ * element that packets have added.
+ */
 function tableTexts({ desired }: HostState): Inspection["texts"] {
   const textOf = (table: DesiredNamespace["table"], prefix: string) =>
     table === undefined ? [] : [{ name: `${prefix}planned table inet ${NFT_TABLE}`, text: cut(nftTable(table())) }];
   return [...textOf(desired.host.table, ""), ...textOf(desired.inner?.table, "inside: ")];
 }
 
-/** None of these commands prints a key. */
+/** Collects the output of commands that describe the kernel's state. None of these commands prints a key. */
 async function kernelTexts({ runner, inner, host, pegasusPort }: DataplaneOptions): Promise<Inspection["texts"]> {
   const commands = [
     ["uname", "-a"],

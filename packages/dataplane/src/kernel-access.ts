@@ -11,7 +11,7 @@ import { createRunner, runnerInside } from "./linux/runner.ts";
 import { procSysctls } from "./linux/sysctl.ts";
 import type { KernelAccess } from "./reconcile/namespace-writer.ts";
 
-/** The real kernel, in the inner namespace or else in the host's. */
+/** Returns access to the real kernel: in the inner namespace if one is given, otherwise in the host's namespace. */
 export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   const within = namespace?.within ?? HERE;
   const generation = kernelGeneration();

@@ -77,7 +77,7 @@ async function rotateTunnelKey({ controlSocket }: Config): Promise<void> {
 }
 
 async function run(config: Config): Promise<void> {
-  // A signal during the start waits for its end. Without a handler it would end the process and skip the stop.
+  // Defer a signal until startup has finished. Without a handler, it would end the process and skip the shutdown.
   const signalled = nextSignal();
   const recent = new RecentLines();
   const write = (line: string) => {
@@ -169,7 +169,7 @@ function handlerFrom(
   };
 }
 
-/** Without the log, connections are accepted before the exit has connected. */
+/** Opens the packet log for SYNs. Without this log, Pegasus accepts connections before the exit has connected. */
 function withPacketLog(options: DataplaneOptions): DataplaneOptions {
   const packetLog = (options.inner?.within ?? HERE)(openPacketLog);
   if (packetLog === undefined) {

@@ -13,7 +13,10 @@ export class OperationQueue {
     return this.#isClosed;
   }
 
-  /** Refuses work once it is closed: that would bring back what the data plane's stop removes. */
+  /**
+   * Queues an operation. A closed queue refuses it, because it would recreate what the data plane removes when it
+   * stops.
+   */
   add<T>(work: () => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("the data plane is stopping"));
     this.#count += 1;
@@ -33,7 +36,10 @@ export class OperationQueue {
   }
 }
 
-/** Lets callers share a reading. It begins after each caller's call, so no caller gets a state from before its call. */
+/**
+ * Lets concurrent callers share one read. The read starts after each caller's call, so no caller gets state from before
+ * its call.
+ */
 export function coalesced<T>(read: () => Promise<T>): () => Promise<T> {
   let running: Promise<unknown> = Promise.resolve();
   let next: Promise<T> | undefined;

@@ -55,7 +55,7 @@ export class PegasusControl {
     });
   }
 
-  /** Takes the reconciler's view of this host. Returns whether Pegasus needs the plan again. */
+  /** Records the reconciler's view of this host. Returns whether the plan must be sent to Pegasus again. */
   noteSite(site: Site, faults: readonly ServiceFault[]): boolean {
     const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
     const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
@@ -63,7 +63,7 @@ export class PegasusControl {
     return !isKnown;
   }
 
-  /** A failure shows in {@link report}. */
+  /** Sends the plan to Pegasus. A failure appears in {@link report}. */
   async apply(plan: NetworkPlan, allocations: Allocations): Promise<void> {
     try {
       await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));

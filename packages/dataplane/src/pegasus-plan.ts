@@ -14,7 +14,7 @@ export interface ExitStates {
   lostServiceIds: ReadonlySet<string>;
   /** The peers on metered paths without traffic. */
   restingIds?: ReadonlySet<string>;
-  /** Until the host was read, every address may be in one of its LANs. */
+  /** Until the host has been read, every address is assumed to be in one of its LANs. */
   site: Site;
 }
 

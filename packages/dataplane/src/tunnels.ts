@@ -11,14 +11,14 @@ import { TunnelController } from "./tempest/tunnel-controller.ts";
 export interface TunnelEvents {
   /** An interface needs to be set up again. */
   onChange(): void;
-  /** Polls Tempest's peers. The next poll is scheduled when this one has ended. */
+  /** Polls Tempest's peers. The next poll is scheduled when this poll has finished. */
   onPollDue(): Promise<void>;
 }
 
 const NO_NAMESPACE =
   "the data plane has no network namespace of its own, so it serves no devices: give it CAP_SYS_ADMIN";
 
-/** The host's two WireGuard interfaces: Tempest's, whose key changes, and that of devices. */
+/** The host's two WireGuard interfaces: one for Tempest, whose key rotates, and one for devices. */
 export class Tunnels {
   readonly tempest: TunnelController;
   readonly devices: DeviceTunnel;
@@ -63,7 +63,8 @@ export class Tunnels {
       lifetimeMs: tunnelKeyLifetimeMs,
       onRotated: () => {
         log.info({ public_key: this.rotation.announced }, "tunnel_key_taken");
-        // A poll installs the key. A full reconciliation would hold up the polls that have to follow the peers' keys next.
+        // Install the key with a poll. A full reconciliation would delay the next polls, which must follow the peers'
+        // keys.
         if (!this.#isStopped) this.#poll();
       },
       onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),

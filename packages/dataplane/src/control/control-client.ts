@@ -17,15 +17,20 @@ export interface DataplaneClient {
   rotateTunnelKey(): Promise<DataplaneIdentity>;
   /** Follows a connection over this host's end of a service. */
   trace(request: TraceRequest): Promise<Trace>;
-  /** Reports the problems that block services on this host. With texts: also its rules and its log. */
+  /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
-  /** Passes on whom the other gateways reach, and returns what this one knows. A data plane of 0.3 refuses it. */
+  /**
+   * Sends the other gateways' probe results, and returns this gateway's report. A 0.3 data plane refuses this request.
+   */
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
-  /** The loss on the way to each peer, and the cost of its repair. A data plane of 0.3 refuses it. */
+  /** The loss on the path to each peer, and the cost of repairing it. A 0.3 data plane refuses this request. */
   repairs(): Promise<PathRepair[]>;
-  /** This host's faults, each with its code. A data plane of 0.3 refuses this request. */
+  /** This host's faults, each with its code. A 0.3 data plane refuses this request. */
   faults(): Promise<HostFault[]>;
-  /** The state of this host's devices. The request may bring the host's key for them. A data plane of 0.3 refuses this request. */
+  /**
+   * The state of this host's devices. The request may include the host's key for devices. A 0.3 data plane refuses this
+   * request.
+   */
   devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
   /** Measures the users' traffic for the requested time. An older data plane refuses it with `INVALID_REQUEST`. */
   top(request: TopRequest): Promise<TopReport>;
@@ -70,7 +75,7 @@ interface Waiting {
   readonly timer: NodeJS.Timeout;
 }
 
-/** Sends requests, and assigns the replies to them by id. */
+/** Sends requests, and matches replies to requests by id. */
 class ControlConnection {
   readonly #socket: Socket;
   readonly #path: string;

@@ -20,7 +20,7 @@ import { createLineReader } from "./line-reader.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
 
-/** The plan is checked separately, so that the reply to an invalid one can name the problem. */
+/** The plan is checked separately, so that the reply to an invalid plan can name the problem. */
 export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("ping") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("identity") }),

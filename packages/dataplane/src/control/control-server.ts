@@ -23,11 +23,11 @@ export interface ControlHandler {
   observe(): Promise<Observation>;
   /** Announces the tunnel's next key, which takes effect after the overlap. Returns the identity that contains it. */
   rotateTunnelKey(): Promise<DataplaneIdentity>;
-  /** Called for each request: the agent is alive. */
+  /** Called for each request, as a sign that the agent is alive. */
   agentSeen(): void;
   /** Follows a connection over this host's end of a service. */
   trace(request: TraceRequest): Promise<Trace>;
-  /** Reports the problems that block services on this host. With texts: also its rules and its log. */
+  /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   repairs(): PathRepair[];
   devices(privateKey: string | undefined): Promise<DeviceReport>;
@@ -40,14 +40,14 @@ export interface ControlHandler {
   };
 }
 
-/** Throws if another data plane answers at the path. Two would undo each other's changes. */
+/** Throws if another data plane answers at the path. Two data planes would undo each other's changes. */
 export async function requireNotRunning(path: string): Promise<void> {
   if (await isAnswering(path)) throw new Error(`a data plane is running already: ${path} answers`);
 }
 
 /**
- * Finds the number of a group by its name or number.
- * @throws Error with what to do if the host has no such group.
+ * Returns the id of a group, given its name or number.
+ * @throws Error with the remedy if the host has no such group.
  */
 export async function groupId(group: string): Promise<number> {
   if (/^[0-9]{1,10}$/.test(group)) return Number(group);
@@ -59,8 +59,8 @@ export async function groupId(group: string): Promise<number> {
 }
 
 /**
- * Listens on a unix socket for its owner and, if given, the members of a group. Anyone with access decides what this host
- * carries. Throws if another data plane answers there.
+ * Listens on a unix socket that its owner and, if given, the members of a group can use. Anyone with access controls
+ * what this host carries. Throws if another data plane answers at the path.
  */
 export async function serveControl(path: string, dataplane: ControlHandler, group?: number): Promise<ControlServer> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });

@@ -1,6 +1,6 @@
 /**
- * Sends a ping or a SYN to a server in a client's name. Connection tracking tells whether the answer came back to this host. A
- * probe from the host's own address would not show whether the server has a route to the client.
+ * Sends a ping or a SYN to a server with a client's source address. Connection tracking shows whether the reply came
+ * back to this host. A probe from the host's own address would not show whether the server has a route to the client.
  */
 import { randomInt } from "node:crypto";
 import { connect } from "node:net";
@@ -12,7 +12,7 @@ import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../linux/libc.ts";
 import type { DeleteFlows, TrackedFlow } from "../linux/netlink/conntrack.ts";
 import { TRACE_PAYLOAD } from "../planning/names.ts";
 
-/** What a server did with a SYN. */
+/** How a server responded to a SYN. */
 export type ConnectOutcome = "accepted" | "refused" | "silent";
 
 const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
@@ -21,7 +21,10 @@ const IPPROTO_RAW = 255;
 const WAITS_MS = [50, 450, 1_500];
 const CONNECT_LIMIT_MS = 2_000;
 
-/** The host's table drops the answer. `undefined` if this host cannot send such a packet. */
+/**
+ * Whether the server answers a ping from the client's address. The host's table drops the reply. Returns `undefined` if
+ * this host cannot send such a packet.
+ */
 export async function isEchoAnswered(
   client: IpAddress,
   server: IpAddress,
@@ -34,8 +37,8 @@ export async function isEchoAnswered(
 }
 
 /**
- * The server's SYN-ACK goes on to the client, which resets it. So this probe is only for a client at this host's own site.
- * `undefined` if this host cannot send such a packet.
+ * Sends a SYN from the client's address. The server's SYN-ACK is forwarded to the client, which resets it, so use this
+ * probe only for a client at this host's own site. Returns `undefined` if this host cannot send such a packet.
  */
 export async function synOutcome(
   client: IpAddress,
@@ -73,7 +76,10 @@ export function ownConnectOutcome(server: IpAddress, port: number): Promise<Conn
   }).finally(() => socket.destroy());
 }
 
-/** Repeats a packet until `isDone`. Returns false if it never is, and `undefined` if the packet cannot be sent. */
+/**
+ * Resends a packet until `isDone` returns true. Returns false if it never does, and `undefined` if the packet cannot be
+ * sent.
+ */
 async function sendUntil(
   packet: Buffer,
   server: IpAddress,
@@ -94,7 +100,7 @@ async function sendUntil(
   }
 }
 
-/** RFC 792 and RFC 4443. */
+/** Builds an echo request (RFC 792 and RFC 4443). */
 function echoRequest(client: IpAddress, server: IpAddress, id: number): Buffer {
   const isIpv4 = server.family === 4;
   const protocol = isIpv4 ? PROTOCOLS.icmp : ICMPV6;
@@ -103,7 +109,7 @@ function echoRequest(client: IpAddress, server: IpAddress, id: number): Buffer {
   return ipPacket(client, server, protocol, echo);
 }
 
-/** RFC 9293, section 3.1. */
+/** Builds a SYN (RFC 9293, section 3.1). */
 function synSegment(client: IpAddress, sourcePort: number, server: IpAddress, port: number): Buffer {
   const FIVE_WORDS_AND_SYN = 0x5002;
   const syn = Buffer.alloc(20);
@@ -116,12 +122,12 @@ function synSegment(client: IpAddress, sourcePort: number, server: IpAddress, po
   return ipPacket(client, server, PROTOCOLS.tcp, syn);
 }
 
-/** The two families order these fields differently, which does not change their sum. */
+/** Builds the pseudo-header for both families. Their field order differs, but that does not change the checksum. */
 function pseudoHeader(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
   return Buffer.concat([bytesOf(client), bytesOf(server), Buffer.from([0, payload.length, 0, protocol])]);
 }
 
-/** The kernel fills in IPv4's length and checksum. */
+/** Adds the IP header. For IPv4, the kernel fills in the length and the checksum. */
 function ipPacket(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
   const head =
     server.family === 4

@@ -16,9 +16,9 @@ import type { ForeignChain } from "./foreign-chain.ts";
 /** A conflict with other programs' rules or settings, and how to resolve it. */
 export type Finding = Impact & {
   readonly code: HostFault["code"];
-  /** Absent if it concerns all services. */
+  /** Absent if the finding concerns all services. */
   readonly serviceId?: string;
-  /** For a person: where the conflict is, what it stops, and the line to change. */
+  /** Tells the user where the conflict is, what it blocks, and which line to change. */
   readonly text: string;
 };
 
@@ -42,7 +42,7 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   readonly peersBehindVpn: readonly { readonly peer: string; readonly address: string; readonly link: string }[];
 }
 
-/** Pure; the same input gives the same findings in the same order. */
+/** Lists the conflicts. Pure: the same input gives the same findings in the same order. */
 export function findingsFrom(input: ConflictInput): Finding[] {
   const { services, pegasusPort, tunnelPort } = input;
   const hasForeignFirewall = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
@@ -64,7 +64,10 @@ const NO_BBR: Finding = {
   text: "TCP over long or lossy paths is slow, because this kernel has no BBR: install a kernel with the module tcp_bbr (Debian's has it) and restart arctic-dataplane",
 };
 
-/** The links by which the host reaches a network or parts of it. For all addresses, they are those of its LANs. */
+/**
+ * Returns the interfaces through which the host reaches a network or parts of it. For clients at any address (/0),
+ * returns the LAN interfaces.
+ */
 function linksTo(
   network: Cidr,
   { routes, links }: Pick<ConflictInput, "routes" | "links">,
@@ -83,14 +86,14 @@ function linksTo(
     .filter((route) => contains(route.network, network))
     .sort((a, b) => b.network.prefix - a.network.prefix);
   const inside = ways.filter((route) => contains(network, route.network));
-  // The default route leads to no client if the network has routes of its own.
+  // If the network has routes of its own, assume that no client is behind the default route.
   const isDefaultIdle = isClient && inside.length > 0 && around?.network.prefix === 0;
   return [
     ...new Set([...inside, ...(around === undefined || isDefaultIdle ? [] : [around])].flatMap((route) => route.links)),
   ];
 }
 
-/** The packets of each route of a service, for each link that they may take on this host. */
+/** Returns probe packets for each route of a service, one for each interface that the route may use on this host. */
 function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
   const isEntry = service.role === "entry";
   const way = (source: Cidr, destination: Cidr, links: readonly string[]): Probe[] =>
@@ -115,7 +118,7 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
     return network === undefined || own === undefined ? [] : [way(network, everything(network.family), [own.link])];
   });
   const ways = [...byRoutes, ...byInterface].filter((probes) => probes.length > 0);
-  // The probe uses one device's address as a sample of all.
+  // Probe one device's address as a sample for all devices.
   const isOfDevice = (probes: Probe[]) =>
     probes.every(({ inLink, outLink }) => [inLink, outLink].includes(DEVICE_LINK));
   const first = ways.find(isOfDevice);
@@ -131,7 +134,10 @@ const replyTo = (probe: Probe): Probe => ({
   destination: probe.source,
 });
 
-/** Reports routes of which the firewall drops all TCP. A firewall that lets some of it pass does what its owner wants. */
+/**
+ * Reports routes for which the firewall drops all TCP. If the firewall passes some TCP, it is assumed to work as its
+ * owner intends.
+ */
 function forwardFindings(service: PlanService, input: ConflictInput): Finding[] {
   const { chains } = input;
   const ways = waysOf(service, input);
@@ -140,7 +146,7 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
     const [first] = passages;
     return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
   };
-  // A route for all sources also serves clients on an uplink, such as those of a gateway with one link.
+  // A route for all sources also serves clients on an uplink, as on a gateway with a single interface.
   const mayPassFromUplink = (way: Probe): boolean =>
     service.role === "entry" &&
     way.source.prefix === 0 &&
@@ -162,7 +168,10 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
   });
 }
 
-/** A rule for the veth that names no incoming link lets the uplink's other machines into the far site. */
+/**
+ * Reports a firewall rule for the veth that names no incoming interface. Such a rule lets other machines on the uplink
+ * into the remote site.
+ */
 function uplinkFindings(input: ConflictInput): Finding[] {
   const { chains, services } = input;
   const entries = services.filter(({ role }) => role === "entry").flatMap((service) => waysOf(service, input).flat());
@@ -185,8 +194,8 @@ function uplinkFindings(input: ConflictInput): Finding[] {
 }
 
 /**
- * Reports a chain that drops the packets to one of the data plane's ports on every link of the host, in either family. Traffic may
- * pass all the same, because this host dials, too.
+ * Reports a chain that drops packets to one of the data plane's ports on every interface of the host, in either family.
+ * Traffic may still pass, because this host also dials out.
  */
 function portFindings(
   { chains, links }: ConflictInput,
@@ -217,7 +226,7 @@ function portFindings(
   }));
 }
 
-/** A closed port for devices stops no service. */
+/** Reports a closed device port as `info`, because it does not stop any service. */
 function devicePortFindings(input: ConflictInput): Finding[] {
   const { devicePort: port } = input;
   const found =

@@ -76,7 +76,7 @@ async function tcpHop(
     : failing("destination", `${to} did not answer: is the host up, and the port open?`);
 }
 
-/** Pings stand in for datagrams. A firewall may treat the two differently, so they prove nothing. */
+/** Tests a UDP destination with pings. A firewall may treat ICMP and UDP differently, so the result is inconclusive. */
 async function udpHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
   const untested = "not tested: a UDP server answers only the requests of its own protocol";
   const isUnanswered = client !== undefined && (await isClientEchoAnswered(client, server, context)) === false;
@@ -91,7 +91,7 @@ async function isClientEchoAnswered(
   server: IpAddress,
   { hasVeth, deleteFlows }: DestinationContext,
 ): Promise<boolean | undefined> {
-  // Only the host table that comes with the veth drops the answer.
+  // Skip the probe without a veth: the host table that drops the reply exists only together with the veth.
   return hasVeth ? isEchoAnswered(client, server, deleteFlows).catch(() => undefined) : undefined;
 }
 

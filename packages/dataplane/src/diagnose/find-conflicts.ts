@@ -37,7 +37,7 @@ const SEARCH_EVERY_MS = 15_000;
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
   #conflicts: readonly Finding[] = [];
-  /** By a finding's text: its service's connections when it was found, or when nftables last changed. */
+  /** By a finding's text: its service's connection count when the finding appeared, or when nftables last changed. */
   readonly #connectedBefore = new Map<string, number>();
   #lastSearch: { readonly at: number; readonly nft: number | undefined; readonly desired: DesiredState } | undefined;
 
@@ -45,7 +45,10 @@ export class ConflictMonitor {
     this.#options = options;
   }
 
-  /** The conflicts, without those that traffic has disproved: a service has connected since its firewall seemed to drop all TCP. */
+  /**
+   * Returns the conflicts that traffic has not disproved. A finding that the firewall drops all TCP is disproved once
+   * its service has made a connection.
+   */
   standing(services: readonly Pick<PegasusServiceCounters, "serviceId" | "connects">[]): Finding[] {
     const connected = new Map(services.map(({ serviceId, connects }) => [serviceId, connects?.connected ?? 0]));
     return this.#conflicts.filter((finding) => {
@@ -56,7 +59,10 @@ export class ConflictMonitor {
     });
   }
 
-  /** Searches again if nftables or the host has changed, or if the last search is old, because a search runs several programs. */
+  /**
+   * Searches again only if nftables or the host has changed, or if the last search is old, because a search runs
+   * several programs.
+   */
   async update(host: HostState): Promise<void> {
     const { generation, log } = this.#options;
     const at = performance.now();

@@ -3,7 +3,10 @@ import { FAMILY } from "../nftables/nft-objects.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
 
-/** Names the chain that drops packets, and the narrowest rule that lets them pass, in the words of the host's own firewall. */
+/**
+ * Names the chain that drops packets, and suggests the narrowest rule that lets them pass, in the syntax of the host's
+ * own firewall.
+ */
 
 /** The packets to accept. An absent condition is left out of the rule. */
 export interface Opening extends Partial<Pick<Probe, "inLink" | "outLink" | "protocol" | "port">> {
@@ -14,12 +17,12 @@ export interface Opening extends Partial<Pick<Probe, "inLink" | "outLink" | "pro
   readonly isReply?: boolean;
 }
 
-/** `the firewall's chain forward of table inet site`. */
+/** Describes a chain, such as `the firewall's chain forward of table inet site`. */
 export function chainText({ tool, family, table, name }: ForeignChain): string {
   return `the firewall's chain ${name} of table ${family} ${table}${tool === "nft" ? "" : `, which ${tool} lists,`}`;
 }
 
-/** @param what the packets, for a person. */
+/** @param what a human-readable description of the packets. */
 export function dropText(
   chain: ForeignChain,
   chains: readonly ForeignChain[],
@@ -30,7 +33,7 @@ export function dropText(
   return `${chainText(chain)} drops ${what}; if they should pass, add to its own configuration, so that it stays: ${commands.join("; ")}`;
 }
 
-/** The rule for the forwarded packets, and one for their replies if the firewall drops those, too. */
+/** Returns a rule for the forwarded packets, and a second rule for their replies if the firewall drops those too. */
 export function forwardOpenings(probe: Probe, chains: readonly ForeignChain[], only: Partial<Opening> = {}): Opening[] {
   const { inLink, outLink, source, destination } = probe;
   const { family } = source;
@@ -116,7 +119,7 @@ function ufwCommand({ inLink, outLink, source, destination, protocol, port }: Op
   );
 }
 
-/** firewalld forwards between zones, by policies. A link in no zone belongs to the default one. */
+/** firewalld forwards between zones according to policies. An interface without a zone belongs to the default zone. */
 function firewalldCommands(opening: Opening): string[] {
   const { inLink, outLink, protocol, port, family } = opening;
   const change = (text: string): string => `firewall-cmd --permanent ${text}`;
@@ -139,7 +142,8 @@ function firewalldCommands(opening: Opening): string[] {
   return [
     change("--new-zone arctic"),
     change(`--zone arctic --add-interface ${veth}`),
-    // A policy does not see a link that is in the default zone only because it has no other.
+    // Add each interface to its zone explicitly: a policy does not apply to an interface that is only in the default
+    // zone implicitly.
     ...[inLink, outLink]
       .filter((link) => !link.startsWith("arx-"))
       .map((link) => change(`--zone ${zoneOf(link)} --add-interface ${link}`)),

@@ -3,15 +3,15 @@ import { type Cidr, networkOf } from "../addresses/cidr.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 
 /**
- * Decides what other programs' firewall rules do with packets. A condition that it does not know may or may not match, and a
- * statement that it does not know may do anything. So it may abstain, but it is not wrong.
+ * Predicts what other programs' firewall rules do with packets. An unknown condition may or may not match, and an
+ * unknown statement may do anything. The result may therefore be `unknown`, but a definite result is reliable.
  */
 
-/** The packets that are meant. */
+/** Describes the packets to evaluate. */
 export interface Probe {
-  /** Undefined if the host itself sends them. */
+  /** Undefined if the host itself sends the packets. */
   readonly inLink?: string | undefined;
-  /** Undefined if they are delivered to the host itself. */
+  /** Undefined if the packets are delivered to the host itself. */
   readonly outLink?: string | undefined;
   readonly source: Cidr;
   readonly destination: Cidr;
@@ -25,26 +25,26 @@ export type Passage =
   | { readonly type: "passes" }
   /** The chain drops all of the packets. */
   | { readonly type: "dropped"; readonly chain: ForeignChain }
-  /** The chain may drop or change some. */
+  /** The chain may drop or change some of the packets. */
   | { readonly type: "unknown"; readonly chain: ForeignChain };
 
 type Answer = "yes" | "no" | "unknown";
-/** `translated`: the packet has another source now. `changed`: nothing is known about it any more. */
+/** `translated`: source NAT has changed the packet. `changed`: nothing is known about the packet any more. */
 type Outcome = "accepted" | "dropped" | "continues" | "translated" | "changed";
 
-/** nft itself rejects loops, which would be deeper. */
+/** The maximum depth of jumps. nft itself rejects loops, which would go deeper. */
 const MAX_DEPTH = 16;
 
 const HOOKS = ["prerouting", "input", "forward", "output", "postrouting"];
 const CONNTRACK_PRIORITY = -200;
 
-/** Follows the packets through all chains on their way. */
+/** Follows the packets through all chains on their path. */
 export function passageOf(chains: readonly ForeignChain[], probe: Probe): Passage {
   const { inLink, outLink } = probe;
   const middle = inLink === undefined ? "output" : outLink === undefined ? "input" : "forward";
   const hooks = [inLink && "prerouting", middle, outLink && "postrouting"];
   const families = ["inet", probe.source.family === 4 ? "ip" : "ip6"];
-  // A bridge or a device sees the packets before IP does, by other names.
+  // Give up if there are bridge or netdev chains: they see the packets before IP does, under other interface names.
   const below = chains.find(
     ({ family, hook, rules, dropsByPolicy }) =>
       hook !== undefined &&
@@ -83,9 +83,9 @@ function outcomesOfBase(chain: ForeignChain, chains: readonly ForeignChain[], pr
 
 /** The packets, as one hook sees them. */
 interface Seen extends Probe {
-  /** Whether connection tracking has not seen them yet. */
+  /** Whether the hook runs before connection tracking. */
   readonly isEarly: boolean;
-  /** Whether they are addressed to the host. */
+  /** Whether the packets are addressed to the host. */
   readonly isLocal: boolean;
 }
 
@@ -95,7 +95,7 @@ interface Walk {
   readonly known: Map<ForeignChain, ReadonlySet<Outcome>>;
 }
 
-/** All that may happen to the packets in the chain. */
+/** Returns every possible outcome for the packets in the chain. */
 function outcomesIn(chain: ForeignChain, walk: Walk, depth: number): ReadonlySet<Outcome> {
   const known = walk.known.get(chain);
   if (known !== undefined) return known;
@@ -125,7 +125,7 @@ const VERDICTS: Readonly<Record<string, Outcome>> = {
   masquerade: "translated",
 };
 
-/** How a statement ends the chain, and whether the next rule may follow instead. */
+/** Returns how a statement can end the chain, and whether evaluation may continue with the next rule instead. */
 function effectOf(
   statement: Expression,
   chain: ForeignChain,
@@ -145,18 +145,18 @@ function effectOf(
   return { ends: [...inner].filter((outcome) => outcome !== "continues"), mayGoOn: inner.has("continues") };
 }
 
-/** Statements that change nothing that a known condition reads. */
+/** Statements that do not affect any known condition. */
 const HARMLESS = ["counter", "log", "flow", "ct helper"];
 const CONDITIONS = ["unknown", "limit", "quota", "meter", "set", "ct count"];
 
-/** Whether the rule goes on after the expression. Undefined if the expression does something to the packet. */
+/** Whether the rule continues after the expression. Undefined if the expression acts on the packet. */
 function answerOf(expression: Expression, probe: Seen): Answer | undefined {
   if ("match" in expression) return matchAnswer(expression.match, probe);
   const [kind = ""] = Object.keys(expression);
   const written = field(expression.mangle, "key");
   const isMark = field(field(written, "meta") ?? field(written, "ct"), "key") === "mark";
   if (HARMLESS.includes(kind)) return "yes";
-  // These end the rule if the packet lacks what they read.
+  // These statements end the rule if the packet lacks the field that they read.
   const mayEnd = isMark || field(written, "tcp option") !== undefined;
   return mayEnd || CONDITIONS.includes(kind) || field(expression.xt, "type") === "match" ? "unknown" : undefined;
 }
@@ -164,7 +164,7 @@ function answerOf(expression: Expression, probe: Seen): Answer | undefined {
 /** The packets' value for the left side of a match. */
 type Value = string | number | Cidr | typeof UNKNOWN | typeof OTHER_PROTOCOL;
 const UNKNOWN = Symbol("unknown");
-/** The packets have no such header, so the rule does not match, not even by `!=`. */
+/** The packets have no such header, so the rule does not match, even with `!=`. */
 const OTHER_PROTOCOL = Symbol("other protocol");
 
 function matchAnswer(match: unknown, probe: Seen): Answer {
@@ -172,7 +172,7 @@ function matchAnswer(match: unknown, probe: Seen): Answer {
   const right = field(match, "right");
   const left = valueIn(field(match, "left"), right, probe);
   if (left === OTHER_PROTOCOL) return "no";
-  // A list of flags is one value, unless the rule asks for any of them.
+  // A list of flags counts as a single value, unless the rule matches any one of the flags.
   const isKnown = op === "in" || ((op === "==" || op === "!=") && !Array.isArray(right));
   if (typeof left === "symbol" || !isKnown) return "unknown";
   const isIn = isAmong(left, right);
@@ -183,14 +183,14 @@ function matchAnswer(match: unknown, probe: Seen): Answer {
 function valueIn(left: unknown, right: unknown, probe: Seen): Value {
   const ct = field(field(left, "ct"), "key");
   if (ct === "state") return probe.isEarly ? UNKNOWN : probe.state;
-  // After a port forward, the walk has ended.
+  // The walk ends at a port forward, so packets that get here have not passed destination NAT.
   if (ct === "status") return right === "dnat" && !probe.isEarly ? "" : UNKNOWN;
   if (field(left, "destination") !== undefined) return probe.isLocal ? UNKNOWN : "";
   const payload = field(left, "payload");
   return payload === undefined ? metaOf(field(field(left, "meta"), "key"), probe) : payloadOf(payload, probe);
 }
 
-/** Without /etc/protocols, the programs print numbers. */
+/** Without /etc/protocols, the firewall tools print protocol numbers instead of names. */
 const NUMBERS: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, "ipv6-icmp": 58, icmpv6: 58 };
 const HEADERS = ["ip", "ip6", "tcp", "udp", "icmp", "icmpv6", "sctp", "esp", "ah"];
 
@@ -242,7 +242,7 @@ function anyOf(answers: readonly Answer[]): Answer {
   return answers.includes("unknown") ? "unknown" : "no";
 }
 
-/** The name of an interface may end in a star. */
+/** Compares two values. An interface name may end in a `*` wildcard. */
 function isEqual(value: string | number, right: string | number): boolean {
   if (typeof right === "string" && right.endsWith("*")) return String(value).startsWith(right.slice(0, -1));
   return String(value) === String(typeof value === "number" ? (NUMBERS[right] ?? right) : right);

@@ -1,4 +1,4 @@
-/** A chain of another program's firewall, reduced to what decides about a packet. */
+/** A chain of another program's firewall, reduced to the parts that determine a packet's fate. */
 export interface ForeignChain {
   /** The program that lists and changes the chain. */
   readonly tool: "nft" | "iptables-nft" | "iptables-legacy";
@@ -7,9 +7,9 @@ export interface ForeignChain {
   readonly name: string;
   /** Present for base chains. */
   readonly hook: string | undefined;
-  /** Of a base chain. Lower ones come first. */
+  /** Present for base chains. Lower priorities run first. */
   readonly priority?: number | undefined;
-  /** Whether it sees only the first packet of a connection. */
+  /** Whether this is a NAT chain, which sees only the first packet of a connection. */
   readonly isNat?: boolean;
   readonly dropsByPolicy: boolean;
   readonly rules: readonly (readonly Expression[])[];

@@ -8,9 +8,9 @@ import { chainsFromSave, natPriority } from "./iptables-ruleset.ts";
 
 const OWN_TABLES = [NFT_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE, REPAIR_TABLE];
 
-/** Reads other programs' firewall rules. Never throws: a table that cannot be read may do anything. */
+/** Reads other programs' firewall rules. Never throws: an unreadable table becomes a chain that may do anything. */
 export async function readForeignChains(runner: Runner): Promise<ForeignChain[]> {
-  // As text, because the JSON of Debian 12's nft is damaged if a table has a flag.
+  // List the tables as text, because Debian 12's nft prints invalid JSON if a table has a flag.
   const { code, stdout } = await runner.run(terseListing([], "list tables"));
   const unlisted = code === 0 ? [] : unreadable("nft", "inet", "(all tables)");
   const ofNft = [...stdout.matchAll(/^table (\S+) (\S+)$/gm)]
@@ -27,8 +27,9 @@ export async function readForeignChains(runner: Runner): Promise<ForeignChain[]>
 }
 
 /**
- * The arguments for a listing without the elements of named sets. Packets may fill such sets, and nft 1.0 loads all their elements
- * despite `--terse`, unless one of its commands lists a ruleset. That of the family `arp` is nearly always empty.
+ * Returns the arguments for a listing without the elements of named sets, which packets may fill. nft 1.0 loads all
+ * elements despite `--terse`, unless one of its commands lists a ruleset. This lists the `arp` ruleset, which is nearly
+ * always empty.
  */
 const terseListing = (options: readonly string[], command: string): string[] => [
   "nft",
@@ -49,7 +50,8 @@ async function readNftTable(runner: Runner, family: string, name: string): Promi
   }
   if (table === undefined) return unreadable("nft", family, name);
   const chains = chainsFrom(table);
-  // nft does not show the matches of iptables in its JSON, and iptables leaves out what it has not written.
+  // Prefer iptables-save if its listing is complete. nft's JSON does not show iptables matches, and iptables omits
+  // rules that it did not write.
   const saved = IPTABLES_TABLES.includes(name) ? await savedChains(runner, "iptables-nft", family, name) : undefined;
   const isWhole = chains.every((chain) =>
     saved?.some((one) => one.name === chain.name && one.hook === chain.hook && one.rules.length === chain.rules.length),
@@ -97,7 +99,7 @@ export function chainsFrom(table: unknown): ForeignChain[] {
   );
 }
 
-/** A rule that ends in a map of verdicts becomes one rule for each element. */
+/** Expands a rule that ends in a verdict map into one rule per element. */
 function withoutVerdictMap(rule: readonly Expression[]): (readonly Expression[])[] {
   const map = vmapSchema.safeParse(rule.at(-1)?.vmap).data;
   if (map === undefined) return [rule];

@@ -11,7 +11,7 @@ export interface HostHealth {
   readonly trackedConnections?: { readonly count: number; readonly most: number } | undefined;
   /** Entries of the neighbour table (ARP), and its size. */
   readonly neighbours?: { readonly count: number; readonly most: number } | undefined;
-  /** Whether a time service keeps the clock. */
+  /** Whether a time service synchronizes the clock. */
   readonly isClockKept?: boolean | undefined;
   /** Free space where the data plane keeps its state. */
   readonly freeBytes?: number | undefined;
@@ -22,7 +22,7 @@ export interface HostHealth {
 const FULL = 0.9;
 const LITTLE_SPACE_BYTES = 50 * 1024 * 1024;
 
-/** Finds what stops services soon or already, and says what to do. Pure. */
+/** Finds resource problems that stop services now or soon, and gives their remedies. Pure. */
 export function healthFindings(health: HostHealth): Finding[] {
   const { trackedConnections: tracked, neighbours, isClockKept, freeBytes } = health;
   return [
@@ -89,11 +89,11 @@ async function countLines(runner: Runner, argv: readonly string[]): Promise<stri
   return code === 0 ? String(stdout.split("\n").length - 1) : undefined;
 }
 
-/** More than `struct timex` of any Linux. */
+/** Larger than `struct timex` on any Linux. */
 const TIMEX_BYTES = 256;
 const TIME_ERROR = 5;
 
-/** Whether a time service keeps the kernel's clock (adjtimex(2)). Undefined if the kernel does not say. */
+/** Whether a time service synchronizes the kernel's clock (adjtimex(2)). Undefined if the call fails. */
 function isClockSynchronized(): boolean | undefined {
   // With no mode set, the call only reads.
   const state = koffi.load(null).func("int adjtimex(void *buffer)")(Buffer.alloc(TIMEX_BYTES)) as number;

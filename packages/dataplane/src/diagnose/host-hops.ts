@@ -21,7 +21,7 @@ export interface HostContext {
 
 /** Where the client is. */
 export interface Client {
-  /** Undefined if the host's routes tell. */
+  /** The client's interface. If undefined, it is looked up in the host's routes. */
   readonly link?: string | undefined;
   /** Set if the source is this host's own address, which stands for any client in this network. */
   readonly network?: Cidr | undefined;
@@ -34,7 +34,7 @@ export async function entryHop(connection: TracedConnection, client: Client, con
   const link = client.link ?? back.link;
   if (link === undefined) return failing("entry", `this host has no route to the client ${from}: ${back.error}`);
   const route = await routeOf(context.runner, [to, "from", from, ...(back.isLocal ? [] : ["iif", link])]);
-  // The host's own packets never take a route to all addresses, so they say nothing about a client's.
+  // The host's own packets never take a /0 route into the veth, so their routing says nothing about a client's packets.
   const isUntried = back.isLocal && route.link !== VETH.host.name && client.network !== undefined;
   if (route.link !== VETH.host.name && !isUntried) {
     const how =
@@ -61,7 +61,7 @@ export async function exitHop(connection: TracedConnection, context: HostContext
   );
 }
 
-/** The way between a device and its own site, which does not cross the veth. */
+/** Tests the path between a device and its own site, which does not cross the veth. */
 export async function siteHop(connection: TracedConnection, context: HostContext): Promise<Hop> {
   const from = formatAddress(connection.source);
   const to = formatAddress(connection.destination);

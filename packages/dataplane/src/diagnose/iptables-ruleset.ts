@@ -43,7 +43,7 @@ export function chainsFromSave(text: string, family: "ip" | "ip6", tool: Foreign
 function expressionsFrom(rule: string, family: string): Expression[] {
   const words = rule.match(/"(?:\\.|[^"\\])*"|\S+/g) ?? [];
   const expressions: Expression[] = [];
-  // The protocol precedes the ports.
+  // Remember the protocol for the port options, which follow it.
   let protocol = "";
   for (let at = 0; at < words.length; at += 1) {
     const [option = "", value = "", ...rest] = words.slice(at);
@@ -57,7 +57,7 @@ function expressionsFrom(rule: string, family: string): Expression[] {
 }
 
 const PROTOCOL_NAMES: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp" };
-/** These test nothing but their options. */
+/** Match modules that test nothing beyond their options. */
 const PLAIN_MODULES = ["tcp", "udp", "icmp", "icmp6", "multiport", "conntrack", "state", "comment", "addrtype"];
 
 function expressionOf(
@@ -103,7 +103,7 @@ function expressionOf(
 }
 
 const VERDICTS = ["ACCEPT", "DROP", "REJECT", "RETURN", "SNAT", "MASQUERADE"];
-/** These change nothing that a known option reads. */
+/** Targets that do not affect any known option. */
 const HARMLESS = ["LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "CHECKSUM"];
 
 function targetOf(target: string, options: readonly string[]): Expression {

@@ -4,8 +4,8 @@ import type { DesiredObjects } from "../planning/desired.ts";
 import type { Finding } from "./conflict-findings.ts";
 
 /**
- * Finds the kernel modules that this host lacks. It uses each module once in a network namespace that ends with the attempt. A list
- * of modules would not do: a container has none, and a module may be built in, or forbidden to load.
+ * Finds the kernel modules that this host lacks, by using each module once in a temporary network namespace. Reading a
+ * list of modules would not work: a container has no such list, and a module may be built in or blocked from loading.
  */
 
 type Objects = Pick<DesiredObjects, "links" | "limits">;
@@ -14,9 +14,9 @@ interface Module {
   readonly name: string;
   /** Completes the sentence "Without it, …". */
   readonly without: string;
-  /** The input of a batch that uses it. */
+  /** A line of batch input that uses the module. */
   readonly line: string;
-  /** Whether the host needs it for these objects. Absent: whenever it carries traffic. */
+  /** Whether the host needs the module for these objects. If absent, the host needs it whenever it carries traffic. */
   readonly isNeeded?: (objects: Objects) => boolean;
 }
 
@@ -24,7 +24,7 @@ interface Module {
 interface Trial {
   readonly command: readonly string[];
   readonly debianPackage: string;
-  /** The others cannot be tried without this module. Its line precedes theirs. */
+  /** The module that the other modules' trials depend on. Its line precedes theirs. */
   readonly base: Module;
   readonly others: readonly Module[];
 }
@@ -87,7 +87,7 @@ const CONNTRACK_NETLINK = {
   without: "running flows do not follow a change of the rules",
 };
 
-/** The runner's codes for a program that hung, and for one that is missing. */
+/** The runner's exit codes for a program that hung and for a program that is missing. */
 const HUNG = 124;
 const MISSING = 127;
 
@@ -98,7 +98,7 @@ interface Missing {
   readonly text: string;
 }
 
-/** Tries the modules when it is first asked. It repeats only the trials that have failed, at most once a minute. */
+/** Tries the modules on first use. Afterwards it repeats only the failed trials, at most once a minute. */
 export class KernelModules {
   readonly #runner: Runner;
   #openTrials = TRIALS;
@@ -108,7 +108,7 @@ export class KernelModules {
     this.#runner = runner;
   }
 
-  /** Names each missing module or program. It is an error if the host needs it for the desired state. */
+  /** Reports each missing module or program. The finding is an error if the desired state needs the module. */
   async findings(
     desired: { readonly host: Objects; readonly inner?: Objects | undefined } | undefined,
   ): Promise<Finding[]> {

@@ -7,13 +7,13 @@ import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import { NFT_TABLE } from "../planning/names.ts";
 import type { Finding } from "./conflict-findings.ts";
 
-/** After this time without a further connection, a loop counts as repaired. */
+/** A loop counts as fixed after this long without another looping connection. */
 const REPORTED_MS = 10 * 60_000;
 
 const ADVICE =
   "Narrow the services' routes to the networks that each site has, or give a site's router an unreachable route for the rest";
 
-/** Names the destinations for which packets of this host's own LANs have come back from another site. */
+/** Reports the destinations for which packets from this host's own LANs have come back from another site. */
 export function packetLoopFindings(setCounters: SetCounters): Finding[] {
   const destinations = FAMILIES.flatMap((family) => setCounters(NFT_TABLE, routingLoopSet(family)))
     .flatMap(({ key }) => addressFromBytes(key) ?? [])
@@ -22,7 +22,7 @@ export function packetLoopFindings(setCounters: SetCounters): Finding[] {
   return destinations.length === 0 ? [] : [{ code: "routing_loop", severity: "error", part: "route", text }];
 }
 
-/** Names the routing loops that this host's entries have seen. Pure. */
+/** Reports the routing loops that this host's entries have detected. Pure. */
 export function connectionLoopFindings(
   plan: NetworkPlan,
   counters: readonly PegasusServiceCounters[],

@@ -35,18 +35,18 @@ export interface TraceContext extends HostContext, DestinationContext, Pick<Host
   readonly plan: NetworkPlan;
   readonly routing: RouteTableInput;
   readonly observation: Observation;
-  /** The reason why this host cannot carry the service's traffic of this kind. */
+  /** The reasons why this host cannot carry this kind of traffic for the service. */
   readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
 }
 
-/** Any port that a client could use. */
+/** An arbitrary port that a client could use. */
 const CLIENT_PORT = 49_152;
-/** Only to check traffic that has no port. */
+/** A placeholder for checking traffic that has no port. */
 const ANY_PORT = 1;
 
 /**
- * Follows a connection over this host's end of a service: what the plan says, and what happens when it is tried. The first
+ * Follows a connection through this host's end of a service: checks it against the plan, and then tries it. The first
  * failing hop ends the trace.
  */
 export async function traceHere(request: TraceRequest, context: TraceContext): Promise<Trace> {
@@ -57,7 +57,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     return { hops: [failing("service", `the service ${request.service_id} has no end on this host`)] };
   if (destination === undefined)
     return { hops: [failing("service", `${request.destination} is an IPv4 address in IPv6 form: write it as IPv4`)] };
-  // A named service is traced although its exit is out of use, so that the trace shows why.
+  // Trace a named service even if its exit is unusable, so that the trace shows why.
   const services = context.routing.services.map((leg) =>
     leg.serviceId === request.service_id ? { ...leg, isOut: false } : leg,
   );
@@ -102,7 +102,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   return { ...from, hops: [failing("service", reason)] };
 }
 
-/** The given client, or this host's own addresses, those in its LANs first. */
+/** Returns the given client, or else this host's own addresses, with LAN addresses first. */
 function clientsFor(
   request: TraceRequest,
   destination: IpAddress,

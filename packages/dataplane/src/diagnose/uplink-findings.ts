@@ -13,7 +13,7 @@ export function withUplinks(trace: Trace, uplinks: readonly UplinkObservation[] 
   return { ...trace, hops };
 }
 
-/** The uplinks that do not work. The services go on over the others. */
+/** Reports the uplinks that do not work. Services continue over the other uplinks. */
 export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): (Impact & { readonly text: string })[] {
   return uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")

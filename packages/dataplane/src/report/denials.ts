@@ -6,7 +6,10 @@ import { NFT_TABLE } from "../planning/names.ts";
 
 /** Packets that no access rule allows: their count, and their lines in the log. */
 
-/** Returns a function that reads a namespace's denied packets. A firewall's reload restarts the kernel's count, but not this one. */
+/**
+ * Returns a function that reads a namespace's count of denied packets. A firewall reload resets the kernel's counter,
+ * but not the returned count.
+ */
 export function denialCounter(setCounters: SetCounters): () => number {
   let earlier = 0;
   let last = 0;
@@ -20,7 +23,9 @@ export function denialCounter(setCounters: SetCounters): () => number {
   };
 }
 
-/** The fields of a denied packet for the log, as `arctic access check` takes them. `bytes` begin at the IP header. */
+/**
+ * The log fields of a denied packet, in the form that `arctic access check` accepts. `bytes` starts at the IP header.
+ */
 export function denialFields(bytes: Buffer): Readonly<Record<"source" | "destination" | "port", string>> | undefined {
   const isIpv4 = (bytes[0] ?? 0) >> 4 === 4;
   const [at, length, headerBytes] = isIpv4 ? [12, 4, ((bytes[0] ?? 0) & 15) * 4] : [8, 16, 40];

@@ -1,9 +1,9 @@
 import { ATTEMPT_RATE, type ExcessClient, type SharedResource } from "../contract/excess.ts";
 import type { HostFault } from "../contract/inspection.ts";
 
-/** Names the clients that exceed their share of Pegasus. */
+/** Reports the clients that exceed their share of Pegasus. */
 
-/** A client is named for this long after its last excess. */
+/** A client is reported for this long after it last exceeded its share. */
 const REPORTED_MS = 60_000;
 
 const FINDINGS: Readonly<Record<SharedResource, string>> = {
@@ -22,7 +22,7 @@ export function excessFaults(clients: readonly ExcessClient[], nowMs: number): H
   return byAddress.flatMap(([address, reports]): HostFault[] => {
     const lastAt = Math.max(...reports.map(({ at }) => at));
     if (nowMs - lastAt > REPORTED_MS) return [];
-    // The kernel's samples do not say why it diverts a client, so a worker's own reason comes first.
+    // Prefer a worker's reason, because the kernel's samples do not say why it diverts a client.
     const counted = reports.findLast(({ resource, at }) => resource !== "rate" && lastAt - at <= REPORTED_MS);
     const detail = `the client ${address} ${FINDINGS[counted?.resource ?? "rate"]} within the last minute. ${CONSEQUENCE}`;
     return [{ code: "client_over_share", detail }];

@@ -2,7 +2,10 @@ import type { HostFault } from "../contract/inspection.ts";
 import { legsOf } from "../contract/legs.ts";
 import { type Observed, pathFaults } from "./service-state.ts";
 
-/** The causes behind the states of services, each once. The faults of networks are in the gateway's report. Pure. */
+/**
+ * Lists the causes behind the states of services, each cause once. The faults of networks are in the gateway's report.
+ * Pure.
+ */
 export function faultsFrom(observed: Observed): HostFault[] {
   const { plan, kernel, pegasus, conflicts } = observed;
   const { missingWireguard } = kernel.hostInfo;
@@ -17,7 +20,7 @@ export function faultsFrom(observed: Observed): HostFault[] {
       ...whole("no_tunnel", kernel.tunnelError === undefined ? paths.tunnel(peer_id) : []),
     ].map((fault) => ({ ...fault, peer_id }));
   });
-  // Only the legs of rules need these faults: a service's own state names them already.
+  // Report these faults only for the legs of rules, because a service's own state already names them.
   const peerByLeg = new Map(live.flatMap(({ byRules, serviceId, peerId }) => (byRules ? [[serviceId, peerId]] : [])));
   const ofLegs = kernel.desired.faults.flatMap(({ serviceId, part, reason: detail }): HostFault[] => {
     const peer_id = peerByLeg.get(serviceId);

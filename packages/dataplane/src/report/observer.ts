@@ -10,7 +10,7 @@ import { faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
 
-/** Reading the host's resources runs several programs. */
+/** How long to cache the host's health, because reading it runs several programs. */
 const HEALTH_EVERY_MS = 30_000;
 
 /** Turns the reports of the kernel and of Pegasus into the agent's view: the states of services, and the faults behind them. */
@@ -36,7 +36,7 @@ export class Observer {
     return observationFrom(plan, kernel, pegasus, this.#last.now, conflicts);
   }
 
-  /** The faults of the last observation, and those of the host's resources. */
+  /** The faults from the last observation, and the faults of the host's resources. */
   async faults(): Promise<HostFault[]> {
     const last = this.#last;
     if (last === undefined) return [];

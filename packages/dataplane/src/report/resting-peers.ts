@@ -1,8 +1,8 @@
 import { isMeteredPath, type NetworkPlan, type ServiceObservation } from "../contract/plan.ts";
 
 /**
- * Finds the peers on metered paths that have had no traffic from users lately. The probes that detect a failure within a second
- * leave these peers alone. Pure: the caller tells the time.
+ * Finds the peers on metered paths that have had no recent user traffic. The probes that detect a failure within a
+ * second skip these peers. Pure: the caller passes in the time.
  */
 
 const REST_AFTER_MS = 20_000;
@@ -18,7 +18,7 @@ export class RestingPeers {
   ids: ReadonlySet<string> = new Set();
   #activityByPeer = new Map<string, Activity>();
 
-  /** Takes the present counters of the plan's services. Returns whether `ids` has changed. */
+  /** Records the current counters of the plan's services. Returns whether `ids` has changed. */
   update(plan: NetworkPlan, services: readonly ServiceObservation[], now: number): boolean {
     const metered = plan.peers.filter((peer) => isMeteredPath(plan, peer));
     const totals = metered.length === 0 ? undefined : totalsByPeer(plan, services);

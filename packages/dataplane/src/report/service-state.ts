@@ -7,7 +7,7 @@ import type { KernelReport } from "../reconcile/reconciler.ts";
 import type { TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { endpointText, HANDSHAKE_FRESH_MS } from "../tempest/wireguard.ts";
 
-/** The state of a service and, unless it is active, the reason for a person. */
+/** The state of a service and, unless it is active, the human-readable reason. */
 export type ServiceState = Pick<ServiceObservation, "state" | "reason" | "probed_at">;
 
 /** Pegasus' counters, or why there are none. */
@@ -74,7 +74,7 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
   }
 }
 
-/** Calls the function once for each peer. */
+/** Caches the function's result for each peer. */
 function perPeer<T>(compute: (peerId: string) => T): (peerId: string) => T {
   const resultByPeer = new Map<string, T>();
   return (peerId) => {
@@ -104,11 +104,13 @@ function sysctlFaults({ sysctlFailures }: KernelReport): string[] {
   return [`a setting could not be written: ${sysctlFailures.map(({ command }) => command).join(", ")}`];
 }
 
-/** A closed port is a fault only while nothing crosses to the peer. */
+/** The findings about closed ports. A closed port counts as a fault only while no traffic reaches the peer. */
 const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): string[] =>
   conflicts.filter((one) => one.code === "port_closed" && one.part === part).map(({ text }) => text);
 
-/** Why the host as a whole, or its way to one peer, carries nothing. Each lookup takes constant time. */
+/**
+ * The reasons why the host as a whole, or its path to one peer, carries no traffic. Each lookup takes constant time.
+ */
 export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
   const byPeer = <T>(all: readonly T[], idOf: (one: T) => string) => new Map(all.map((one) => [idOf(one), one]));
   const peers = byPeer(plan.peers, ({ peer_id }) => peer_id);
