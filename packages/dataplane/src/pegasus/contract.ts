@@ -19,7 +19,10 @@ export interface PegasusPeer {
   /** Addresses of the peer's host, in the order to try. */
   readonly addresses: readonly string[];
   readonly port: number;
-  /** Where its agent listens, which passes links on. They are dialled if the link port does not answer. */
+  /**
+   * The endpoints of the peer's agent, which forwards links to Pegasus. They are dialled if the link port does not
+   * answer.
+   */
   readonly sharedPorts?: readonly { readonly address: string; readonly port: number }[];
   /** SHA-256 of the peer's DER certificate, in lower-case hex. */
   readonly tlsFingerprint: string;
@@ -27,17 +30,17 @@ export interface PegasusPeer {
   readonly isRelay?: boolean;
   /** Whether either end pays for the bytes between the two hosts. */
   readonly isMetered?: boolean;
-  /** Whether the path is metered, and users have not sent anything over it lately. */
+  /** Whether the path is metered, and users have not sent anything over it recently. */
   readonly isResting?: boolean;
-  /** Its number in the marks of packets. */
+  /** The peer's number in packet marks. */
   readonly index?: number;
   /** The loopback port to which the tunnel sends this peer's packets if UDP does not reach it. */
   readonly packetPort?: number;
-  /** The UDP port of its tunnel. */
+  /** The UDP port of the peer's tunnel. */
   readonly tunnelPort?: number;
 }
 
-/** News about the links to a peer, which one worker passes to the other workers of its host. */
+/** An event on the links to a peer, which one worker passes to the other workers of its host. */
 export interface LinkAlert {
   readonly fingerprint: string;
   /** `link_wanted`: the peer has used a reverse link for a session that another worker serves. */
@@ -47,7 +50,7 @@ export interface LinkAlert {
 /** At an exit, `isOut` says that this host cannot reach the leg's networks. */
 export type PegasusService = Leg;
 
-/** One end of a service. Counters and rate limits belong to it. */
+/** One end of a service. Counters and rate limits are kept per end. */
 export type ServiceEnd = Pick<PegasusService, "serviceId" | "role">;
 
 /** A service's end as the key of a map. */
@@ -58,17 +61,17 @@ export function parseServiceKey(key: string): ServiceEnd {
   return { serviceId, role: role === "exit" ? "exit" : "entry" };
 }
 
-/** A line of this host. Packets with one of its addresses leave by it. */
+/** An uplink of this host. Packets with one of its addresses as their source leave through it. */
 export interface PegasusUplink {
   readonly name: string;
   readonly addresses: readonly string[];
 }
 
 export interface PegasusPlan extends RouteTableInput {
-  /** The lines that TCP may use now, the best one first. Without any, links follow the host's routes. */
+  /** The uplinks that TCP may use now, best first. If there are none, links follow the host's routes. */
   readonly uplinks?: readonly PegasusUplink[];
   readonly peers: readonly PegasusPeer[];
-  /** Ports of the cluster on this host. They only make the reason of a refusal more specific. */
+  /** The cluster's ports on this host. Used only to give a more specific reason for a refusal. */
   readonly clusterPorts: readonly number[];
   /** Whether this host relays for the peers in the plan. */
   readonly isRelay?: boolean;
@@ -97,21 +100,21 @@ export interface PegasusOptions {
   /** Port on 127.0.0.1 and ::1 to which TPROXY delivers the connections that match a route. */
   readonly capturePort: number;
   readonly workers: number;
-  /** How long open flows may continue after the next data plane has started. If 0, they end with this one. */
+  /** How long open flows may continue after the next data plane has started. If 0, they end with this data plane. */
   readonly drainLimitMs: number;
   /** Log each TCP connection of an entry when it ends. */
   readonly flowLog?: boolean;
-  /** Takes each such connection. By default it is written to `log`. */
+  /** Receives each logged connection. By default, the connection is written to `log`. */
   readonly onFlow?: ((flow: EndedConnection) => void) | undefined;
-  /** The log of connections' first packets. Without it, clients are accepted before the exit has connected. */
+  /** The packet log that delivers SYNs. Without it, clients are accepted before the exit has connected. */
   readonly packetLog?: PacketLog;
   /** A file that names the namespace for the connections of clients and servers. Default: the host's, where the links are. */
   readonly namespacePath?: string | undefined;
   readonly log: PegasusLog;
-  /** Called a few times in a second with the links that have sent anything. */
+  /** Called a few times per second with samples of the links that have sent data. */
   readonly onLinks?: (samples: readonly LinkSample[]) => void;
   readonly onFormerWorkerEnded?: () => void;
-  /** Called when the state of exits has changed, with all exits that share networks with others. */
+  /** Called when the state of exits has changed, with all exits that share networks with other exits. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;
 }
 
@@ -135,7 +138,7 @@ export interface PegasusServiceCounters extends ServiceEnd {
   readonly connects?: Connects;
   /** The reason for the last refusal, as text for people. */
   readonly lastRefusal?: string;
-  /** The last connection that went round a routing loop: the time since the epoch, and its destination. */
+  /** The last connection that hit a routing loop: the time since the epoch, and its destination. */
   readonly lastLoop?: { readonly at: number; readonly text: string };
 }
 
@@ -147,12 +150,12 @@ export interface PegasusCounters {
     readonly lastError?: string;
     /** The peer that relays the links. */
     readonly relayId?: string;
-    /** Segments that the open links have sent, and how many of them again. */
+    /** The number of segments that the open links have sent, and how many of them were retransmissions. */
     readonly path?: { readonly roundTripMs: number; readonly sent: number; readonly resent: number };
   }[];
   /** The links on which other peers open flows to this host. Each worker has its own entry for a peer. */
   readonly servedLinks?: readonly { readonly peerId: string; readonly open: number; readonly relayId?: string }[];
-  /** The most flows that all workers together can hold. Each flow needs a file descriptor. */
+  /** The maximum number of flows that all workers together can hold. Each flow needs a file descriptor. */
   readonly flowsAtMost?: number;
   /** The clients that have most recently exceeded their share of a worker. */
   readonly excessClients?: readonly ExcessClient[];
@@ -182,7 +185,7 @@ export interface Pegasus {
   /** SHA-256 of the link certificate, in lower-case hex. */
   readonly tlsFingerprint: string;
   readonly relayEngine: string;
-  /** Applies a plan. Flows of unchanged services and peers continue. Flows of removed ones are reset. */
+  /** Applies a plan. Flows of unchanged services and peers continue. Flows of removed services and peers are reset. */
   apply(plan: PegasusPlan): Promise<void>;
   counters(): Promise<PegasusCounters>;
   /** Returns the use of each service with a rate limit since the last call. */
@@ -192,14 +195,14 @@ export interface Pegasus {
   /** For the next few seconds, bulk data toward the peers with these certificates keeps the path's queue short. */
   yieldToward?(fingerprints: readonly string[]): void;
   /**
-   * Ends the control of the workers. They continue for half a minute. If the next data plane starts within this time,
-   * it takes the new flows, and the open ones end by themselves. If open flows may not outlive this data plane, it does
+   * Detaches from the workers, which keep running for half a minute. If the next data plane starts within that time, it
+   * takes the new flows, and the open flows run to completion. If open flows may not outlive this data plane, this is
    * the same as {@link stop}.
    */
   leave(drainMs: number): Promise<void>;
   /** Opens a flow to a peer, as if a client had connected, and ends it when its outcome is known or after `limitMs`. */
   probe(peerId: string, request: OpenRequest, limitMs: number): Promise<ProbeOutcome>;
-  /** Accepts no new flows, waits up to `drainMs` for open ones to end, and resets the rest. */
+  /** Stops accepting flows, waits up to `drainMs` for open flows to end, and resets the rest. */
   stop(drainMs: number): Promise<void>;
 }
 

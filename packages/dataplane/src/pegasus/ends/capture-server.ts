@@ -6,12 +6,12 @@ import { listenTransparent } from "../link/socket.ts";
 import { prepareLanSocket } from "../splice/lan-socket.ts";
 import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 
-/** The listeners to which the kernel gives captured connections. */
+/** The listeners to which the kernel delivers captured connections. */
 
-/** Gets an accepted, paused connection. */
+/** Receives an accepted, paused connection. */
 type Take = (socket: net.Socket, opening: Opening, port: number) => void;
 
-/** Gets a new listener, and returns the function to call with the client of each of its connections. */
+/** Receives a new listener. Returns a function to call with the client of each connection that the listener accepts. */
 type WatchListener = (fd: number) => (client: IpAddress) => void;
 
 const BACKLOG = 4096;
@@ -24,14 +24,14 @@ export class CaptureServers {
   readonly #serversByPort = new Map<number, readonly net.Server[]>();
   #isStopped = false;
 
-  /** @param onFault gets the reason why accepting has failed. */
+  /** @param onFault called with the reason if accepting fails. */
   constructor(take: Take, onFault: (reason: string) => void, watchListener: WatchListener) {
     this.#take = take;
     this.#watchListener = watchListener;
     this.#onFault = onFault;
   }
 
-  /** Listens on these loopback ports, and closes the others. */
+  /** Listens on these loopback ports, and closes the listeners on all other ports. */
   async listenOn(ports: ReadonlySet<number>): Promise<void> {
     if (this.#isStopped) return;
     this.#closeAllBut(ports);
@@ -39,7 +39,7 @@ export class CaptureServers {
       if (!this.#serversByPort.has(port)) this.#serversByPort.set(port, await this.open(port, LOOPBACK, this.#take));
   }
 
-  /** Closes the ports of {@link listenOn} for good. */
+  /** Closes the ports of {@link listenOn} permanently. */
   stop(): void {
     this.#isStopped = true;
     this.#closeAllBut(new Set());

@@ -11,26 +11,26 @@ import { isLoopedPacket } from "./loop-detector.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
 /**
- * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's first packet, and
- * this class gets a copy. When an exit has connected, it sends the packet to the kernel once more, which then accepts the
- * connection. If no exit can connect, the client gets the answer that the exit got: a reset, an ICMP error or none.
+ * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's SYN, and
+ * this class receives a copy. When an exit has connected, the class reinjects the SYN, and the kernel accepts the
+ * connection. If no exit can connect, the client gets the same answer as the exit: a reset, an ICMP error or no answer.
  */
 
 export interface ConnectFirstOptions {
   readonly shares: FairShares;
   roomAt(service: PegasusService): RoomAtPeer;
-  /** The services for a connection, in the order to try them. Empty if it must be refused. */
+  /** The services for a connection, in the order to try them. Empty if the connection must be refused. */
   servicesFor(packet: FirstPacket, capturePort: number): readonly PegasusService[];
   requestFor(service: PegasusService, packet: FirstPacket, capturePort: number): OpenRequest;
   /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
   splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
-  /** Reports that the exit has connected. The SYN is sent again with this mark. */
+  /** Reports that the exit has connected. The SYN is reinjected with this mark. */
   connected(service: PegasusService, packet: FirstPacket, mark: number): void;
-  /** Counts an attempt that has failed after this time. */
+  /** Counts an attempt that failed after `afterMs`. */
   failed(service: PegasusService, request: OpenRequest, code: ResetCode, afterMs: number): void;
-  /** Reports that a connection has come back to this entry. */
+  /** Reports that a routing loop has brought a connection back to this entry. */
   looped(service: PegasusService, packet: FirstPacket): void;
 }
 
@@ -48,7 +48,7 @@ export class ConnectFirst {
       if (pending.service?.serviceId === serviceId) pending.failOver();
   }
 
-  /** Takes a client's first packet. The rule's prefix is the port that captures the connection. */
+  /** Handles a client's SYN. The log prefix of the rule is the port that captures the connection. */
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
     if (packet === undefined) return;
@@ -65,7 +65,7 @@ export class ConnectFirst {
     }
     const { shares } = this.#options;
     const client = packet.source.address;
-    // The client repeats its SYN, which the kernel then diverts.
+    // Drop the SYN. The client retransmits it, and the kernel diverts the retransmission.
     if (!shares.admitsAttempt(client, this.#options.roomAt(service))) return;
     const count = (change: 1 | -1): void => {
       shares.count(client, "attempts", change);
@@ -82,7 +82,7 @@ export class ConnectFirst {
     pending.connectVia(service, others);
   }
 
-  /** Takes a connection that the kernel has accepted for a packet that was sent once more. */
+  /** Handles a connection that the kernel has accepted for a reinjected SYN. */
   take(socket: net.Socket, opening: Opening): void {
     const pending = this.#pendingByClient.get(keyOf(opening));
     if (pending === undefined) socket.resetAndDestroy();
@@ -106,7 +106,7 @@ interface ExitAttempt {
   pending?: PendingFlow;
 }
 
-/** A connection that the client has begun and that this host has not accepted yet. */
+/** A connection that the client has started and that this host has not accepted yet. */
 class PendingConnection {
   readonly #client: Client;
   readonly #options: ConnectFirstOptions;
@@ -126,12 +126,12 @@ class PendingConnection {
     return performance.now() - this.#startedAt;
   }
 
-  /** The service whose exit connects at present. */
+  /** The service whose exit is currently connecting. */
   get service(): PegasusService | undefined {
     return this.#exit?.service;
   }
 
-  /** @param others to try if this exit cannot connect. */
+  /** @param others the services to try if this exit cannot connect. */
   connectVia(service: PegasusService, others: readonly PegasusService[]): void {
     const request = this.#options.requestFor(service, this.#client.packet, this.#client.capturePort);
     const exit: ExitAttempt = { service, request, others, startedAt: performance.now() };
@@ -154,14 +154,14 @@ class PendingConnection {
     );
   }
 
-  /** Leaves the present exit and tries the next one, if there is one. */
+  /** Abandons the current exit and tries the next exit, if there is another. */
   failOver(): void {
     if (this.#exit === undefined || this.#exit.others.length === 0 || this.#isAnswered) return;
     this.#exit.pending?.flow.reset("cancelled");
     this.#fail("link_lost");
   }
 
-  /** Takes a further first packet with the same addresses and ports. */
+  /** Handles another SYN with the same addresses and ports. */
   repeat(packet: FirstPacket): void {
     if (this.#isAnswered || this.#exit === undefined) return;
     if (isLoopedPacket(this.#client.packet.header, packet.header)) {
@@ -170,12 +170,12 @@ class PendingConnection {
       sendPacket(unreachableError(this.#client.packet), 0);
       return;
     }
-    // The client may have begun anew from the same port.
+    // Keep the latest SYN, because the client may have started a new connection from the same port.
     this.#client.packet = packet;
     this.#waitForClient(this.ageMs + TIMERS.synRepeatMs);
   }
 
-  /** Ends the attempt at the exit, too, and tells the client nothing. */
+  /** Ends the attempt, at the exit too, and sends nothing to the client. */
   abandon(code: ResetCode): void {
     const exit = this.#exit;
     this.#end();
@@ -218,7 +218,7 @@ class PendingConnection {
     this.#end();
     const { packet } = this.#client;
     if (code === "connect_unreachable") sendPacket(unreachableError(packet), 0);
-    // The client repeats its SYN, which the kernel then diverts.
+    // Send no answer. The client retransmits its SYN, and the kernel diverts the retransmission.
     else if (code === "overloaded") this.#options.shares.refusedByExit(packet.source.address);
     // If the destination has not answered, the client gets no answer either.
     else if (code !== "connect_timeout") sendPacket(packet, REFUSED_MARK);
@@ -232,8 +232,9 @@ class PendingConnection {
 }
 
 /**
- * A refusal by the destination or by the exit is final. A network's gateway may also be silent or unreachable because of its
- * firewall, which another gateway must not get round.
+ * Whether a failure rules out trying another exit. A refusal by the destination or by the exit is final. For a
+ * network's gateway, a timeout or an unreachable destination is final too: the cause may be the gateway's firewall,
+ * which another gateway must not bypass.
  */
 const isFinal = (code: ResetCode, { byRules }: PegasusService): boolean =>
   code === "connect_refused" ||

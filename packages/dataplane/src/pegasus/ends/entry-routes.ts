@@ -20,7 +20,7 @@ export interface EntryRoutesOptions {
   linksOf(peerId: string): PeerLinks | undefined;
 }
 
-/** The entry's decisions under one plan: the service that takes a connection, and the request that its exit gets. */
+/** The entry's decisions under one plan: the service that carries a connection, and the request to send to its exit. */
 export class EntryRoutes {
   readonly services: readonly PegasusService[];
   readonly #options: EntryRoutesOptions;
@@ -59,7 +59,7 @@ export class EntryRoutes {
     const verdict = this.#decide(opening, opening.source.address);
     if (verdict.type !== "carried") return verdict.leg?.refuse === undefined ? verdict.reason : [verdict.leg];
     const services = verdict.legs;
-    // The first exit is the best one, unless it has just lost its link.
+    // Move exits without a link to the end. The first exit is the best, unless it has just lost its link.
     const isLinked = ({ refuse, peerId }: PegasusService) =>
       refuse === undefined && this.#options.linksOf(peerId)?.mux !== undefined;
     return [...services.filter(isLinked), ...services.filter((service) => !isLinked(service))];
@@ -75,7 +75,7 @@ export class EntryRoutes {
     return { ...request, dscp: header.dscp, hopLimit: Math.max(1, header.hopLimit - (hasInnerNamespace ? 0 : 1)) };
   }
 
-  /** The address that the client of a request has at this site. */
+  /** Returns the address of a request's client at this site. */
   clientOf(service: PegasusService, { source }: OpenRequest): IpAddress {
     return this.#table.mappingLegs.has(service) ? atThisSite(this.#table, source.address) : source.address;
   }
@@ -98,7 +98,7 @@ export class EntryRoutes {
     );
   }
 
-  /** The client of a connection that this plan would carry to the peer. Undefined for any other connection. */
+  /** Returns the client of a connection that this plan would carry to the peer. Undefined for any other connection. */
   clientOfCarried(request: OpenRequest, peerId: string): Endpoint | undefined {
     const service = this.#servicesById.get(request.serviceId);
     if (service?.peerId !== peerId || service.refuse !== undefined) return undefined;
@@ -115,7 +115,7 @@ export class EntryRoutes {
     return verdict.type === "carried" && verdict.legs[0].isOut !== true;
   }
 
-  /** Active FTP needs a route from the server to the client. */
+  /** Wraps an FTP control connection. Refuses active FTP unless there is a route from the server to the client. */
   asFtp(flow: Flow<OpenRequest>): Flow {
     const client = flow.request.source.address;
     const server = flow.request.destination.address;

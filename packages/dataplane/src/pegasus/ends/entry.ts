@@ -34,7 +34,7 @@ import { type Opening, readFirstPacket } from "./syn-packet.ts";
  */
 
 export interface EntryOptions extends EntryRoutesOptions {
-  /** Receives the first packets of connections. Without it, clients are accepted before the exit has connected. */
+  /** Delivers the SYNs of new connections. Without it, clients are accepted before the exit has connected. */
   readonly packetLog: PacketLog | undefined;
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
@@ -48,7 +48,7 @@ export interface EntryOptions extends EntryRoutesOptions {
 interface EntryFlow {
   readonly service: PegasusService;
   readonly request: OpenRequest;
-  /** Its address at this site. The request may have a mapped one. */
+  /** The client's address at this site. The request may have a mapped address instead. */
   readonly client: IpAddress;
   /** Absent while the connection waits for a link. */
   readonly open?: Flow;
@@ -112,7 +112,7 @@ export class Entry {
     });
   }
 
-  /** Starts to take connections whose exit connects first. */
+  /** Starts handling the connections whose exit connects first. */
   async start(): Promise<void> {
     const { packetLog: log, capturePort } = this.#options;
     if (log === undefined) return;
@@ -125,7 +125,7 @@ export class Entry {
     });
   }
 
-  /** The client of each flow, and the bytes of the flow that wait in this worker. */
+  /** The client of each flow, and the flow's bytes that are buffered in this worker. */
   *waitingBytes(): Generator<{ readonly client: IpAddress; readonly bytes: number }> {
     for (const { client, open } of this.#flows) yield { client, bytes: open?.waitingBytes ?? 0 };
   }
@@ -135,8 +135,8 @@ export class Entry {
   }
 
   /**
-   * Applies a plan. Resets the flows of services that were removed, refuse their flows, or have a new peer or
-   * transparency, and the flows that no access rule allows any more.
+   * Applies a plan. Resets the flows of a service that was removed, now refuses flows, or has changed its peer or
+   * transparency. Also resets the flows that no access rule allows any more.
    */
   async apply(plan: PegasusPlan): Promise<void> {
     const before = this.#routes;
@@ -147,7 +147,7 @@ export class Entry {
     await this.#servers.listenOn(this.#routes.ports);
   }
 
-  /** Resets the client of a connection that an exit has lost, if this host has forgotten it. */
+  /** Resets the client of a connection that an exit has lost, if this host no longer has the connection either. */
   abort(request: OpenRequest, peerId: string): void {
     const client = this.#routes.clientOfCarried(request, peerId);
     if (client !== undefined) this.#options.halfOpen.add({ source: request.destination, destination: client, mark: 0 });
@@ -170,7 +170,10 @@ export class Entry {
     }
   }
 
-  /** Takes a SYN that the kernel has diverted. An old exit drops it, so the kernel must refuse its repetition. */
+  /**
+   * Handles a SYN that the kernel has diverted into the tunnel. An old exit drops such a SYN, so make the kernel refuse
+   * the retransmission.
+   */
   #takeExcessSample({ mark, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
     if (packet === undefined) return;
@@ -232,7 +235,10 @@ export class Entry {
     return this.#routes.requestFor(service, opening, port);
   }
 
-  /** Calls `take` once: at once if a link is up, or when one is, or after some seconds with the reason why none is. */
+  /**
+   * Calls `take` exactly once: immediately if a link is up, or when a link comes up, or after a few seconds with the
+   * reason why there is no link.
+   */
   #findMux(service: PegasusService, take: (mux: Mux | undefined, reason: string) => void): void {
     const links = this.#options.linksOf(service.peerId);
     if (links === undefined) take(undefined, `${service.peerId} is not in the plan or does not run Pegasus`);

@@ -3,9 +3,9 @@ import { SIGNAL_PROTOCOL } from "../../contract/excess.ts";
 import { ENTRY_ROLE, TPROXY_MARK } from "../../planning/mark.ts";
 import { sendPacket } from "./syn-packet.ts";
 
-/** The packets with which a worker fills the sets of nftables/excess-chains.ts. They never leave the host. */
+/** The packets with which a worker fills the sets of nftables/excess-chains.ts. These packets never leave the host. */
 
-/** The first version of the link protocol whose exits take any allowed TCP from the tunnel. */
+/** The first version of the link protocol whose exits accept any allowed TCP from the tunnel. */
 export const TUNNELS_TCP_SINCE = 5;
 
 /** Makes the kernel keep the client's new connections away from Pegasus for a few seconds. */

@@ -24,7 +24,7 @@ import type { HostAddresses } from "./host-addresses.ts";
 /** Connects the flows that arrive from other hosts to their destinations. */
 
 export interface ExitOptions {
-  /** Whether its connections begin in the inner namespace, so that the host forwards them. */
+  /** Whether the exit's connections originate in the inner namespace, so that the host forwards them. */
   readonly hasInnerNamespace: boolean;
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
@@ -43,7 +43,7 @@ interface ExitFlow {
 export class Exit {
   readonly #options: ExitOptions;
   readonly #flows = new Set<ExitFlow>();
-  /** By the fingerprint of the peer that opened them. */
+  /** The number of open flows, by the fingerprint of the peer that opened them. */
   readonly #countByPeer = new Map<string, number>();
   #filter: FlowFilter;
   #isStopping = false;
@@ -75,7 +75,7 @@ export class Exit {
 
   /**
    * Connects a flow to its destination, or resets it if the plan does not allow it.
-   * @param linkFingerprint of the certificate that the peer proved.
+   * @param linkFingerprint the fingerprint of the peer's authenticated certificate.
    */
   open(flow: Flow, request: OpenRequest, linkFingerprint: string): void {
     if (this.#isStopping) {
@@ -100,10 +100,10 @@ export class Exit {
     flow.reset("not_admitted");
   }
 
-  /** Resets the server of a connection that an entry has lost, if this host has forgotten it. */
+  /** Resets the server of a connection that an entry has lost, if this host no longer has the connection either. */
   abort(request: OpenRequest, linkFingerprint: string): void {
     const verdict = this.#filter(request, linkFingerprint);
-    // Such a connection had a port of the host, which the entry does not know.
+    // A connection from the host's own address used a source port that the entry does not know.
     const isFromHost = !request.transparent && !this.#options.hasInnerNamespace;
     if (verdict.type !== "carried" || isFromHost) return;
     const destination = { ...request.destination, address: verdict.destination };
@@ -158,8 +158,8 @@ const CONNECT_FAILURES: ReadonlyMap<ResetCode, string> = new Map([
 const markOf = ({ transparent }: OpenRequest): number => (transparent ? 0 : MASQUERADE_MARK);
 
 /**
- * Connects from the client's own address, and from its port unless that is taken. So the host's firewall sees the client. The
- * host then masquerades the connection, unless it is transparent.
+ * Connects from the client's own address, and from the client's port unless that port is in use, so that the host's
+ * firewall sees the client. The host then masquerades the connection, unless the service is transparent.
  */
 function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
   const { source, destination, transparent, dscp, hopLimit } = request;

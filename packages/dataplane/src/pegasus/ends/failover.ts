@@ -13,7 +13,7 @@ export interface FailoverOptions {
 /** Tells the entry when to give up the flows of an exit that is down. */
 export class Failover {
   readonly #options: FailoverOptions;
-  /** By the ids of the services whose exits are down. */
+  /** A timer for each service whose exit is down, by service id. */
   readonly #downTimers = new Map<string, NodeJS.Timeout>();
 
   constructor(options: FailoverOptions) {
@@ -43,7 +43,10 @@ export class Failover {
     for (const timer of this.#downTimers.values()) clearInterval(timer);
   }
 
-  /** Pings the exit first: a recovered exit still counts as down for a few seconds, but it keeps its flows. */
+  /**
+   * Checks whether an exit is still down by pinging it. A recovered exit still counts as down for a few seconds, but it
+   * keeps its flows.
+   */
   #checkAgain({ serviceId, peerId }: PegasusService): void {
     const askedAt = performance.now();
     this.#options.linksOf(peerId)?.session?.mux.ping();

@@ -8,7 +8,7 @@ import type { HostAddresses } from "./host-addresses.ts";
 
 /** Checks that a flow comes from the peer of the leg that it names, and then asks for the verdict. */
 
-/** @param linkFingerprint of the certificate that the peer proved on the link */
+/** @param linkFingerprint the fingerprint of the certificate with which the peer authenticated on the link. */
 export type FlowFilter = (request: OpenRequest, linkFingerprint: string) => Verdict;
 
 export function createFlowFilter(plan: PegasusPlan, addresses: HostAddresses): FlowFilter {

@@ -2,8 +2,8 @@ import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 
 /**
- * FTP's control connection names addresses for its data connections (RFC 959, RFC 2428). Each side waits for the other's answer,
- * so each line comes alone.
+ * FTP's control connection names addresses for its data connections (RFC 959, RFC 2428). Each side waits for the
+ * other's reply, so each line arrives on its own.
  */
 
 export const FTP_PORT = 21;
@@ -13,7 +13,9 @@ const REFUSAL = Buffer.from(
   "502 Active FTP needs a service that leads from the server to this client: use passive mode.\r\n",
 );
 
-/** The same flow, but this site's machine names its mapped address in place of its real one. */
+/**
+ * Wraps a flow to replace the real address of this site's machine with its mapped address in FTP commands and replies.
+ */
 export function mappingFtp(flow: Flow, real: IpAddress, seen: IpAddress): Flow {
   if (real.value === seen.value) return flow;
   const from = formatAddress(real);
@@ -31,8 +33,8 @@ export function mappingFtp(flow: Flow, real: IpAddress, seen: IpAddress): Flow {
 }
 
 /**
- * The same flow, but commands that ask the server for a connection are answered here. Without a route in that direction, the
- * client would wait for its file without any message.
+ * Wraps a flow to refuse, locally, the commands that ask the server to connect to the client. Without a route in that
+ * direction, the client would otherwise wait for its file without any error.
  */
 export function refusingActiveFtp(flow: Flow): Flow {
   let handler: FlowHandler | undefined;

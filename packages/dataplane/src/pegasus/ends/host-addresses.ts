@@ -6,7 +6,7 @@ import { isBindable } from "../link/socket.ts";
 
 const MAX_CACHED = 10_000;
 
-/** The addresses and networks of this host, at most about a second old. */
+/** The addresses and networks of this host, cached for about a second. */
 export type HostAddresses = Pick<HostFacts, "isHostAddress" | "isNeighbour">;
 
 export function createHostAddresses(nowMs: () => number): HostAddresses {
@@ -25,7 +25,7 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
     isHostAddress: (address) => {
       const facts = current();
       const text = formatAddress(address);
-      // Node's list omits the interfaces without carrier.
+      // Also try to bind the address, because Node's list omits interfaces without a carrier.
       const isOwn = isOwnByAddress.get(text) ?? (facts.isHostAddress(address) || isBindable(address) === true);
       isOwnByAddress.set(text, isOwn);
       return isOwn;

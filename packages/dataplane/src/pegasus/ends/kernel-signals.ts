@@ -16,7 +16,7 @@ export const ENDPOINT_KERNEL: EndpointKernel<Socket> = {
   probe: probeNow,
   tolerateSilence,
   mute: (socket, mute) => {
-    // These are the addresses of the packets that arrive.
+    // The signal uses the addresses as they appear in incoming packets.
     const ends = acceptedEndpoints(socket);
     if (ends !== undefined) sendSignal(`mute_${mute}`, ends.destination, ends.source, TPROXY_MARK);
   },
@@ -32,7 +32,10 @@ export function revokeEvidence(server: Endpoint): void {
 
 const ACK_FLAG = 0x10;
 
-/** Its window of 0 tells the host's chain `tcp_answers` to let the reset pass that follows. */
+/**
+ * Sends an ACK with a random sequence number. Its zero window tells the host's chain `tcp_answers` to let the following
+ * reset pass.
+ */
 export function sendStrayAck({ source, destination, mark }: HalfOpenConnection): void {
   sendPacket(emptySegment({ source, destination }, ACK_FLAG, randomInt(2 ** 32)), mark);
 }

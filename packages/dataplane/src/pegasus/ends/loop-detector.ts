@@ -2,13 +2,14 @@ import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 
 /**
- * Recognises a routing loop by the connections that it causes. Each round brings one to the same destination, with a hop limit
- * that is lower by the length of the loop, until it does not suffice for another round.
+ * Detects a routing loop by the connections that it causes. Each pass through the loop opens a connection to the same
+ * destination, with a hop limit that is lower by the length of the loop, until the hop limit is too low for another
+ * pass.
  */
 
-/** Clients start at 64 or more, so most connections cost nothing here. */
+/** Higher hop limits are ignored. Clients start at 64 or more, so most connections are not tracked. */
 const HIGHEST_HOP_LIMIT = 48;
-/** Two gateways. */
+/** The shortest loop has two gateways. */
 const SHORTEST_LOOP = 2;
 const MAX_DESTINATIONS = 1000;
 
@@ -16,7 +17,7 @@ export class LoopDetector {
   readonly #limitsByDestination = new Map<string, Set<number>>();
   #clearedAt = 0;
 
-  /** Takes a new connection. Returns whether it is the last round of a loop. */
+  /** Records a new connection. Returns whether it is the last pass through a loop. */
   isLastRound(destination: Endpoint, hopLimit: number, nowMs: number): boolean {
     if (hopLimit > HIGHEST_HOP_LIMIT) return false;
     if (nowMs - this.#clearedAt > TIMERS.loopMemoryMs || this.#limitsByDestination.size >= MAX_DESTINATIONS) {
@@ -26,7 +27,7 @@ export class LoopDetector {
     const key = formatEndpoint(destination);
     const seen = this.#limitsByDestination.get(key) ?? new Set();
     this.#limitsByDestination.set(key, seen.add(hopLimit));
-    // traceroute tries every hop limit.
+    // Ignore traceroute, which tries consecutive hop limits.
     if (seen.has(hopLimit + 1) || seen.has(hopLimit - 1)) return false;
     return [...seen].some((before) => {
       const length = before - hopLimit;
@@ -35,7 +36,10 @@ export class LoopDetector {
   }
 }
 
-/** Whether a packet with the addresses and ports of a waiting one is that connection's own, returned by a routing loop. */
+/**
+ * Whether a SYN with the addresses and ports of a pending connection was caused by that connection, through a routing
+ * loop.
+ */
 export function isLoopedPacket(
   first: { readonly hopLimit: number; readonly sequence: number },
   next: typeof first,

@@ -6,9 +6,9 @@ import type { Endpoint } from "../flows/frame.ts";
 import { fdOf } from "../link/node-internals.ts";
 import { acceptedEndpoints, setMark, socketAddress } from "../link/socket.ts";
 
-/** The first packet of a TCP connection (SYN): what it says, how to give it to the kernel a second time, and how to refuse it. */
+/** Parses the SYN of a TCP connection, reinjects it into the kernel, and builds the packets that refuse it. */
 
-/** What a client has asked for. */
+/** The connection that a client has requested. */
 export interface Opening {
   readonly source: Endpoint;
   readonly destination: Endpoint;
@@ -17,7 +17,7 @@ export interface Opening {
 }
 
 export interface FirstPacket extends Required<Opening> {
-  /** From the IP header on, with a correct checksum. */
+  /** The packet, starting at its IP header, with a correct checksum. */
   readonly bytes: Buffer;
 }
 
@@ -27,13 +27,13 @@ const IPV6_HEADER_BYTES = 40;
 const TCP_HEADER_BYTES = 20;
 const CHECKSUM_AT = 16;
 
-/** Undefined for anything but TCP. */
+/** Parses a SYN. Returns undefined if the packet is not TCP. */
 export function readFirstPacket(packet: Buffer): FirstPacket | undefined {
   const opening = readOpening(packet);
   if (opening === undefined) return undefined;
   const bytes = Buffer.from(packet);
   const tcp = bytes.subarray(tcpOffsetOf(bytes));
-  // A packet from a virtual link may not have its checksum yet.
+  // Compute the checksum, because a packet from a virtual interface may not have a checksum yet.
   tcp.writeUInt16BE(0, CHECKSUM_AT);
   tcp.writeUInt16BE(checksumOf([...pseudoHeader(opening, IPPROTO_TCP, tcp.length), tcp]), CHECKSUM_AT);
   return { ...opening, bytes };
@@ -44,12 +44,12 @@ const TCP_SAVED_SYN = 28;
 const saved = Buffer.alloc(128);
 const savedLength = Buffer.alloc(4);
 
-/** Makes a listener keep the first packet of each connection for {@link openingOf}. */
+/** Makes a listener keep the SYN of each connection for {@link openingOf}. */
 export function keepFirstPackets(fd: number): void {
   libc().setsockopt(fd, IPPROTO_TCP, TCP_SAVE_SYN, Buffer.from([1, 0, 0, 0]), 4);
 }
 
-/** Call it once for an accepted connection. Undefined if that has already ended. */
+/** Reads the saved SYN of an accepted connection. Call it once. Undefined if the connection has already ended. */
 export function openingOf(socket: Socket): Opening | undefined {
   savedLength.writeUInt32LE(saved.length);
   const isRead = libc().getsockopt(fdOf(socket) ?? -1, IPPROTO_TCP, TCP_SAVED_SYN, saved, savedLength) === 0;
@@ -93,12 +93,18 @@ const ICMP = {
   4: { protocol: 1, expired: [11, 0], unreachable: [3, 1] },
   6: { protocol: 58, expired: [3, 0], unreachable: [1, 3] },
 } as const;
-/** The exit's kernel reports both errors alike. A hop limit up to this has probably run out, and traceroute must go on. */
+/**
+ * The exit's kernel reports both errors the same way. Assume that a hop limit up to this value has run out, and report
+ * "time exceeded" so that traceroute continues.
+ */
 const LOW_HOP_LIMIT = 16;
 const QUOTED_BYTES = 120;
 const HOP_LIMIT = 64;
 
-/** The ICMP error for a client whose destination cannot be reached. It comes from that address, as a reset would. */
+/**
+ * Builds the ICMP error for a client whose destination is unreachable. Its source is the destination's address, as a
+ * reset's would be.
+ */
 export function unreachableError(first: FirstPacket): Pick<FirstPacket, "bytes" | "destination"> {
   const { family } = first.source.address;
   const { protocol, expired, unreachable } = ICMP[family];
@@ -144,7 +150,9 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const sockets: { 4?: number; 6?: number } = {};
 
-/** Opens the sockets of {@link sendPacket} in this thread's namespace. A kernel without IPv6 has only one. */
+/**
+ * Opens the sockets of {@link sendPacket} in this thread's namespace. A kernel without IPv6 gets only the IPv4 socket.
+ */
 export function openRawSockets(): void {
   sockets[4] = libc().socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
   sockets[6] = libc().socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);

@@ -1,11 +1,11 @@
 /**
- * Reuses the memory of copies. Allocating it for each read costs more than the copy, and makes the garbage collector run
- * after every few megabytes of traffic.
+ * Reuses the buffers into which data is copied. Allocating a buffer for each read costs more than the copy, and makes
+ * the garbage collector run after every few megabytes of traffic.
  */
 
 /**
- * A buffer, and the function that returns it to the pool. If it is never called, the garbage collector frees the
- * memory.
+ * A buffer, and the function that returns it to the pool. If the function is never called, the garbage collector frees
+ * the memory.
  */
 export interface PooledBuffer {
   readonly bytes: Buffer;
@@ -20,7 +20,10 @@ const MAX_BYTES = 512 * 1024;
 const MAX_FREE_BYTES = 8 * 1024 * 1024;
 
 export class BufferPool {
-  /** Free buffers by their size, a power of two. In each stack, the last one is the most likely to be in the processor's caches. */
+  /**
+   * Free buffers by their size, a power of two. In each stack, the last buffer is the most likely to be in the CPU's
+   * caches.
+   */
   readonly #freeBySize = new Map<number, Buffer[]>();
 
   /** Copies the bytes. The caller may then reuse its own memory. */
@@ -39,7 +42,7 @@ export class BufferPool {
     return joined;
   }
 
-  /** A buffer that still holds old bytes. */
+  /** Returns a buffer that is not zeroed, and may hold old data. */
   take(length: number): PooledBuffer {
     if (length < MIN_BYTES || length > MAX_BYTES) return { bytes: Buffer.allocUnsafe(length), giveBack: keep };
     const size = powerOfTwoFrom(length);
@@ -60,7 +63,7 @@ export class BufferPool {
   }
 }
 
-/** The least power of two that is not below `length`. */
+/** The smallest power of two that is not below `length`. */
 function powerOfTwoFrom(length: number): number {
   return 1 << (32 - Math.clz32(length - 1));
 }

@@ -5,13 +5,14 @@ import type { MemoryBudget } from "./memory-budget.ts";
 import * as TIMERS from "./timers.ts";
 
 /**
- * An ordered byte stream between two workers that survives the loss of its link. It keeps the bytes that the other side
- * has not acknowledged, and sends them again over the next link. The receiver drops what it has already.
+ * An ordered byte stream between two workers that survives the loss of its link. The sender keeps the bytes that the
+ * other side has not acknowledged, and retransmits them over the next link. The receiver drops bytes that it already
+ * has.
  */
 
-/** Takes a channel's bytes in order: the channel's own link, or its share of another channel's. */
+/** Takes a channel's bytes in order. The sink is the channel's own link, or a share of another channel's link. */
 export interface ByteSink {
-  /** Calls `written` when the link takes the next write, and not synchronously. The bytes must not change before. */
+  /** Calls `written` asynchronously when the link can accept the next write. The bytes must not change until then. */
   write(bytes: Buffer, written: () => void): void;
   close(reason: string): void;
 }
@@ -21,40 +22,40 @@ export interface ChannelOptions {
   readonly memory: MemoryBudget;
   /** Receives all frames except ACK. @throws ProtocolError */
   readonly onFrame: (frame: Frame) => void;
-  /** The channel accepts writes (again). */
+  /** Called when the channel accepts writes, initially or again. */
   readonly onReady: () => void;
-  /** The channel has begun to wait for an acknowledgement. */
+  /** Called when the channel starts waiting for an acknowledgement. */
   readonly onWaiting?: () => void;
 }
 
 /** If this many bytes are unacknowledged, the channel accepts no writes. */
 export const MAX_UNACKNOWLEDGED_BYTES = 64 * 1024 * 1024;
-/** The same while the worker is short of memory. It must exceed the bytes that are acknowledged at once. */
+/** The limit while the worker is short of memory. It must exceed `ACK_EVERY_BYTES`. */
 const MAX_UNACKNOWLEDGED_SHORT_BYTES = 1024 * 1024;
 const ACK_EVERY_BYTES = 512 * 1024;
-/** Such as a PING or a keepalive of the tunnel. */
+/** The acknowledgement of fewer bytes, such as a PING or a tunnel keepalive, may wait longer. */
 const FEW_BYTES = 512;
 
 interface Sent extends PooledBuffer {
-  /** Position in the stream after its last byte. */
+  /** The position in the stream after this write's last byte. */
   readonly end: number;
 }
 
 export class Channel {
-  /** The number in the headers of its segments. Undefined in version 2, whose links carry the bare bytes. */
+  /** The channel number in segment headers. Undefined in version 2, whose links carry the bytes without segments. */
   number: number | undefined;
   readonly #options: ChannelOptions;
   #decoder = new FrameDecoder();
   #link: ByteSink | undefined;
-  /** Written and not yet freed, in order. */
+  /** The writes that are not yet freed, in order. */
   #kept: Sent[] = [];
   /** Index in `#kept` of the next write to give to the link. */
   #next = 0;
   #written = 0;
   #acknowledged = 0;
-  /** Position in the stream up to which the link has the bytes. */
+  /** The position in the stream up to which the bytes were passed to the link. */
   #sent = 0;
-  /** Position after the last frame that the other side acknowledges promptly, which is any but an ACK. */
+  /** The position after the last frame that the other side acknowledges promptly, which is every frame except ACK. */
   #awaited = 0;
   #progressAt = 0;
   #isSending = false;
@@ -93,7 +94,7 @@ export class Channel {
     );
   }
 
-  /** Since when the other side has acknowledged nothing although it should. Undefined if the channel waits for nothing. */
+  /** Since when the channel has waited for an acknowledgement without progress. Undefined if it is not waiting. */
   get waitsSince(): number | undefined {
     return this.#awaited > this.#acknowledged ? this.#progressAt : undefined;
   }
@@ -102,15 +103,15 @@ export class Channel {
     return this.#options.memory.isSendingShort ? MAX_UNACKNOWLEDGED_SHORT_BYTES : MAX_UNACKNOWLEDGED_BYTES;
   }
 
-  /** Acknowledges now, and from now on within this time. */
+  /** Sends any pending acknowledgement now, and sets the delay of later acknowledgements. */
   acknowledgeWithin(ms: number): void {
     this.#ackDelayMs = ms;
     if (this.#cancelAck !== undefined) this.#sendAck();
   }
 
   /**
-   * Continues over another link, after the bytes that the other side has received. @throws ProtocolError if it cannot
-   * have received that many, or that few.
+   * Continues over another link, after the bytes that the other side has received.
+   * @throws ProtocolError if `received` is outside the possible range.
    */
   join(link: ByteSink, received: number): void {
     if (received < this.#acknowledged || received > this.#written)
@@ -127,11 +128,11 @@ export class Channel {
     if (this.isReady) this.#options.onReady();
   }
 
-  /** Closes the link. Unacknowledged bytes wait for the next one. */
+  /** Closes the link. Unacknowledged bytes wait for the next link. */
   leave(reason: string): void {
     const link = this.#link;
     const sending = this.#kept[this.#next - 1];
-    // A link that another channel uses, too, stays open and may still read these bytes.
+    // Do not return this buffer to the pool: a shared link stays open and may still read it.
     if (this.#isSending && sending !== undefined) this.#kept[this.#next - 1] = { ...sending, giveBack: keep };
     this.#link = undefined;
     this.#isSending = false;
@@ -158,7 +159,7 @@ export class Channel {
   }
 
   /**
-   * @param offset of the chunk in the stream.
+   * @param offset the position of the chunk in the stream.
    * @throws ProtocolError
    */
   receive(chunk: Buffer, offset = this.#received): void {
@@ -176,11 +177,14 @@ export class Channel {
     });
     if (this.#isClosed) return;
     if (this.#received - this.#ackSentFor >= ACK_EVERY_BYTES) this.#sendAck();
-    // Do not answer each ACK with another one: the two sides would never stop.
+    // Do not acknowledge a lone ACK, or the two sides would exchange ACKs forever.
     else if (isAckDue) this.#cancelAck ??= this.#acknowledgeLater(this.#ackDelayMs);
   }
 
-  /** Returns a function that cancels it. @param ageMs the age of the oldest unacknowledged frame at the end of this delay. */
+  /**
+   * Schedules an acknowledgement. Returns a function that cancels it.
+   * @param ageMs the age of the oldest unacknowledged frame at the end of this delay.
+   */
   #acknowledgeLater(ageMs: number): () => void {
     return this.#options.clock.after(this.#ackDelayMs, () => {
       const mayWait = this.#ackDelayMs === TIMERS.ackDelayMs && this.#received - this.#ackSentFor < FEW_BYTES;
@@ -212,7 +216,7 @@ export class Channel {
 
   #receiveAck(received: number): void {
     if (received > this.#written) throw new ProtocolError("an ACK names bytes that were never sent");
-    // Bytes that are sent again after the loss of a link may contain outdated ACKs.
+    // Bytes that are retransmitted after the loss of a link may contain outdated ACKs.
     if (received <= this.#acknowledged) return;
     const wasReady = this.isReady;
     this.#acknowledged = received;
@@ -221,7 +225,10 @@ export class Channel {
     if (!wasReady && this.isReady) this.#options.onReady();
   }
 
-  /** Frees the writes that are acknowledged. A link cannot skip any, even if they have arrived by another way. */
+  /**
+   * Frees the writes that are both acknowledged and sent. A link cannot skip bytes, even if they have arrived over
+   * another link.
+   */
   #free(): void {
     const done = Math.min(this.#acknowledged, this.#sent);
     let count = 0;
@@ -237,7 +244,7 @@ export class Channel {
     this.#next = Math.max(0, this.#next - count);
   }
 
-  /** Gives the link one write at a time, so that a stalled link holds only one. */
+  /** Gives the link one write at a time, so that a stalled link holds only one write. */
   #send(): void {
     const link = this.#link;
     const piece = this.#kept[this.#next];
@@ -270,7 +277,10 @@ export function encodeSegmentHeader(channel: number, offset: number, length: num
   return header;
 }
 
-/** Returns a function that takes a link's bytes in chunks of any size, and passes on the parts of segments as they arrive. */
+/**
+ * Returns a function that takes a link's bytes in chunks of any size, and delivers each part of a segment as it
+ * arrives.
+ */
 export function segmentReader(
   receive: (channel: number, offset: number, bytes: Buffer) => void,
 ): (chunk: Buffer) => void {

@@ -4,7 +4,7 @@
  */
 export type Deferral = "turn" | "next_turn" | "delayed";
 
-/** Time, as the code of this folder gets it. */
+/** The clock and timers that are injected into the code of this folder. */
 export interface Clock {
   /** A monotonic time. */
   readonly nowMs: () => number;

@@ -3,8 +3,8 @@ import type { MemoryBudget } from "./memory-budget.ts";
 import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES, ReceiveWindow, SendWindow, type Windows } from "./window.ts";
 
 /**
- * Credit for the DATA of all flows of a session, like QUIC's MAX_DATA (RFC 9000). A receiver sets memory aside for every byte
- * that it grants here. A flow's own window only keeps that flow from taking all of it.
+ * Credit for the DATA of all flows of a session, like QUIC's MAX_DATA (RFC 9000). A receiver sets memory aside for
+ * every byte that it grants here. A flow's own window only keeps that flow from using all of the credit.
  */
 
 export interface CreditPoolOptions {
@@ -14,7 +14,7 @@ export interface CreditPoolOptions {
   readonly send: (frame: Buffer) => void;
 }
 
-/** Bulk flows leave this much credit to small ones, or a quarter of a small pool. */
+/** Bulk flows leave this much credit to small flows, or a quarter of a small pool. */
 const RESERVE_BYTES = 64 * 1024;
 
 export class CreditPool {
@@ -22,10 +22,10 @@ export class CreditPool {
   /** Undefined if the peer's version has no pool, and after the session's end. */
   #receiving: ReceiveWindow | undefined;
   readonly #sending = new SendWindow(0);
-  /** What this side has told the other, and the reverse. */
+  /** The start window that this side last announced, and the start window that the peer last announced. */
   #ownStartWindow = 0;
   #peerStartWindow = INITIAL_WINDOW_BYTES;
-  /** The first grant. The peer expects this side to keep that much. */
+  /** The size of the peer's first grant. The peer expects this side to keep that much credit while idle. */
   #idleBytes: number | undefined;
   #spentLately = 0;
 
@@ -37,7 +37,7 @@ export class CreditPool {
     return this.#receiving !== undefined;
   }
 
-  /** The first windows of a flow that this side opens now. Undefined without a pool. */
+  /** The initial windows of a flow that this side opens now. Undefined without a pool. */
   get windows(): Windows | undefined {
     return this.isUsed ? { fromOpener: this.#peerStartWindow, toOpener: this.#options.memory.startWindow } : undefined;
   }
@@ -79,7 +79,7 @@ export class CreditPool {
     if (bytes > 0) this.#idleBytes ??= bytes;
   }
 
-  /** Gives back the credit that the time since the last call has shown to be needless, so that other sessions can have it. */
+  /** Returns the credit that was not needed since the last call, so that the peer can grant it to other sessions. */
   returnUnused(): void {
     const kept = Math.max(this.#idleBytes ?? 0, 8 * this.#spentLately);
     const bytes = this.#sending.available - kept;
@@ -107,7 +107,7 @@ export class CreditPool {
     this.#options.memory.addPromised(-bytes);
   }
 
-  /** Grants what is due, up to a quarter of the free memory. */
+  /** Grants the credit that is due, up to a quarter of the free memory. */
   readonly refill = (): void => {
     const { memory, nowMs, roundTripMs, send } = this.#options;
     const window = this.#receiving;

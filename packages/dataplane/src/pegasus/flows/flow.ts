@@ -5,7 +5,7 @@ import { ReceiveWindow, SendWindow, type Windows } from "./window.ts";
 /** One proxied TCP connection within a session. Each direction ends separately; a reset ends both. */
 export interface Flow<R extends FlowRequest = FlowRequest> {
   readonly request: R;
-  /** The most bytes to read for one `write`. It is small while the worker is short of memory. */
+  /** The maximum number of bytes to read for one `write`. It is small while the worker is short of memory. */
   readonly readBytes?: number;
   /** The bytes that wait for the reader or for a link. */
   readonly waitingBytes?: number;
@@ -15,13 +15,14 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   accept(): void;
   /**
    * Queues bytes. Returns false if the caller must wait for `writable` before it writes more.
-   * @param giveBack called when the flow no longer needs the bytes, which must not change before. Omit it if their
+   * @param giveBack called when the flow no longer needs the bytes, which must not change until then. Omit it if their
    * memory is not pooled.
    */
   write(bytes: Buffer, giveBack?: () => void): boolean;
   /**
    * Ends this side's direction after the queued bytes.
-   * @param isBroken whether the TCP connection was reset. The other side then resets its own after these bytes.
+   * @param isBroken whether the TCP connection was reset. The other side then resets its own connection after these
+   * bytes.
    */
   end(isBroken?: boolean): void;
   /** Ends both directions at once and drops the queued bytes. The handler receives no more events. */
@@ -33,7 +34,8 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   /** Tells the other gateway about this side's client or server. Before version 5 of the protocol, it does nothing. */
   reportEndpoint(report: EndpointReport): void;
   /**
-   * Returns false while the other gateway is silent. Asks it for a sign of life if the last one is older than `withinMs`.
+   * Returns false while the other gateway is silent. Pings that gateway if its last sign of life is older than
+   * `withinMs`.
    * @param idleMs how long this flow has had no traffic.
    */
   checkPath(nowMs: number, withinMs: number, idleMs: number): boolean;
@@ -43,7 +45,7 @@ export interface FlowHandler {
   accepted(): void;
   /** @param giveBack call it when the bytes are no longer needed. Without it, the garbage collector frees their memory. */
   data(bytes: Buffer, giveBack?: () => void): void;
-  /** The other side ended its direction, or its TCP connection was reset. All its data was delivered before. */
+  /** The other side ended its direction, or its TCP connection was reset. All its data has already been delivered. */
   ended(isBroken: boolean): void;
   /** The other side or the mux reset the flow, or the session was lost. No more events follow. */
   reset(code: ResetCode): void;
@@ -67,7 +69,7 @@ export interface FlowMux {
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
   buffered(bytes: number): void;
-  /** Whether the worker has too much queued. Each flow may then queue less. */
+  /** Whether the worker has too much queued. Each flow's queue limit is then lower. */
   isBacklogged(): boolean;
   nowMs(): number;
   roundTripMs(): number;
@@ -79,15 +81,19 @@ const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
 const QUEUE_LOW_BYTES = 64 * 1024;
 const BACKLOGGED_READ_BYTES = 8 * 1024;
 /**
- * A flow becomes bulk if a burst and its queue exceed this. The size of a burst shrinks by {@link BULK_BYTES_PER_MS} per millisecond.
+ * A flow becomes bulk if its current burst plus its queue exceed this size. The burst's size decays by {@link
+ * BULK_BYTES_PER_MS} per millisecond.
  */
 const BULK_BYTES = 64 * 1024;
 const BULK_BYTES_PER_MS = 100;
 /** A message up to this size fits the window of a link that is mostly idle. */
 const SHORT_MESSAGE_BYTES = 4 * 1024;
-/** A burst ends if the flow has had nothing to send for half a round trip, or for this long: its sender has waited for a request. */
+/**
+ * A burst ends if the flow has had nothing to send for half a round trip, or for this long. Such a pause means that the
+ * sender was waiting for a request.
+ */
 const PAUSE_MS = 30;
-/** The small writes of a flow that was bulk within this time belong to its transfer. */
+/** If a flow was bulk within this time, its small writes count as part of the transfer, not as interactive. */
 const AFTER_BULK_MS = 5000;
 
 /** A flow on a mux. The mux calls the methods that are not in {@link Flow}. */
@@ -105,7 +111,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #queuedBytes = 0;
   #isWriterWaiting = false;
   #sending: "open" | "ending" | "ended" = "open";
-  /** Whether the TCP connection on this side, or on the other one, was reset. */
+  /** Whether the TCP connection on this side, or on the other side, was reset. */
   #isBroken = false;
   #isBrokenAtPeer = false;
   #receiving: "open" | "ended" = "open";
@@ -125,7 +131,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #outOfOrder: Map<number, PooledBuffer> | undefined;
   #outOfOrderBytes = 0;
 
-  /** @param isKnownToPeer whether the other side already knows the flow, because it opened it. */
+  /** @param isKnownToPeer whether the other side already knows the flow, because that side opened it. */
   constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean, windows?: Windows) {
     this.sendWindow = new SendWindow(isKnownToPeer ? windows?.toOpener : windows?.fromOpener);
     this.receiveWindow = new ReceiveWindow(isKnownToPeer ? windows?.fromOpener : windows?.toOpener);
@@ -152,7 +158,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#isReset ? 0 : this.receiveWindow.buffered + this.#queuedBytes;
   }
 
-  /** Received bytes that wait for the reader, and not for earlier ones. */
+  /** Received bytes that wait for the reader, excluding out-of-order bytes. */
   get unreadBytes(): number {
     return this.receiveWindow.buffered - this.#outOfOrderBytes;
   }
@@ -179,7 +185,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#isKnownToPeer && this.#sentBytes > 0 && this.#burstBytes + this.#queuedBytes <= SHORT_MESSAGE_BYTES;
   }
 
-  /** Whether the data that the flow has sent last is likely to have somebody waiting for it. */
+  /** Whether a user is likely to be waiting for the data that the flow sent last. */
   get isInteractive(): boolean {
     return this.#sentBytes > 0 && this.#burstAt - this.#bulkAt > AFTER_BULK_MS;
   }
@@ -274,7 +280,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const next = this.#queue[0];
     if (left > 0 && next !== undefined) {
       take({ bytes: next.bytes.subarray(0, left), giveBack: keep });
-      // The rest of the piece returns the memory.
+      // The remainder of the piece keeps `giveBack`, so the memory is returned only after all of it is sent.
       this.#queue[0] = { bytes: next.bytes.subarray(left), giveBack: next.giveBack };
     }
     this.#queuedBytes -= most;
@@ -337,7 +343,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     else this.#endIfComplete();
   }
 
-  /** Passes on a piece and the out-of-order pieces that follow it. The handler may reset the flow meanwhile. */
+  /** Delivers a piece and the out-of-order pieces that follow it. The handler may reset the flow meanwhile. */
   #passOn(first: PooledBuffer): void {
     for (let next: PooledBuffer | undefined = first; next !== undefined; next = this.#takeOutOfOrder()) {
       this.#receivedBytes += next.bytes.length;

@@ -46,10 +46,10 @@ export type Frame =
   | { readonly type: "goaway" }
   /** Asks the other side for a PONG. The flow id is 0. */
   | { readonly type: "ping" }
-  /** Services that end at the sender, and whose networks it cannot reach now. The flow id is 0. */
+  /** The services that end at the sender, and whose networks the sender cannot reach now. The flow id is 0. */
   | { readonly type: "pong"; readonly lostServiceIds: readonly string[] }
   | ({ readonly type: "pool" } & PoolGrant)
-  /** The sender gives up credit of the pool that it has not used. */
+  /** The sender returns unused credit of the pool. */
   | { readonly type: "return"; readonly bytes: number }
   /** A connection of an earlier session was lost, and the receiver's end may not know it. The flow id is 0. */
   | { readonly type: "abort"; readonly request: OpenRequest }
@@ -78,9 +78,9 @@ const START_BYTES = 8;
 const POOL_BYTES = 7;
 const ENDPOINT_BYTES = 2;
 const FIN_BYTES = OFFSET_BYTES + 1;
-/** Limits how long a bulk flow can delay the others on its channel. */
+/** Limits how long a bulk flow can delay the other flows on its channel. */
 export const MAX_DATA_BYTES = 64 * 1024;
-/** Four frames with so much data and a segment's header just fit 256 KiB. So they fill TLS records. */
+/** Four frames of this size plus a segment header just fit into 256 KiB, so they fill whole TLS records. */
 export const SENT_DATA_BYTES = MAX_DATA_BYTES - 19;
 const MAX_OPEN_BYTES = 128;
 const SERVICE_ID_BYTES = 30;
@@ -104,7 +104,7 @@ const TYPES = {
   endpoint: 15,
   abort: 16,
 } as const;
-/** The types of frames that name no flow. */
+/** The types of frames that have no flow id. */
 const SESSION_TYPES: ReadonlySet<number> = new Set(
   (["ack", "goaway", "ping", "pong", "pool", "return", "abort"] as const).map((name) => TYPES[name]),
 );
@@ -124,7 +124,7 @@ export function encodePing(): Buffer {
   return header(TYPES.ping, 0, 0, 0);
 }
 
-/** Names at most 1000 services. */
+/** Lists at most 1000 services. */
 export function encodePong(lostServiceIds: readonly string[]): Buffer {
   const ids = lostServiceIds.slice(0, MAX_PONG_SERVICES).join("");
   const frame = header(TYPES.pong, 0, ids.length, ids.length);

@@ -6,7 +6,7 @@ import * as TIMERS from "./timers.ts";
 
 /** An open link to a worker of another host. */
 export interface PeerLink extends ByteSink {
-  /** The fingerprint of the certificate that the other side proved. */
+  /** The fingerprint of the certificate with which the other side authenticated. */
   readonly fingerprint: string;
   /** The addresses of both ends. Undefined if the link runs over a relay. */
   readonly localAddress: string | undefined;
@@ -14,12 +14,12 @@ export interface PeerLink extends ByteSink {
   readonly isRelayed: boolean;
   /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
-  /** Of the link protocol. */
+  /** The version of the link protocol. */
   readonly version: 2 | 3 | 4 | 5;
-  /** Whether it has lost a packet in either direction. */
+  /** Whether the link has lost a packet in either direction. */
   readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;
-  /** The most bytes to write at once. */
+  /** The maximum number of bytes to write at once. */
   readonly writeBytes: number;
   /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
@@ -30,10 +30,13 @@ export interface PeerLink extends ByteSink {
   end(): void;
 }
 
-/** Receives bytes from a link, whose memory is then used again. @throws ProtocolError if the other side broke the protocol. */
+/**
+ * Receives bytes from a link, which reuses their memory after the call.
+ * @throws ProtocolError if the other side broke the protocol.
+ */
 export type Receiver = (chunk: Buffer) => void;
 
-/** The channels before this one are the first, and one for bulk data on each line. */
+/** The channels below this number are the first channel, and one bulk channel for each uplink. */
 export const FIRST_MESSAGE_CHANNEL = 8;
 export const MAX_CHANNELS = 16;
 
@@ -43,23 +46,26 @@ export const roleOf = (channel: number): ChannelRole =>
 /** Room for the header of a segment. */
 const HEADER_ROOM_BYTES = 12;
 
-/** TCP doubles its rate once in a round trip. On a path at least this long, these bytes save the first download five of them. */
+/**
+ * TCP's slow start doubles the rate once per round trip. On a path at least this long, sending `WARM_UP_BYTES` in
+ * advance saves the first download five round trips.
+ */
 const LONG_PATH_MS = 200;
 const WARM_UP_BYTES = 512 * 1024;
-/** Gives back no credit, and so changes nothing. */
+/** A RETURN of zero bytes, which has no effect. */
 const PADDING = encodeReturn(0);
 
-/** A channel, and what carries it at present: a link of its own, another lane, or nothing. */
+/** A channel and its current carrier: its own link, another lane, or nothing. */
 export class Lane implements MuxChannel {
   readonly channel: Channel;
   readonly role: ChannelRole;
   readonly #clock: Clock;
   link: PeerLink | undefined;
   carrier: Lane | undefined;
-  /** The last round-trip time of the link, and its least one. */
+  /** The link's latest and minimum round-trip times. */
   roundTripMs = 0;
   baseRoundTripMs = 0;
-  /** Whether the link is so much slower than another that bulk data would wait for it. */
+  /** Whether the link is so much slower than another link that it would delay bulk data. */
   isSlow = false;
   /** When the link opened or last delivered bytes. */
   heardAt = Number.NEGATIVE_INFINITY;
@@ -70,7 +76,9 @@ export class Lane implements MuxChannel {
     this.channel = new Channel(options);
   }
 
-  /** The first lane takes new data also while it is carried, because control frames have no other way. */
+  /**
+   * The first lane accepts new data even while another lane carries it, because control frames have no other channel.
+   */
   get isUp(): boolean {
     return this.role === "first" ? this.channel.link !== undefined : this.link !== undefined && !this.isSlow;
   }
@@ -122,11 +130,11 @@ export class Lane implements MuxChannel {
     this.baseRoundTripMs = Number.POSITIVE_INFINITY;
     this.measure();
     this.heardAt = this.#clock.nowMs();
-    // Another link may have delivered more since the other side counted.
+    // Another link may have delivered more bytes since the other side reported `received`.
     this.channel.join(link, link.version === 2 ? received : Math.max(received, this.channel.acknowledged));
   }
 
-  /** Sends what is not acknowledged, and all further bytes, over another lane's link. */
+  /** Sends the unacknowledged bytes, and all further bytes, over another lane's link. */
   carryBy(carrier: Lane, link: PeerLink): void {
     this.carrier = carrier;
     const shared: ByteSink = { write: (bytes, written) => link.write(bytes, written), close: () => {} };

@@ -2,14 +2,15 @@ import * as TIMERS from "./timers.ts";
 import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./window.ts";
 
 /**
- * Divides a worker's memory between its sessions. One half is for receiving: the credit of the sessions' pools, and the bytes
- * that wait for slow readers. The other is for sending: bytes that wait for a link, or for their acknowledgement.
+ * Divides a worker's memory between its sessions. One half is for receiving: the credit of the sessions' pools, and the
+ * bytes that wait for slow readers. The other half is for sending: bytes that wait for a link, or for their
+ * acknowledgement.
  */
 
 export const MAX_BUDGET_BYTES = 512 * 1024 * 1024;
 
 export class MemoryBudget {
-  /** Called when there is memory again. A pool adds itself if it got less than it wanted. */
+  /** Callbacks to run when memory becomes available. A pool adds itself if it got less memory than it wanted. */
   readonly waiting = new Set<() => void>();
   /** The number of sessions with a pool. */
   pools = 0;
@@ -47,29 +48,34 @@ export class MemoryBudget {
     return this.#receivedBytes > this.#halfBytes;
   }
 
-  /** Flows must queue less. */
+  /** Whether so much is queued that flows must queue less. */
   get isBacklogged(): boolean {
     return this.#queuedBytes > this.#halfBytes / 2;
   }
 
-  /** Channels must keep fewer unacknowledged bytes. */
+  /** Whether so much is unacknowledged that channels must keep fewer unacknowledged bytes. */
   get isSendingShort(): boolean {
     return this.#sentBytes > this.#halfBytes / 2;
   }
 
-  /** The credit that an idle session keeps. 500 of them together keep less than half of the memory. */
+  /** The credit that an idle session keeps. 500 idle sessions together keep less than half of the memory. */
   get idlePoolBytes(): number {
     return Math.max(MIN_WINDOW_BYTES, Math.floor(this.#halfBytes / (8 * (this.pools + 15))));
   }
 
-  /** The window of a new flow. It falls faster than the free memory, so that thousands of stalled flows still leave some. */
+  /**
+   * The window of a new flow. It falls faster than the free memory, so that thousands of stalled flows still leave some
+   * memory free.
+   */
   get startWindow(): number {
     const share = (2 * this.freeBytes) / this.#halfBytes;
     if (share >= 1) return INITIAL_WINDOW_BYTES;
     return Math.max(MIN_WINDOW_BYTES, INITIAL_WINDOW_BYTES * 2 ** Math.floor(2 * Math.log2(share)));
   }
 
-  /** The size to which a flow's window may grow now. Enlarged windows leave a quarter of the memory to the others. */
+  /**
+   * The size to which a flow's window may grow now. Enlarged windows leave a quarter of the memory to the other flows.
+   */
   largestWindow(window: ReceiveWindow, nowMs: number): number {
     if (nowMs - this.#sweptAt > TIMERS.windowBusyMs) this.#sweep(nowMs);
     const others = this.#busyBytes - (this.#busy.get(window)?.size ?? 0);
@@ -77,7 +83,7 @@ export class MemoryBudget {
     return Math.max(this.startWindow, Math.floor(spare / 2));
   }
 
-  /** Records that a flow has got credit. */
+  /** Records that a flow was granted credit. */
   count(window: ReceiveWindow, at: number): void {
     this.forget(window);
     if (window.size <= INITIAL_WINDOW_BYTES) return;

@@ -38,7 +38,10 @@ export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
    * side that dialled.
    */
   readonly onOpen?: (flow: Flow) => void;
-  /** Called when the other side is being replaced and asks for a new session, or if it dialled and has nothing more to open. */
+  /**
+   * Called when the other side is being replaced and asks for a new session, or when it is the dialling side and has no
+   * more flows to open.
+   */
   readonly onGoaway?: () => void;
   /** The services that end here, and whose networks this host cannot reach. */
   readonly lostServiceIds?: () => readonly string[];
@@ -56,7 +59,7 @@ export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
 type FlowFrame = Exclude<Extract<Frame, { flowId: number }>, { type: "open" }>;
 
 export const MAX_FLOWS = 32_768;
-/** The least round-trip time to assume, because two busy processes delay the data between them. */
+/** The minimum round-trip time to assume, because two busy processes delay the data between them. */
 const MIN_ROUND_TRIP_MS = 2;
 
 export class Mux {
@@ -116,22 +119,24 @@ export class Mux {
     this.#hasLivenessFrames = true;
   }
 
-  /** The connections that the other side may still have, including those whose RESET it has not answered. */
+  /**
+   * The connections that the other side may still have, including connections whose RESET that side has not answered.
+   */
   get connections(): OpenRequest[] {
     return [...this.#flowsById.values()].flatMap(({ request }) => ("type" in request ? [] : [request]));
   }
 
-  /** Names a connection that was lost with an earlier session. An older peer is not told. */
+  /** Reports a connection that was lost with an earlier session. Does nothing if the peer's version lacks ABORT. */
   abort(request: OpenRequest): void {
     if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeAbort(request));
   }
 
-  /** Call it every few seconds. */
+  /** Returns the pool's unused credit to the other side. Call it every few seconds. */
   returnUnusedCredit(): void {
     this.#pool.returnUnused();
   }
 
-  /** Opens a flow. Its data may follow at once, up to its first window. */
+  /** Opens a flow. Its data may follow at once, up to its initial window. */
   open<R extends FlowRequest>(request: R): Flow<R> {
     this.#highestId += 1;
     const { windows } = this.#pool;
@@ -194,7 +199,7 @@ export class Mux {
     this.#scheduler.resume(channel);
   }
 
-  /** Moves waiting flows to other channels after one has got or lost its link. */
+  /** Moves waiting flows to other channels after a channel has gained or lost its link. */
   reschedule(): void {
     this.#scheduler.wakeAll();
   }
@@ -267,7 +272,10 @@ export class Mux {
     }
   }
 
-  /** Credit cannot be taken back. If many readers stalled at once, their windows would use up the pool. */
+  /**
+   * Sends HOLD for a flow whose reader has stalled while memory is short. Credit cannot be revoked, so the windows of
+   * many stalled readers would otherwise use up the pool.
+   */
   #holdIfStalled({ id, isReset, receiveWindow, unreadBytes }: MuxFlow): void {
     const { startWindow } = this.#options.memory;
     if (startWindow === INITIAL_WINDOW_BYTES || unreadBytes < startWindow) return;
@@ -320,7 +328,10 @@ export class Mux {
     };
   }
 
-  /** Without a pool, nothing makes the other side wait, and stalled readers could use up the host's memory. */
+  /**
+   * Resets the flow with the most buffered data. Without a pool, nothing makes the other side wait, and stalled readers
+   * could use up the host's memory.
+   */
   #resetLargestFlow(): void {
     let largest: MuxFlow | undefined;
     for (const flow of this.#flowsById.values())

@@ -1,7 +1,7 @@
 import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
-/** What a flow is opened for, and its encoding in an OPEN frame. */
+/** The request with which a flow is opened, and its encoding in an OPEN frame. */
 
 export interface Endpoint {
   readonly address: IpAddress;
@@ -13,7 +13,7 @@ export function formatEndpoint({ address, port }: Endpoint): string {
   return address.family === 4 ? `${formatAddress(address)}:${port}` : `[${formatAddress(address)}]:${port}`;
 }
 
-/** The entry's request that the exit carries a flow. */
+/** The entry's request to the exit to carry a flow. */
 export interface OpenRequest {
   readonly serviceId: string;
   /** The client. */
@@ -23,7 +23,7 @@ export interface OpenRequest {
   readonly transparent: boolean;
   /** Whether the connection was captured on the service's own interface, and not by a route. */
   readonly byInterface: boolean;
-  /** Of the client's first packet. Version 2 of the protocol carries neither. */
+  /** The DSCP and the hop limit of the client's SYN. Version 2 of the protocol carries neither. */
   readonly dscp?: number | undefined;
   readonly hopLimit?: number | undefined;
 }
@@ -36,9 +36,9 @@ export type PeerRequest =
 
 /** A request to a relay. */
 export type RelayRequest =
-  /** Wait for a peer that asks for this one. */
+  /** Wait for a peer that asks to connect to the sender. */
   | { readonly type: "relay_listen" }
-  /** Connect to a peer that waits. */
+  /** Connect to a waiting peer. */
   | { readonly type: "relay_connect"; readonly fingerprint: string };
 
 export type FlowRequest = OpenRequest | PeerRequest;
@@ -50,9 +50,9 @@ const PEER_REQUESTS = ["relay_listen", "relay_connect", "packets"] as const;
 const FINGERPRINT_BYTES = 32;
 
 /**
- * For a connection: flags u8, family u8, source and destination (address, port u16), service id in ASCII. For a peer's own
- * request: 0, 0, its number u8, and for `relay_connect` the 32 bytes of the fingerprint.
- * @param at the number of bytes to leave free in front of it.
+ * For a connection: flags u8, family u8, source and destination (address, port u16), service id in ASCII. For a peer's
+ * own request: 0, 0, its number u8, and for `relay_connect` the 32 bytes of the fingerprint.
+ * @param at the number of bytes to leave free before the request.
  */
 export function encodeRequest(request: FlowRequest, at: number): Buffer {
   if ("type" in request) return encodePeerRequest(request, at);

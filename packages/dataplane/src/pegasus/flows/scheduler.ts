@@ -4,9 +4,10 @@ import type { MuxFlow } from "./flow.ts";
 import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "./frame.ts";
 
 /**
- * Decides what each channel of a session sends next. The first channel carries control frames and small flows, so that bulk
- * data does not delay them. A bulk channel takes the next frame of a bulk flow when it is ready. Message channels share out the
- * flows that send short messages, so that a lost packet stalls only a few of them. Flows take turns.
+ * Decides what each channel of a session sends next. The first channel carries control frames and small flows, so that
+ * bulk data does not delay them. A bulk channel takes the next frame of a bulk flow when it is ready. Flows that send
+ * short messages are spread over the message channels, so that a lost packet stalls only a few flows. Flows are served
+ * round-robin.
  */
 
 export type ChannelRole = "first" | "bulk" | "messages";
@@ -19,7 +20,7 @@ export interface MuxChannel {
   /** Whether the channel accepts a write now. When it becomes ready again, its owner calls {@link Scheduler.resume}. */
   readonly isReady: boolean;
   readonly roundTripMs?: number;
-  /** The most data to write at once. */
+  /** The maximum number of bytes to write at once. */
   readonly writeBytes: number;
   /** Copies the pieces and sends them in order. `bytes` is their total length. */
   write(pieces: readonly Buffer[], bytes: number): void;
@@ -30,12 +31,12 @@ export interface MuxChannel {
 export interface SchedulerOptions {
   readonly defer: Clock["defer"];
   readonly pool: CreditPool;
-  /** Called when a flow has sent its FIN after it received one. */
+  /** Called when a flow has sent its FIN after receiving the other side's FIN. */
   readonly onOver: (flow: MuxFlow) => void;
   readonly onStuck: () => void;
 }
 
-/** The most control frames that may wait to be sent: several for each flow. */
+/** The maximum number of control frames that may wait to be sent: several for each flow. */
 export const MAX_CONTROL_FRAMES = 262_144;
 const MOST_COUNTED_SENDERS = 64;
 
@@ -81,7 +82,7 @@ export class Scheduler {
     else if (channel === this.#first && this.#control.length > 0) this.#scheduleDelayed();
   }
 
-  /** Looks at all waiting flows again, because there is more credit or the channels have changed. */
+  /** Reschedules all waiting flows, because there is more credit or the channels have changed. */
   wakeAll(): void {
     this.#messageChannels = [...this.#queueByChannel.keys()].filter(({ role, isUp }) => role === "messages" && isUp);
     for (const flow of [...new Set(this.#queueByChannel.values())].flatMap((queue) => [...queue])) this.wake(flow);
@@ -92,7 +93,10 @@ export class Scheduler {
     for (const queue of this.#queueByChannel.values()) queue.clear();
   }
 
-  /** The client's first data has often arrived by the next turn. It then leaves in the same write. */
+  /**
+   * Sends an OPEN in the next turn of the event loop. The client's first data has often arrived by then, and leaves in
+   * the same write.
+   */
   sendOpen(frame: Buffer): void {
     if (this.#queueControl(frame, "urgent")) this.#schedule(this.#first, "next_turn");
   }
@@ -104,7 +108,7 @@ export class Scheduler {
     else this.#schedule(channel);
   }
 
-  /** Queues the flow for the channel that should carry it now, and returns that. */
+  /** Queues the flow for the channel that should carry it now, and returns that channel. */
   #enqueue(flow: MuxFlow): MuxChannel | "bulk" | undefined {
     const channel = this.#channelFor(flow);
     const queue = channel === "bulk" ? this.#bulkFlows : channel && this.#queueOf(channel);
@@ -117,7 +121,7 @@ export class Scheduler {
     if (flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp)) return "bulk";
     if (!flow.hasShortMessage) return this.#first;
     if (this.#messageSenders.size < MOST_COUNTED_SENDERS) this.#messageSenders.add(flow.id);
-    // A flow stays on its channel: there its next packet reveals the loss of the one before.
+    // Keep a flow on the same channel, so that its next packet reveals the loss of its previous packet.
     const channels = this.#messageChannels;
     return channels.length === 0 ? this.#first : channels[flow.id % channels.length];
   }
@@ -127,7 +131,10 @@ export class Scheduler {
     flow.waitsIn = undefined;
   }
 
-  /** Schedules a write on the ready bulk channel with the shortest round trip. If that leaves data, the next one follows. */
+  /**
+   * Schedules a write on the ready bulk channel with the shortest round trip. If data remains after that write, the
+   * next channel follows.
+   */
   #scheduleBulk(): void {
     if (this.#bulkFlows.size === 0) return;
     let best: MuxChannel | undefined;

@@ -9,16 +9,17 @@ import * as TIMERS from "./timers.ts";
  * The state that two workers of different hosts share: flows, and the channels that carry them. It survives the loss of
  * its links, so an outage pauses the flows and does not end them.
  *
- * The first channel is for small requests, and each bulk channel has a line of its own. If there are several lines, a
- * link that falls silent is closed at once, and another line carries its channel until it has a link again.
+ * The first channel is for small requests, and each bulk channel has an uplink of its own. If there are several
+ * uplinks, a link that falls silent is closed at once, and another uplink carries its channel until the channel has a
+ * link again.
  */
 
 export interface SessionOptions
   extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds"> {
-  /** Random id that the side that dials has chosen. */
+  /** A random id, chosen by the dialling side. */
   readonly id: string;
   readonly clock: Clock;
-  /** Whether the session will stay open for long, so that it pays to warm its links up. */
+  /** Whether the session is long-lived, so that warming up its links is worthwhile. */
   readonly isKept?: boolean;
   /** Whether either end pays for each byte. The session then sends no padding, and no PINGs for idle flows. */
   readonly isMetered?: () => boolean;
@@ -28,9 +29,9 @@ export interface SessionOptions
   readonly onClosed: (reason: string, lost: readonly OpenRequest[]) => void;
 }
 
-/** Bulk data avoids a line whose round trip is longer than this and twice the best line's. */
+/** Bulk data avoids an uplink whose round trip exceeds this time plus twice the best uplink's round trip. */
 const SLOW_LINE_MS = 100;
-/** A loss on a shorter path is repaired before the next flow's message is sent. */
+/** A shorter path needs no message channels, because a loss is repaired before the next flow's message is sent. */
 const SHORT_PATH_MS = 3;
 const SENDERS_PER_CHANNEL = 3;
 
@@ -38,12 +39,12 @@ export class Session {
   readonly id: string;
   readonly mux: Mux;
   readonly #options: SessionOptions;
-  /** By number. A channel gets its lane when it is first used. */
+  /** The lanes by channel number. A channel gets its lane when it is first used. */
   readonly #laneByNumber = new Map<number, Lane>();
   #lanes: readonly Lane[] = [];
   readonly #first: Lane;
   #version: PeerLink["version"] | undefined;
-  /** From when on silent links are closed. Undefined if the session has never had a second line. */
+  /** The time from which silent links are closed. Undefined if the session has never had a second uplink. */
   #watchedFrom: number | undefined;
   #cancelEnd: (() => void) | undefined;
   #cancelWatch: (() => void) | undefined;
@@ -92,7 +93,7 @@ export class Session {
     return this.#lostServiceIds;
   }
 
-  /** Whether flows can send at once, because something carries the first channel. */
+  /** Whether flows can send at once, because the first channel has a carrier. */
   get isUp(): boolean {
     return this.#first.isUp;
   }
@@ -114,8 +115,8 @@ export class Session {
   }
 
   /**
-   * Connects a channel to a link. Returns the function that receives the link's bytes. @throws ProtocolError if the
-   * other side cannot have received that many bytes, or that few.
+   * Connects a channel to a link. Returns the function that receives the link's bytes.
+   * @throws ProtocolError if `received` is outside the possible range.
    */
   join(at: number, link: PeerLink, received: number): Receiver {
     if (this.#version === undefined) this.#begin(link.version);
@@ -139,7 +140,7 @@ export class Session {
     };
   }
 
-  /** Disconnects a lost link from its channel, which then waits for the next one. */
+  /** Disconnects a lost link from its channel, which then waits for the next link. */
   lose(link: PeerLink): void {
     const lane = this.#lanes.find((one) => one.link === link);
     if (lane !== undefined) this.#drop(lane, "it was lost");
@@ -159,7 +160,10 @@ export class Session {
     this.#options.onClosed(reason, lost);
   }
 
-  /** Any bytes answer the PING. The channel sends it again over the next link, so one is enough. */
+  /**
+   * Any received bytes count as the answer to the PING. One PING is enough, because the channel retransmits it over the
+   * next link.
+   */
   #checkPath(nowMs: number, withinMs: number, idleMs: number): boolean {
     if (this.#pingedAt > this.#receivedAt) return nowMs - this.#pingedAt < TIMERS.silenceMs + 3 * this.#roundTripMs;
     if (this.isUp && idleMs >= TIMERS.meteredIdleMs && this.#options.isMetered?.() === true) return true;
@@ -233,7 +237,7 @@ export class Session {
     this.mux.reschedule();
   }
 
-  /** Returns the bulk lane with the shortest round trip. */
+  /** Updates the round-trip times. Returns the bulk lane with the shortest round trip. */
   #measure(): Lane | undefined {
     this.#measuredAt = this.#options.clock.nowMs();
     const linked = this.#lanes.filter(({ link }) => link !== undefined);
@@ -265,7 +269,7 @@ export class Session {
     );
   }
 
-  /** After an error the position of the next frame is unknown, so the session cannot continue. */
+  /** Closes the session on a protocol error, because the position of the next frame is then unknown. */
   #guarded<T>(work: () => T): T {
     try {
       return work();
@@ -278,10 +282,10 @@ export class Session {
   #receiveSegment(by: Lane, channel: number, offset: number, bytes: Buffer): void {
     if (channel >= MAX_CHANNELS) throw new ProtocolError(`a segment names channel ${channel}`);
     const lane = this.#lane(channel);
-    // The other side has given up the channel's own link, and its reset was lost with the line.
+    // The other side has abandoned the channel's own link, and its TCP reset was lost on the dead uplink.
     if (lane !== by && lane.link !== undefined && by.heardAt - lane.heardAt > lane.patienceMs)
       this.#drop(lane, "its line fell silent");
-    // Its acknowledgements need a way, too.
+    // Find a carrier for the channel, so that it can send its acknowledgements.
     if (lane.channel.link === undefined && this.#watchedFrom !== undefined) this.#rearrange();
     if (!this.#isClosed) lane.channel.receive(bytes, offset);
   }

@@ -1,22 +1,29 @@
-// Pegasus's timeouts, intervals and delays, read as `TIMERS.name`. Thresholds for a path's round trip stand with their algorithms.
+// Pegasus's timeouts, intervals and delays, read as `TIMERS.name`. Thresholds for a path's round trip are defined next
+// to their algorithms.
 
 // Sessions and their channels.
 /** A session ends after this time without a link. */
 export const sessionResumeMs = 10 * 60_000;
 /** A channel acknowledges small amounts after this delay, so that an idle sender can free its copies. */
 export const ackDelayMs = 3000;
-/** A few bytes wait this long, because their acknowledgement would cost more than they did. */
+/** The acknowledgement of a few bytes waits this long, because it would cost more than the bytes themselves. */
 export const fewBytesAckDelayMs = 30_000;
 export const delayedWriteMs = 2;
 export const measureRoundTripEveryMs = 200;
 export const returnCreditEveryMs = 2000;
 /** A flow's window counts against the memory budget for this long after its last credit. */
 export const windowBusyMs = 1000;
-/** With several lines: how soon data is acknowledged, and how often the links are checked. */
+/** With several uplinks: how soon data is acknowledged, and how often the links are checked. */
 export const lineWatchMs = 20;
-/** A line counts as silent after this time and three round trips. BBR pauses for almost as long when it measures the path. */
+/**
+ * An uplink counts as silent after this time plus three round trips. BBR pauses for almost as long when it measures the
+ * path.
+ */
 export const lineSilentMs = 200;
-/** The other side learns of a second line a little later, and acknowledges slowly until then. */
+/**
+ * Silent links are not closed for this long after a second uplink joins. The other side learns of that uplink a little
+ * later, and acknowledges slowly until then.
+ */
 export const secondLineGraceMs = 1000;
 /** A session without a link ends this long after the peer's worker has left it. */
 export const orphanedSessionMs = 10_000;
@@ -32,13 +39,18 @@ export const linkKeepAliveMs = 5000;
 /** The shortest and the longest silence before a keepalive on a link that only has to keep its mapping in NATs. */
 export const natKeepAliveMs = 15_000;
 export const natKeepAliveLongestMs = 240_000;
-/** The same at the end that was dialled. It only has to notice some day that the link is gone. */
+/** The silence before a keepalive at the accepting end, which only has to notice eventually that the link is gone. */
 export const acceptedKeepAliveMs = 900_000;
-/** On a resting metered path: the silence before the first keepalive of the watched link, and the time between unanswered ones. */
+/**
+ * On a resting metered path: the silence before the first keepalive of the watched link, and the time between
+ * unanswered keepalives.
+ */
 export const meteredKeepAliveMs = 95_000;
 export const keepAliveRetryMs = 1000;
 export const slowKeepAliveRetryMs = 4000;
-/** A link that has written nothing for this long leaves its timeout to the keepalives. */
+/**
+ * If a link has written nothing for this long, its TCP user timeout is cleared, and only keepalives detect a failure.
+ */
 export const linkRestMs = 2000;
 /** TCP closes a link if the other side acknowledges nothing for this long. Its channel continues over the next link. */
 export const linkUserTimeoutMs = 8000;
@@ -62,14 +74,16 @@ export const redialUrgentMs = 1000;
 export const redialWakeMs = 100;
 export const meteredRedialLongestMs = 45_000;
 export const dialBetterLinkEveryMs = 20_000;
-/** On a metered path, that interval grows up to this one. */
+/** On a metered path, `dialBetterLinkEveryMs` grows up to this interval. */
 export const meteredBetterLinkLongestMs = 30 * 60_000;
 /** A reverse dial waits this long, because the peer's own dial usually succeeds sooner. */
 export const reverseDialFirstMs = 300;
 export const reverseDialLongestMs = 30_000;
-/** A peer that returns and cannot dial waits at most this long, if the retry budget allows. */
+/**
+ * A peer that comes back online and cannot dial waits at most this long for a reverse dial, if the retry budget allows.
+ */
 export const reverseRetryLongestMs = 4000;
-/** The longest time between the reverse links that look for the peer's further workers. */
+/** The longest interval between the reverse links that are dialled to find the peer's other workers. */
 export const reverseOfferLongestMs = 1000;
 /** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
 export const reverseRestMs = 60 * 60_000;
@@ -98,11 +112,11 @@ export const udpBindRetryMs = 500;
 // Failover between exits.
 export const exitWatchEveryMs = 100;
 export const exitSilentMs = 700;
-/** An exit that was silent must answer for this long before it gets new flows again. */
+/** An exit that was silent must answer for this long before the exit gets new flows again. */
 export const exitSteadyMs = 3000;
 /** Open flows survive a shorter silence of their exit, even if new flows use another exit. */
 export const exitDownGraceMs = 10_000;
-/** A resting exit is asked this often which of its networks it reaches. */
+/** The interval at which a resting exit is asked which of its networks it reaches. */
 export const restingExitPingEveryMs = 110_000;
 /** How long a recovered exit may take to answer a PING. */
 export const exitPingMs = 1000;
@@ -114,16 +128,18 @@ export const serverConnectMs = 10_000;
 /** How long the client may take to answer once the exit has connected. */
 export const clientAnswerMs = 5000;
 /**
- * A client that gives up sends nothing, but it stops repeating its packet. The pause before a repetition is at most the age of
- * the attempt and the first timeout, which is 3 s on older systems (RFC 6298).
+ * A client that gives up sends no reset, but stops retransmitting its SYN. The pause before a retransmission is at most
+ * the age of the attempt plus the initial timeout, which is 3 s on older systems (RFC 6298).
  */
 export const synRepeatMs = 3500;
-/** The kernel forgets after a few seconds that a client exceeds its share. */
+/** Shares are reviewed this often, because the kernel forgets after a few seconds that a client exceeds its share. */
 export const reviewSharesEveryMs = 1000;
-/** How long to wait until the other side has the last bytes before a reset. */
+/** How long a reset waits for the other side to receive the last bytes. */
 export const lastBytesMs = 5000;
 export const lastBytesPollMs = 5;
-/** A program that is still sending needs a moment to read the last bytes. Its next write fails after the reset. */
+/**
+ * A program that is still sending gets this long to read the last bytes, because its next write fails after the reset.
+ */
 export const lastBytesReadMs = 100;
 export const hostAddressesCacheMs = 1000;
 export const loopMemoryMs = 10_000;
@@ -134,12 +150,15 @@ export const endpointRoundMs = 1000;
 /** The shortest and the longest time between the checks of an idle connection. Rounds run a little late. */
 export const endpointProbeMs = 2900;
 export const endpointProbeLongestMs = 60_000;
-/** On a metered path, a connection that has been idle for this long leaves the checks of the path to the links' keepalives. */
+/**
+ * On a metered path, a connection that has been idle for this long stops checking the path, and relies on the links'
+ * keepalives.
+ */
 export const meteredIdleMs = 5000;
-/** An endpoint or a path is silent if it has not answered for this time and three round trips. */
+/** An endpoint or a path is silent if it has not answered for this time plus three round trips. */
 export const silenceMs = 1800;
 export const halfOpenBatchMs = 100;
-/** After a reboot, the LAN may work later than the link. */
+/** The ACKs for half-open connections are repeated, because after a reboot the LAN may come up later than the link. */
 export const halfOpenAttemptsAtMs = [0, 2000, 8000, 30_000] as const;
 
 // Workers.

@@ -12,7 +12,7 @@ export interface Windows {
   readonly toOpener: number;
 }
 
-/** The largest window that a flow starts with. In version 2 of the protocol, all do. */
+/** The largest window that a flow starts with. In version 2 of the protocol, all flows start with this window. */
 export const INITIAL_WINDOW_BYTES = 256 * 1024;
 export const MIN_WINDOW_BYTES = 4 * 1024;
 /** The largest window that the protocol allows. */
@@ -90,7 +90,10 @@ export class ReceiveWindow {
     this.#buffered -= bytes;
   }
 
-  /** Takes back credit that the sender has not used. @throws ProtocolError if it did not have that much. */
+  /**
+   * Takes back credit that the sender has not used.
+   * @throws ProtocolError if the sender did not have that much credit.
+   */
   takeBack(bytes: number, leastSize: number): void {
     if (bytes > this.#granted) throw new ProtocolError("a RETURN exceeds the credit");
     this.#granted -= bytes;
@@ -102,7 +105,7 @@ export class ReceiveWindow {
    * quarter of it has arrived within {@link GROWTH_ROUND_TRIPS} and the reader keeps up. It shrinks by a quarter if
    * more than half of it waits for the reader, because such a queue only costs memory.
    * @param outOfOrderBytes the buffered bytes that wait for a lost packet, not for the reader.
-   * @param mostBytes the largest window that there is memory for. A larger one shrinks as its credit is used.
+   * @param mostBytes the largest window that there is memory for. A larger window shrinks as its credit is used.
    */
   credit(outOfOrderBytes: number, nowMs: number, roundTripMs: number, mostBytes = MAX_WINDOW_BYTES): number {
     const quarter = Math.min(this.#size, mostBytes) / 4;

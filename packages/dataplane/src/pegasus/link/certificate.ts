@@ -13,7 +13,7 @@ export interface TlsIdentity {
 
 /**
  * Creates a P-256 key and a certificate that does not expire. Peers stop accepting it when the host's peer record names
- * another one. Other clients verify it by `names`, the host's names and IP addresses.
+ * another certificate. Other clients verify it by `names`, the host's names and IP addresses.
  */
 export function createTlsIdentity(names: readonly string[] = []): TlsIdentity {
   const pair = generateKeyPairSync("ec", { namedCurve: "P-256" });
@@ -44,7 +44,8 @@ const NOT_AFTER = "99991231235959Z";
 function certificateBody(publicKey: Buffer, names: readonly string[]): Buffer {
   // DER integers are signed. The first byte makes the serial number positive and keeps its length.
   const serialNumber = Buffer.from([0x40, ...randomBytes(15)]);
-  // Each has another name, because OpenSSL looks for a trusted certificate by its name and takes the first.
+  // Give each certificate a unique name, because OpenSSL looks up a trusted certificate by name and takes the first
+  // match.
   const text = `arctic ${serialNumber.toString("hex")}`;
   const commonName = sequence(Buffer.from("0603550403", "hex"), tagged(0x0c, Buffer.from(text)));
   const name = sequence(tagged(0x31, commonName));

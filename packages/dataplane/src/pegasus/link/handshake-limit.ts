@@ -1,6 +1,6 @@
 import { formatAddress, type IpAddress, maskAddress } from "../../addresses/cidr.ts";
 
-/** Length of the IPv6 prefix that one host can usually take any address from. */
+/** The length of the IPv6 prefix within which one host can usually choose any address. */
 const IPV6_SITE_BITS = 64;
 
 interface Handshake {
@@ -9,12 +9,12 @@ interface Handshake {
 }
 
 /**
- * Limits the number of TLS handshakes in progress. At the limit, the next one replaces the oldest handshake of the
- * source that has the most. A source with many connections therefore blocks only itself.
+ * Limits the number of TLS handshakes in progress. At the limit, a new handshake replaces the oldest handshake of the
+ * source with the most handshakes. A source with many connections therefore blocks only itself.
  */
 export class HandshakeLimit {
   limit: number;
-  /** By id, the oldest first. */
+  /** The handshakes by id, oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
 
   constructor(limit: number) {
@@ -49,7 +49,7 @@ export class HandshakeLimit {
   }
 }
 
-/** The source that an address counts for: the IPv4 address itself, or the /64 network of an IPv6 address. */
+/** The source that an address counts toward: the IPv4 address itself, or the /64 network of an IPv6 address. */
 function sourceOf(address: IpAddress): string {
   if (address.family === 4) return formatAddress(address);
   return formatAddress({ family: 6, value: maskAddress(address, IPV6_SITE_BITS) });

@@ -22,7 +22,10 @@ export const LINK_TLS = {
   rejectUnauthorized: false,
 } as const;
 
-/** Undefined if the other side proved no certificate in this handshake, or speaks none of our protocols. */
+/**
+ * Returns undefined if the other side presented no certificate in this handshake, or supports none of the link
+ * protocols.
+ */
 export function authenticatedSocketOf(socket: TLSSocket, where: string): AuthenticatedSocket | undefined {
   const kind = (["link", "reverse", "line"] as const).find((one) =>
     PROTOCOLS[one].includes(String(socket.alpnProtocol)),

@@ -17,11 +17,14 @@ export interface LinkServerOptions {
   readonly port: number;
   /** Whether a peer in the plan lists this address. */
   isPeerAddress(address: IpAddress): boolean;
-  /** The other side has proven a certificate, which need not be a peer's. */
+  /** Called when the other side has authenticated with a certificate, which is not necessarily a peer's. */
   onConnection(connection: AuthenticatedSocket): void;
 }
 
-/** The most handshakes in progress with unknown addresses, and the most with the addresses of a few peers. */
+/**
+ * The limit on concurrent handshakes with unknown addresses. The separate limit for the addresses of peers is at least
+ * as high.
+ */
 const MAX_HANDSHAKES = 64;
 /** After this host's restart all peers dial at once: two links, a reverse link, and a retry each. */
 const HANDSHAKES_PER_PEER = 4;
@@ -66,7 +69,7 @@ export class LinkServer {
     return server;
   }
 
-  /** Makes room for the handshakes of this many peers, so that they do not abort each other's. */
+  /** Raises the handshake limit for this many peers, so that their handshakes do not evict each other. */
   expectPeers(count: number): void {
     this.#peerHandshakes.limit = Math.max(MAX_HANDSHAKES, count * HANDSHAKES_PER_PEER);
   }
@@ -76,7 +79,7 @@ export class LinkServer {
     this.#server.emit("connection", stream);
   }
 
-  /** Accepts no new links. Open links stay. */
+  /** Stops accepting links. Open links continue. */
   stopListening(): void {
     this.#server.close();
   }

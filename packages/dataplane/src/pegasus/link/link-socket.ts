@@ -5,11 +5,12 @@ import * as TIMERS from "../flows/timers.ts";
 import { handleOf, isHandle, type SocketHandle, unconnectedSocket } from "./node-internals.ts";
 
 /**
- * One TCP connection fills a long line only with buffers far above the host's limits, and only a privileged process may
- * exceed those. So a worker lends each socket to its parent before it connects: the handshake fixes the largest window.
+ * A single TCP connection fills a long path only with buffers far above the host's limits, and only a privileged
+ * process may exceed those limits. So a worker lends each socket to its parent, which enlarges the buffers. That
+ * happens before the socket connects, because the handshake fixes the largest window.
  */
 
-/** The kernel doubles it, and uses the memory only for bytes that wait. */
+/** The kernel doubles this value, and uses the memory only for queued bytes. */
 const BUFFER_BYTES = 32 * 1024 * 1024;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
@@ -18,17 +19,20 @@ const AF = { 4: 2, 6: 10 } as const;
 let lend: ((handle: SocketHandle) => boolean) | undefined;
 const waiting: (() => void)[] = [];
 
-/** In a worker. @param send passes a socket to the parent, and returns false if there is none. */
+/**
+ * Called in a worker, to set how sockets are lent.
+ * @param send passes a socket to the parent, and returns false if there is no parent.
+ */
 export function lendSocketsBy(send: (handle: SocketHandle) => boolean): void {
   lend = send;
 }
 
-/** In a worker: the parent has answered for the oldest socket. */
+/** Called in a worker when the parent has answered for the oldest lent socket. */
 export function socketReturned(): void {
   waiting.shift()?.();
 }
 
-/** In the parent. Without CAP_NET_ADMIN, the socket keeps its buffers. */
+/** Called in the parent, to enlarge a lent socket's buffers. Without CAP_NET_ADMIN, the buffers stay unchanged. */
 export function forceBuffers(handle: unknown): void {
   if (!isHandle(handle)) return;
   const size = new Uint8Array(Int32Array.of(BUFFER_BYTES).buffer);
@@ -36,7 +40,10 @@ export function forceBuffers(handle: unknown): void {
   handle.close();
 }
 
-/** Selects BBR. Resolves when the parent has enlarged the buffers, or does not answer. A listener passes both on. */
+/**
+ * Selects BBR. Resolves when the parent has enlarged the buffers, or after a timeout. Accepted connections inherit both
+ * settings from a listener.
+ */
 export function enlargeBuffers(socket: Socket | Server): Promise<void> {
   const handle = handleOf(socket);
   if (handle !== undefined) useBbr(handle.fd);

@@ -3,7 +3,7 @@ import { libc } from "../../linux/libc.ts";
 
 /**
  * All of Pegasus' uses of private Node APIs. docs/decisions/0001-node.md lists them, and pegasus-socket.test.ts checks
- * each one on the running Node.
+ * each use on the running Node.
  */
 
 const MSG_DONTWAIT = 0x40;
@@ -12,7 +12,7 @@ const MSG_DONTWAIT = 0x40;
 export interface OnRead {
   readonly buffer: Uint8Array;
   callback(length: number, buffer: Uint8Array): boolean;
-  /** The size of the next read, up to that of the buffer. */
+  /** The size of the next read, at most the size of the buffer. */
   nextBytes?(): number;
   /** Called before Node closes a socket whose two directions have ended. */
   onEnded?(fd: number): void;
@@ -44,7 +44,10 @@ export function adoptAccepted(accepted: net.Socket, onread: OnRead): net.Socket 
   return accepted;
 }
 
-/** Makes an open socket read into one buffer, which saves an allocation for each read. If Node cannot, it keeps emitting `data`. */
+/**
+ * Makes an open socket read into one buffer, which saves an allocation for each read. If Node does not support that,
+ * the socket keeps emitting `data`.
+ */
 export function readInto(socket: net.Socket, onread: OnRead): void {
   setOnRead(socket, onread);
 }
@@ -109,7 +112,10 @@ export function fdOf(socket: net.Socket): number | undefined {
   return fd !== undefined && fd >= 0 ? fd : undefined;
 }
 
-/** What Node keeps of a socket. It can pass one to another process without reading from it or closing it. */
+/**
+ * Node's internal handle of a socket. Node can pass a handle to another process without reading from the socket or
+ * closing it.
+ */
 export interface SocketHandle {
   readonly fd: number;
   close(): void;

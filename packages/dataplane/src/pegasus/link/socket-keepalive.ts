@@ -18,7 +18,7 @@ export class SocketKeepalive implements Keepalive {
 
   constructor(socket: Socket) {
     this.#socket = socket;
-    // A listener for both families reports IPv4 addresses inside IPv6 ones.
+    // A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses.
     this.path = `${socket.localAddress} ${socket.remoteAddress}`.replaceAll(/::ffff:(?=\d+\.)/g, "");
     socket.setKeepAlive(true, WATCHED_PACE.idleMs);
     this.setPace(WATCHED_PACE);

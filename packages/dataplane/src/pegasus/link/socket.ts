@@ -27,8 +27,8 @@ import { fdOf } from "./node-internals.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,
- * and sockets that connect from such addresses. Also some options of open sockets. Node's event loop then serves the
- * descriptors.
+ * and sockets that connect from such addresses. This file also sets and reads some options of open sockets. Node's
+ * event loop then serves the descriptors.
  */
 
 /**
@@ -58,9 +58,9 @@ export function checkTransparent(): void {
 }
 
 /**
- * Calls `take` once with a descriptor that is bound to the client's address and port, ready to connect, or with the error.
- * With port 0, the kernel chooses one at connect.
- * @param mark of the connection's packets.
+ * Calls `take` once with a descriptor that is bound to the client's address and port, ready to connect, or with the
+ * error. With port 0, the kernel chooses a port at connect.
+ * @param mark the mark of the connection's packets.
  */
 export function bindTransparent(source: Endpoint, mark: number, take: (socket: number | SocketError) => void): void {
   takeInnerSocket(source.address.family, (socket) => {
@@ -125,7 +125,7 @@ function addressFrom(family: number): IpAddress | undefined {
   return found === undefined ? undefined : ipv4Within(found);
 }
 
-/** Selects BBR, sets how long data may stay unacknowledged, and enlarges the receive buffer. */
+/** Selects BBR, and enlarges the receive buffer. */
 export function tuneLinkSocket(socket: net.Socket): void {
   const fd = fdOf(socket);
   if (fd === undefined) return;
@@ -150,7 +150,7 @@ export function setKeepalivePace(socket: net.Socket, { idleMs, retryMs, probes }
   setLinkOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, Math.ceil(idleMs / 1000));
 }
 
-/** The kernel takes half of the largest `tcp_rmem` if that is less. */
+/** The kernel uses half of the maximum `tcp_rmem` instead, if that is less. */
 const RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024;
 
 /** Limits the unsent bytes in the kernel. The mux can schedule only the bytes that the kernel does not have yet. */
@@ -164,7 +164,7 @@ export function setPriority(socket: net.Socket, priority: number): void {
   if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_PRIORITY, priority);
 }
 
-/** Lets the kernel send a write at once, as far as the window allows. BBR then starts anew, with that window. */
+/** Lets the kernel send a write at once, as far as the window allows. BBR then restarts with that window. */
 export function withoutPacing(socket: net.Socket, write: () => void): void {
   const fd = fdOf(socket);
   const isSwitched = fd !== undefined && useReno(fd);
@@ -205,13 +205,13 @@ export interface PathMeasure extends PathSample, FlightSample {
   /** The time since the last data was sent, and the retransmission timeout. */
   readonly silentMs: number;
   readonly timeoutMs: number;
-  /** The packets that have arrived behind a gap. */
+  /** The packets that have arrived out of order. */
   readonly receivedOutOfOrder: number;
-  /** The segments that were sent, and how many of them were sent again. */
+  /** The segments that were sent, and how many of them were retransmissions. */
   readonly segments: { readonly sent: number; readonly resent: number };
 }
 
-/** Undefined if the connection has ended or is no TCP connection. */
+/** Undefined if the connection has ended or is not a TCP connection. */
 export function measurePath(socket: net.Socket): PathMeasure | undefined {
   const fd = fdOf(socket);
   if (fd === undefined) return undefined;
@@ -238,7 +238,7 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   };
 }
 
-/** One or two lost packets among a few are no share to go by. */
+/** The minimum denominator of the loss fraction, because one or two losses among a few packets are not meaningful. */
 const FEWEST_PACKETS = 30;
 
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
@@ -338,7 +338,10 @@ function bindSource(socket: number, source: Endpoint, mark: number): void {
   });
 }
 
-/** An exit asks this for each new source, and the answer is mostly no. So it makes no error with a stack. */
+/**
+ * Returns a boolean instead of throwing. An exit tests each new source and most binds fail, so errors with stack traces
+ * would be costly.
+ */
 function canBind(address: IpAddress): boolean {
   const fd = libc().socket(address.family === 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
@@ -360,7 +363,8 @@ function setLinkOption(fd: number, level: number, name: number, value: number): 
   try {
     setOption(fd, level, name, value, "a link");
   } catch (error) {
-    // A broken connection reports its own error, and a kernel without the option works without it.
+    // Ignore socket errors: a broken connection reports its own error, and the link works on a kernel that lacks the
+    // option.
     if (!(error instanceof SocketError)) throw error;
   }
 }
@@ -389,7 +393,7 @@ export function socketAddress({ address, port }: Endpoint): Buffer {
   return bytes;
 }
 
-/** For sentences: `192.0.2.1 port 80`. */
+/** Formats an endpoint for messages: `192.0.2.1 port 80`. */
 export function describeEndpoint({ address, port }: Endpoint): string {
   return `${formatAddress(address)} port ${port}`;
 }

@@ -12,7 +12,7 @@ import { linkSocket } from "./link-socket.ts";
 
 /** Node's clock, timers and TLS client, for the code that chooses paths. */
 
-/** Its timers do not keep the process running. */
+/** The timers of `after` do not keep the process running. */
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   defer: (task, until) => {
@@ -52,7 +52,10 @@ interface HandshakeOptions extends Pick<Target, "kind" | "fingerprint"> {
   readonly where: string;
 }
 
-/** Begins TLS, and checks the other side's certificate before any data is sent. Returns a function that cancels it. */
+/**
+ * Starts the TLS handshake, and checks the other side's certificate before any data is sent. Returns a function that
+ * cancels the handshake.
+ */
 export function handshake(
   stream: Duplex,
   { identity, kind, fingerprint, where }: HandshakeOptions,
@@ -88,7 +91,7 @@ export function handshake(
       }
     });
   };
-  // A dial to an absent peer then costs no TLS state.
+  // Start TLS only after TCP has connected, so that a dial to an absent peer allocates no TLS state.
   if (stream instanceof Socket && stream.connecting)
     stream.once("connect", begin).on("error", (error) => fail(error.message));
   else begin();
@@ -96,8 +99,9 @@ export function handshake(
 }
 
 /**
- * A dial offers key shares for the groups with a star. Node's default adds one for P-384, which no peer chooses, and which costs more
- * than the rest of the dial. OpenSSL knows this form of the list, and the post-quantum group, from 3.5 on.
+ * A dial offers key shares for the groups with a star. Node's default adds a key share for P-384, which no peer
+ * chooses, and which costs more than the rest of the dial. OpenSSL knows this form of the list, and the post-quantum
+ * group, from 3.5 on.
  */
 const GROUPS =
   process.versions.openssl.localeCompare("3.5", "en", { numeric: true }) >= 0
@@ -106,7 +110,7 @@ const GROUPS =
 
 const contextByIdentity = new WeakMap<TlsIdentity, SecureContext>();
 
-/** Parsing the key and the certificate takes longer than a handshake. */
+/** Caches the context, because parsing the key and the certificate takes longer than a handshake. */
 function contextOf(identity: TlsIdentity): SecureContext {
   const { privateKey: key, certificate: cert } = identity;
   const context = contextByIdentity.get(identity) ?? createSecureContext({ ...LINK_TLS, ...GROUPS, key, cert });

@@ -24,18 +24,18 @@ import type { SocketKeepalive } from "./socket-keepalive.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
-/** The kernel accepts no more if it holds what the link sends in a round trip, within these bounds. */
+/** The kernel may hold as much unsent data as the link sends in one round trip, within these bounds. */
 const MIN_UNSENT_MS = 15;
 const MAX_UNSENT_MS = 50;
 const MIN_UNSENT_BYTES = 32 * 1024;
 const MAX_UNSENT_BYTES = 2 * 1024 * 1024;
-/** The most bytes of one write. */
+/** The maximum size of one write. */
 const WRITE_BYTES = 256 * 1024;
 
-/** Shared by all direct links: each read is processed before the next one. It holds one TLS record. */
+/** Shared by all direct links: each read is processed before the next read. The buffer holds one TLS record. */
 const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
 
-/** A guess that lets receive windows grow enough for two long paths. */
+/** The assumed round trip of an indirect link. It lets receive windows grow enough for two long paths. */
 const INDIRECT_ROUND_TRIP_MS = 100;
 
 /** The direct links that have written since their last sample, or still wait for acknowledgements. */
@@ -52,7 +52,7 @@ export function yieldToward(fingerprints: readonly string[]): void {
 
 export interface LinkOptions extends LinkHandlers {
   readonly socket: TLSSocket;
-  /** Of the certificate that the other side proved. */
+  /** The fingerprint of the certificate with which the other side authenticated. */
   readonly fingerprint: string;
   readonly keepalive: Pick<SocketKeepalive, "beforeWrite"> | undefined;
 }
@@ -79,7 +79,10 @@ export class TlsLink implements PeerLink {
   /** Present if the link carries small flows. */
   #bursts: BurstAllowance | undefined;
   #leastRoundTripMs = 0;
-  /** Since the last sample: the bytes written, and whether some had to wait. And the kernel's count of retransmissions then. */
+  /**
+   * The activity since the last sample: the bytes written, and whether any had to wait. `resent` is the kernel's
+   * retransmission count at that sample.
+   */
   #sampled = { bytes: 0, isBacklogged: false, isInteractive: false, resent: 0 };
   #isClosed = false;
 
@@ -98,7 +101,7 @@ export class TlsLink implements PeerLink {
 
   /** Round-trip time of the path, as the kernel measured it. */
   get roundTripMs(): number {
-    // The agent passes links from its own port on to the loopback address.
+    // The agent forwards links from its own port to the loopback address.
     const isIndirect = this.isRelayed || this.localAddress === "127.0.0.1";
     return isIndirect ? INDIRECT_ROUND_TRIP_MS : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
@@ -112,12 +115,12 @@ export class TlsLink implements PeerLink {
     return path !== undefined && path.segments.resent + path.receivedOutOfOrder > 0;
   }
 
-  /** The most bytes to write now. What waits in the kernel delays all flows that come after it. */
+  /** The maximum number of bytes to write now. Data that waits in the kernel delays all flows behind it. */
   get writeBytes(): number {
     return Math.min(this.#writeBytes, this.#gate.roomBytes);
   }
 
-  /** Calls `written` when the link takes the next write. The bytes must not change before. */
+  /** Calls `written` when the link can accept the next write. The bytes must not change until then. */
   write(bytes: Buffer, written: () => void = () => {}): void {
     if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt();
     this.#sampled.bytes += bytes.length;
@@ -186,7 +189,7 @@ export class TlsLink implements PeerLink {
     socket.on("close", () => this.close("it was closed"));
     // Bytes that Node has already buffered still arrive as events.
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
-    // A relayed link reads while the link that carries it still uses the buffer.
+    // A relayed link cannot share `readBuffer`, because it reads while the link that carries it still uses the buffer.
     if (this.isRelayed) return;
     readInto(socket, {
       buffer: readBuffer,
@@ -197,7 +200,7 @@ export class TlsLink implements PeerLink {
     });
   }
 
-  /** Lets the kernel hold as many unsent bytes as the link sends while a busy host runs this process late. */
+  /** Sizes the kernel's unsent data so that the link keeps sending if a busy host schedules this process late. */
   #adapt(): void {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
@@ -214,7 +217,8 @@ export class TlsLink implements PeerLink {
   }
 
   #limitRate(path: PathMeasure): void {
-    // BBR's rate for small flows is only what they have asked for. A queue that a download builds must not slow them.
+    // Limit a link of small flows only if it has a backlog. BBR's rate for it only reflects the flows' demand, and a
+    // queue that a download builds must not slow these flows.
     const isLimited = this.#bursts === undefined ? !path.isIdle : path.unsentBytes >= MIN_UNSENT_BYTES;
     const model = isLimited ? modelOf(this.#socket) : undefined;
     const isWaiting = this.#bursts === undefined && path.unsentBytes > 0;
@@ -224,7 +228,7 @@ export class TlsLink implements PeerLink {
     const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);
     if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
     clearTimeout(this.#limitTimer);
-    // A slow link writes too seldom to notice BBR's next probe.
+    // Keep adapting on a timer, because a slow link writes too rarely to notice BBR's next probe.
     this.#limitTimer =
       limit === undefined ? undefined : setTimeout(() => this.#adapt(), TIMERS.adaptLinkEveryMs).unref();
   }
@@ -249,5 +253,5 @@ export class TlsLink implements PeerLink {
   }
 }
 
-/** A listener for both families reports IPv4 addresses inside IPv6 ones. */
+/** A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses. Returns the plain form. */
 const withoutMapping = (address: string | undefined): string | undefined => address?.replace(/^::ffff:(?=\d+\.)/, "");

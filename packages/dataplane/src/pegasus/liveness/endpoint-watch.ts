@@ -5,13 +5,14 @@ import { type EndpointKernel, WatchedConnection, type WatchedFlow } from "./watc
 /**
  * Schedules the checks of a worker's connections to clients and servers.
  *
- * The connections of one host usually fail together. So each round probes only one idle connection of each host, and the others
- * follow if that probe brings news. The cost then grows with the number of hosts, not with the number of connections.
+ * The connections of one host usually fail together. So each round probes only one idle connection of each host, and
+ * the host's other connections are probed if that probe finds a change. The cost then grows with the number of hosts,
+ * not with the number of connections.
  */
 
-/** The most hosts that get a routine probe in one round. */
+/** The maximum number of hosts that get a routine probe in one round. */
 const MAX_ROUTINE_PROBES = 250;
-/** The most other connections that get a probe in one round. */
+/** The maximum number of other connections that get a probe in one round. */
 const MAX_FOLLOW_UP_PROBES = 500;
 
 export class EndpointWatch<Socket> {
@@ -19,7 +20,7 @@ export class EndpointWatch<Socket> {
   readonly #kernel: EndpointKernel<Socket>;
   /** The connection that has waited longest for a probe comes first. */
   readonly #connections = new Set<WatchedConnection<Socket>>();
-  /** The hosts of which one connection has fallen silent, has returned, or was reset by a probe. */
+  /** The hosts with a connection that has fallen silent, has recovered, or was reset by a probe. */
   readonly #changedHosts = new Set<bigint>();
   #isScheduled = false;
 
@@ -52,7 +53,7 @@ export class EndpointWatch<Socket> {
   }
 
   #runRound(): void {
-    // Each connection stores several times. V8 needs no extra memory for small integers.
+    // Round down, because each connection stores several timestamps, and V8 needs no extra memory for small integers.
     const now = Math.floor(this.#clock.nowMs());
     for (const connection of this.#connections) if (connection.check(now)) this.#changedHosts.add(connection.host);
     this.#sendProbes(now);

@@ -4,18 +4,18 @@ import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 
 /**
- * Decides for how long the kernel may accept clients before the exit has connected. That needs fresh evidence: the server has
- * accepted a connection within the last second, nothing has failed since, and the link to the exit is up.
+ * Decides for how long the kernel may accept clients before the exit has connected. That needs fresh evidence: the
+ * server has accepted a connection within the last second, nothing has failed since, and the link to the exit is up.
  *
- * The kernel keeps the evidence and lets it expire. It gets the first evidence when a client's SYN is sent again.
+ * The kernel keeps the evidence and lets it expire. The first evidence is created when a client's SYN is reinjected.
  */
 
 export interface FreshEvidenceOptions {
   readonly clock: Clock;
   isLinked(peerId: string): boolean;
-  /** Restarts the second for the connections to this server that have this mark. */
+  /** Renews the evidence for one second, for the connections to this server that have this mark. */
   renew(server: Endpoint, mark: number): void;
-  /** Lets all connections to this server connect first, for a second. */
+  /** For one second, makes all connections to this server wait until the exit has connected. */
   revoke(server: Endpoint): void;
 }
 
@@ -41,14 +41,17 @@ export class FreshEvidence {
     this.#options = options;
   }
 
-  /** Notes that the exit has connected for a client that waited. `mark` is that of the client's SYN. */
+  /** Notes that the exit has connected for a client that waited. `mark` is the mark of the client's SYN. */
   connectedFirst(path: ServerPath, server: Endpoint, mark: number): void {
     const renewedAt = this.#options.clock.nowMs();
     this.#evidenceByKey.set(keyOf(path, server), { server, peerId: path.peerId, mark, renewedAt });
     this.#schedule();
   }
 
-  /** Notes that the exit has connected for a client that was accepted early. So a busy server's clients never wait. */
+  /**
+   * Notes that the exit has connected for a client that was accepted early. This renews the evidence, so that a busy
+   * server's clients never wait.
+   */
   connectedLater(path: ServerPath, server: Endpoint): void {
     const evidence = this.#evidenceByKey.get(keyOf(path, server));
     const now = this.#options.clock.nowMs();
@@ -68,7 +71,10 @@ export class FreshEvidence {
     this.#options.clock.after(TIMERS.evidenceRenewMs, () => this.#review());
   }
 
-  /** Keeps expired evidence a little longer, because a distant exit's answer may still renew it. */
+  /**
+   * Revokes evidence whose link is down, and removes old evidence. Expired evidence is kept a little longer, because a
+   * distant exit's answer may still renew it.
+   */
   #review(): void {
     const now = this.#options.clock.nowMs();
     for (const [key, { server, peerId, renewedAt }] of this.#evidenceByKey) {

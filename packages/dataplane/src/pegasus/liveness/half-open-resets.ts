@@ -5,14 +5,14 @@ import * as TIMERS from "../flows/timers.ts";
 /**
  * Ends the half-open connections that clients and servers keep after this gateway's reboot (RFC 9293, section 3.5.1).
  *
- * A reset needs the exact sequence number, which was lost with the socket. So the gateway sends an ACK with a random one. The
- * endpoint answers with the number that it expects, and the kernel, which has no such connection, resets that answer. If the same
- * ports belong to a new connection by then, the ACK does no harm.
+ * A reset needs the exact sequence number, which was lost with the socket. So the gateway sends an ACK with a random
+ * sequence number. The endpoint answers with the number that it expects, and the kernel, which has no such connection,
+ * resets that answer. If the same ports belong to a new connection by then, the ACK does no harm.
  */
 
-/** A connection as this gateway's socket had it. */
+/** A connection as seen from this gateway's lost socket. */
 export interface HalfOpenConnection {
-  /** The address that the gateway spoke for. */
+  /** The address on whose behalf the gateway sent packets. */
   readonly source: Endpoint;
   /** The client or server that still has the connection. */
   readonly destination: Endpoint;
@@ -20,7 +20,7 @@ export interface HalfOpenConnection {
   readonly mark: number;
 }
 
-/** A peer cannot make this host keep more. */
+/** Bounds the number of connections that a peer can make this host queue. */
 const MAX_WAITING = 65_536;
 const BATCH_SIZE = 200;
 

@@ -6,12 +6,13 @@ import * as TIMERS from "../flows/timers.ts";
 /**
  * Carries TCP's signs of life across the proxy, for one connection to a client or a server (the endpoint).
  *
- * The gateway's kernel acknowledges data and keepalives (RFC 9293, section 3.8.4) in place of the far endpoint. So each gateway
- * probes its own endpoint and reports a silent one. While the far endpoint or the path to it is silent, the gateway mutes the
- * connection. It never resets it: the application's own timeouts decide, as they do behind a router.
+ * The gateway's kernel acknowledges data and keepalives (RFC 9293, section 3.8.4) in place of the far endpoint. So each
+ * gateway probes its own endpoint and reports if that endpoint is silent. While the far endpoint or the path to it is
+ * silent, the gateway mutes the connection. The gateway never resets the connection: the application's own timeouts
+ * decide, as they do behind a router.
  */
 
-/** What the kernel drops. `acknowledgements` still lets the endpoint's data in. Resets always pass. */
+/** Which packets the kernel drops. `acknowledgements` still lets the endpoint's data in. Resets always pass. */
 export type Mute = "nothing" | "acknowledgements" | "everything";
 
 /** The kernel's view of a connection. */
@@ -33,7 +34,7 @@ export interface EndpointKernel<Socket> {
   sample(socket: Socket): EndpointSample | undefined;
   /** Sends a keepalive now, unless the socket has undelivered data. */
   probe(socket: Socket): void;
-  /** While this is on, the kernel does not give the connection up for the number of unanswered probes. */
+  /** While this is on, the kernel does not abort the connection because of unanswered probes. */
   tolerateSilence(socket: Socket, isOn: boolean): void;
   /** A mute ends by itself after {@link MUTE_MS}. */
   mute(socket: Socket, mute: Mute): void;
@@ -66,14 +67,14 @@ export class WatchedConnection<Socket> {
   /** The traffic since the last round. The handshake counts as a read. */
   #hasRead = true;
   #hasWritten = false;
-  /** The last round with traffic, and the last one with a read or a probe. */
+  /** The last round with traffic, and the last round with a read or a probe. */
   #activeAt = 0;
   #checkedAt = 0;
   /** What the endpoint has yet to acknowledge, and since which round. */
   #awaited: "nothing" | "data" | "routine_probe" | "follow_up_probe" = "nothing";
   #awaitedSince = 0;
   #isProbeRequested = false;
-  /** The count of segments if the endpoint sends nothing but answers to probes. Undefined after traffic. */
+  /** The expected segment count, if the endpoint sends nothing but answers to probes. Undefined after traffic. */
   #expectedSegments: number | undefined;
   #mute: Mute = "nothing";
   #mutedAt = 0;
@@ -128,7 +129,8 @@ export class WatchedConnection<Socket> {
     this.#noteTraffic(now);
     const before = this.#presence;
     const isFollowUp = this.#awaited === "follow_up_probe";
-    // A muted endpoint cannot answer. If it were reported as silent, both gateways would stay muted.
+    // Skip the check while muted, because a muted endpoint cannot answer. If it were reported as silent, both gateways
+    // would stay muted.
     if (this.#awaited !== "nothing" && !hasRead && this.#mute === "nothing") this.#checkAnswer(now);
     this.#updateMute(now);
     return this.#presence !== before && !isFollowUp;
@@ -141,12 +143,13 @@ export class WatchedConnection<Socket> {
   probeNeed(now: number): ProbeNeed {
     if (this.#awaited !== "nothing" || this.#mute !== "nothing") return "none";
     const { sendsKeepalives } = this.#flow.farEndpoint();
-    // A program that has closed its socket would answer with a reset, although its last data may still wait for the reader.
+    // Do not probe after a FIN. A program that has closed its socket would answer with a reset, although its last data
+    // may still wait for the reader.
     if (this.#hasEnded && !sendsKeepalives && this.#presence === "present") return "none";
     if (this.#isProbeRequested) return "requested";
     const uncheckedMs = now - this.#checkedAt;
     if (uncheckedMs >= TIMERS.endpointProbeLongestMs) return "overdue";
-    // The other gateway drops data until it knows that the endpoint is back.
+    // Keep probing a silent endpoint, because the other gateway drops data until it knows that the endpoint is back.
     if (this.#presence === "silent") return "due";
     return uncheckedMs >= this.#probeIntervalMs(now, sendsKeepalives) ? "due" : "none";
   }
@@ -184,13 +187,16 @@ export class WatchedConnection<Socket> {
       this.#conclude("present", sample);
     } else if (sample.quietMs < patienceMs) this.#setPresence("present");
     else if (this.#presence !== "present") this.#conclude(this.#absence(sample), sample);
-    // One lost packet is not silence.
+    // A single unanswered probe may just be a lost packet, so it does not count as silence.
     else if (now - this.#awaitedSince >= patienceMs && (sample.hasDataInFlight || sample.unansweredProbes > 1))
       this.#conclude(this.#absence(sample), sample);
     else this.#sendProbe(sample);
   }
 
-  /** Some small TCP stacks ignore keepalives. Data must still reach them, and their acknowledgement then ends the doubt. */
+  /**
+   * Classifies an endpoint that does not answer. Some small TCP stacks ignore keepalives, so an endpoint that has never
+   * answered a probe is only doubtful. Data must still reach it, and its acknowledgement then ends the doubt.
+   */
   #absence({ hasUndeliveredData }: EndpointSample): Presence {
     return this.#hasAnsweredProbe || hasUndeliveredData ? "silent" : "doubtful";
   }
@@ -215,7 +221,8 @@ export class WatchedConnection<Socket> {
   }
 
   /**
-   * An application sends its first keepalive at a time that only it knows. The longer it has sent none, the less a few seconds matter.
+   * The probe interval grows with the idle time. The time of an application's first keepalive is unknown, but the
+   * longer the application has sent none, the less a delay of a few seconds matters.
    * @param isWatched whether the application that depends on the check sends keepalives.
    */
   #probeIntervalMs(now: number, isWatched: boolean): number {
@@ -226,14 +233,15 @@ export class WatchedConnection<Socket> {
   #updateMute(now: number): void {
     const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#sendsKeepalives), now - this.#activeAt);
     const farPresence = isPathUp ? this.#flow.farEndpoint().presence : "silent";
-    // If both endpoints are silent, the probes must still find the one that returns.
+    // Mute only an endpoint that is present. If both endpoints are silent, the probes must still detect when either
+    // returns.
     const wanted = this.#presence === "present" ? MUTE_BY_PRESENCE[farPresence] : "nothing";
     if (wanted === "nothing") {
       this.#unmute();
       return;
     }
     if (wanted === this.#mute && now - this.#mutedAt < MUTE_MS / 3) return;
-    // The far endpoint believes that its data has arrived, so the data is delivered first.
+    // Deliver pending data before muting, because the far endpoint believes that this data has arrived.
     if (this.#mute === "nothing" && this.#kernel.sample(this.#socket)?.hasUndeliveredData !== false) return;
     this.#mute = wanted;
     this.#mutedAt = now;
@@ -244,7 +252,7 @@ export class WatchedConnection<Socket> {
     if (this.#mute === "nothing") return;
     this.#mute = "nothing";
     this.#kernel.mute(this.#socket, "nothing");
-    // The application may have given up meanwhile, without a reset.
+    // Probe again, because the application may have given up during the mute without sending a reset.
     this.#awaited = "nothing";
     this.#isProbeRequested = true;
   }

@@ -2,7 +2,7 @@ import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame
 import type { SpliceWatcher } from "../splice/splice.ts";
 import type { LoggedFlow } from "./worker-counts.ts";
 
-/** If more connections end between two messages to the parent, the log says only how many. */
+/** If more connections end between two messages to the parent, the excess connections are only counted. */
 const MAX_FLOWS_PER_MESSAGE = 5_000;
 
 /** Records the connections of one worker as they end, until they are taken. */
@@ -36,7 +36,7 @@ export class FlowLog {
     this.#keep(request, { in: 0, out: 0 }, afterMs, reason);
   }
 
-  /** The connections that have ended since the last call, and how many more there were. */
+  /** Returns the connections that have ended since the last call, and the number that exceeded the limit. */
   take(): { readonly flows: readonly LoggedFlow[]; readonly missed: number } {
     const taken = { flows: this.#ended, missed: this.#missed };
     this.#ended = [];

@@ -2,12 +2,15 @@ import * as z from "zod";
 import { CONNECT_OUTCOMES } from "../../contract/connect-outcomes.ts";
 import { SHARED_RESOURCES } from "../../contract/excess.ts";
 
-/** What a worker reports to its parent. A worker imports only the types, because zod would cost it several megabytes. */
+/**
+ * The counters that a worker reports to its parent. A worker imports only the types, because zod would cost it several
+ * megabytes.
+ */
 
 export const count = z.int().min(0);
 export const text = z.string().max(1000);
 
-/** The last error of a worker, with its time, so that the latest one of all workers can be reported. */
+/** The last error of a worker, with its time, so that the latest error of all workers can be reported. */
 const lastSchema = z.object({ at: z.number(), text });
 
 /** A worker's counters since its start. */
@@ -23,7 +26,7 @@ export const workerCountsSchema = z.object({
       bytesOut: count,
       connects: z.partialRecord(z.enum(CONNECT_OUTCOMES), count),
       lastRefusal: lastSchema.exactOptional(),
-      /** Its text is the destination. */
+      /** The text is the destination of the looping connection. */
       lastLoop: lastSchema.exactOptional(),
     }),
   ),
@@ -34,7 +37,7 @@ export const workerCountsSchema = z.object({
         open: count,
         lastError: text.exactOptional(),
         relayId: text.exactOptional(),
-        /** Segments that the open links have sent, and how many of them again. */
+        /** The number of segments that the open links have sent, and how many of them were retransmissions. */
         path: z.object({ roundTripMs: z.number(), sent: count, resent: count }).exactOptional(),
       }),
     )
@@ -61,11 +64,11 @@ export const loggedFlowSchema = z.object({
   /** The client, and the address and port that it connected to. */
   source: z.string(),
   destination: z.string(),
-  /** From the client, and to it. */
+  /** The bytes from the client, and to the client. */
   bytes_in: count,
   bytes_out: count,
   duration_ms: count,
-  /** Why it was reset. Absent if both ends closed it. */
+  /** Why the connection was reset. Absent if both ends closed it normally. */
   reset: z.string().exactOptional(),
 });
 export type LoggedFlow = z.infer<typeof loggedFlowSchema>;

@@ -4,7 +4,9 @@ import type { LastError, ServiceCounts, WorkerCounts } from "./worker-counts.ts"
 
 /** Sums the counts of all workers. The counts of a worker that died remain, except its open flows and links. */
 
-/** The counts of one slot of the pool: `past` sums the workers that died in it, `latest` belongs to the running one. */
+/**
+ * The counts of one slot of the pool: `past` sums the workers that died in it, `latest` belongs to the running worker.
+ */
 export interface WorkerTotals {
   readonly past: WorkerCounts;
   readonly latest: WorkerCounts;

@@ -3,8 +3,9 @@ import type { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
 
 /**
- * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers: it sends PING over the links to
- * exits that share networks with others. Any bytes from the exit count as an answer. While an exit rests, its links' keepalives watch it.
+ * Detects within a second that an exit has died silently, as BFD (RFC 5880) does for routers. Sends PING over the links
+ * to the exits that share networks with other exits. Any bytes from the exit count as an answer. While an exit is
+ * resting, the keepalives of its links detect a failure instead.
  */
 
 export interface ExitWatchOptions {
@@ -22,7 +23,7 @@ export type WatchedSession = Pick<Session, "receivedAt" | "roundTripMs" | "lostS
 interface Watched {
   /** Since when the exit has answered without a pause. Undefined while it is silent. */
   answersSince: number | undefined;
-  /** The last tick at which the exit was resting, and the last PING. */
+  /** The time of the last tick at which the exit was resting, and of the last PING. */
   restedAt: number;
   pingedAt: number;
   report: ExitReport;
@@ -70,7 +71,7 @@ export class ExitWatch {
     let hasChanged = false;
     for (const [peerId, watched] of this.#watchedByPeer) {
       const session = this.#options.sessionWith(peerId);
-      // An exit that was silent has to prove that it is back.
+      // An exit that was silent does not rest until it has answered again.
       const rests = this.#resting.has(peerId) && watched.report.isAnswering;
       if (rests) watched.restedAt = now;
       if (rests ? now - watched.pingedAt >= TIMERS.restingExitPingEveryMs : this.#ticks % TICKS_PER_PING === 0) {
@@ -95,7 +96,7 @@ const newlyWatched = (peerId: string): Watched => ({
 
 function nextReport(watched: Watched, session: WatchedSession | undefined, now: number): ExitReport {
   const { report } = watched;
-  // After a rest, the first answer needs a round trip.
+  // After a rest, allow a round trip for the first answer.
   const hasAnswered =
     session !== undefined &&
     now - Math.max(session.receivedAt, watched.restedAt + session.roundTripMs) < TIMERS.exitSilentMs;

@@ -28,7 +28,7 @@ export class FlowStream extends Duplex {
     this.#consume();
   }
 
-  /** The caller reuses the memory of a chunk after `written`, so the flow must not need it any more. */
+  /** Passes `written` as the flow's `giveBack`, because the caller reuses the chunk's memory after `written`. */
   override _write(chunk: Buffer, _encoding: BufferEncoding, written: () => void): void {
     this.#flow.write(chunk, written);
   }

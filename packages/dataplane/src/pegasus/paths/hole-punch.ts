@@ -29,7 +29,7 @@ export interface HolePunchOptions {
   readonly stunServers: () => readonly Endpoint[];
   /** The tunnel's port at each address that the peer has announced. */
   readonly announced: () => readonly Endpoint[];
-  /** Whether either end pays for each byte. Failed searches are then repeated less and less often. */
+  /** Whether either end pays for each byte. Failed searches are then repeated with a longer backoff. */
   readonly isMetered?: () => boolean;
   /** Sends a message to the peer over the links. */
   readonly signal: (message: Buffer) => void;
@@ -46,7 +46,7 @@ export class HolePunch {
   #found: { readonly endpoint: Endpoint; readonly answeredAt: number } | undefined;
   #askedAt = 0;
   #startedAt = Number.NEGATIVE_INFINITY;
-  /** When the unanswered offer was sent. Only one answer counts, because each one starts a burst of requests. */
+  /** When the unanswered offer was sent. Only one answer counts, because each answer starts a burst of requests. */
   #offeredAt: number | undefined;
   #offerAgainAt = 0;
   #offerAgainMs: number = TIMERS.punchOfferFirstMs;
@@ -54,11 +54,12 @@ export class HolePunch {
 
   constructor(options: HolePunchOptions) {
     this.#options = options;
-    // A NAT may give the peer another port for this path than for the way to a relay.
+    // Add the source of each request as a candidate, because a NAT may give the peer a different port on this path than
+    // on the path to a relay.
     options.socket.answer(this.#name, (from) => this.#add(from));
   }
 
-  /** The address from which the peer has answered within the last seconds. */
+  /** The address from which the peer has answered within the last few seconds. */
   get endpoint(): Endpoint | undefined {
     const found = this.#found;
     const now = performance.now();
@@ -67,7 +68,7 @@ export class HolePunch {
     return found.endpoint;
   }
 
-  /** Begins a search, unless the last one began a short while ago. */
+  /** Starts a search, unless the previous search started recently. */
   offer(): void {
     const now = performance.now();
     if (now < this.#offerAgainAt) return;
@@ -80,7 +81,7 @@ export class HolePunch {
     });
   }
 
-  /** Takes a message of the peer. Ignores one that it does not understand. */
+  /** Handles a message from the peer. Ignores a message that it does not understand. */
   receive(bytes: Buffer): void {
     const message = parse(bytes);
     if (message?.type === "offer") {
@@ -151,7 +152,7 @@ export class HolePunch {
     this.#options.socket.ask(candidate, this.#peerName, () => {
       const answeredAt = performance.now();
       const before = this.#found;
-      // Stays at the first address that answered.
+      // Keep the first address that answered.
       const isOther = before !== undefined && formatEndpoint(before.endpoint) !== formatEndpoint(candidate);
       if (isOther && answeredAt - before.answeredAt < TIMERS.punchProvenMs) return;
       this.#found = { endpoint: candidate, answeredAt };
@@ -173,7 +174,10 @@ function parse(bytes: Buffer): Message | undefined {
   }
 }
 
-/** Checks what a peer has sent. A worker does without zod, which would cost it several megabytes. @throws TypeError for `null`. */
+/**
+ * Validates a peer's message without zod, which would cost a worker several megabytes.
+ * @throws TypeError for `null`.
+ */
 function isValid(message: Message): boolean {
   if (message.type === "start") return true;
   const { name, endpoints } = message;

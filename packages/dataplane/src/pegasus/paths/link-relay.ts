@@ -3,8 +3,9 @@ import type { RelayRequest, ResetCode } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
 
 /**
- * Connects two peers that cannot reach each other. One waits here with a flow, the other asks for it with another flow,
- * and this host passes the bytes between the two. They are a TLS connection whose keys only the two ends have.
+ * Connects two peers that cannot reach each other. One peer waits here with a flow, the other peer requests it with
+ * another flow, and this host copies the bytes between the two flows. The bytes are a TLS connection whose keys only
+ * the two peers have.
  */
 
 export interface LinkRelayOptions {
@@ -18,11 +19,11 @@ interface Leg {
   readonly flow: Flow;
   /** The peer that opened the flow. */
   readonly owner: string;
-  /** The peer that it wants to reach. Undefined if it waits for any. */
+  /** The peer that the owner wants to reach. Undefined if the owner waits for any peer. */
   readonly target: string | undefined;
-  /** The flow that it is connected to. */
+  /** The other half of the connection. */
   partner: Leg | undefined;
-  /** Whether its owner has sent everything. */
+  /** Whether the owner has sent everything. */
   hasEnded: boolean;
 }
 
@@ -38,7 +39,7 @@ export class LinkRelay {
     this.#options = options;
   }
 
-  /** Takes a flow that a peer has opened. `owner` is the fingerprint that the peer has proven. */
+  /** Handles a flow that a peer has opened. `owner` is the fingerprint of the peer's authenticated certificate. */
   open(flow: Flow, request: RelayRequest, owner: string): void {
     const { mayUse, refuse } = this.#options;
     if (this.#isRetired) {
@@ -64,7 +65,9 @@ export class LinkRelay {
     else if (target !== undefined) setTimeout(() => this.#giveUp(fresh), TIMERS.relayTargetWaitMs).unref();
   }
 
-  /** Sends the waiting peers to the next data plane of this host. Connected ones continue. */
+  /**
+   * Resets the waiting flows, so that their peers move to the next data plane of this host. Connected flows continue.
+   */
   retire(): void {
     this.#isRetired = true;
     for (const leg of [...this.#flows]) if (leg.partner === undefined) this.#end(leg, "stopping");

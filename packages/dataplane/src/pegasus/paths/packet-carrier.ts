@@ -6,11 +6,12 @@ import type { TunnelSocket } from "./tunnel-socket.ts";
 import { UdpPort } from "./udp-port.ts";
 
 /**
- * Carries the tunnel's packets to one peer in a flow, if UDP does not pass between the two hosts. WireGuard sends them
- * to a loopback port of this process and has encrypted them. If the flow is slow, packets are dropped as on any path.
+ * Carries the tunnel's packets to one peer in a flow, if UDP does not pass between the two hosts. WireGuard encrypts
+ * the packets and sends them to a loopback port of this process. If the flow is slow, packets are dropped as on any
+ * path.
  *
- * Meanwhile it looks for a direct path. When there is one, it sends the packets there. WireGuard then answers to the
- * address that they come from, and so both sides leave this process without losing a packet.
+ * Meanwhile, the carrier looks for a direct path, and sends the packets over that path once it is found. WireGuard then
+ * replies to the packets' source address, so both sides bypass this process without losing a packet.
  */
 
 export interface PacketCarrierOptions {
@@ -18,7 +19,10 @@ export interface PacketCarrierOptions {
   readonly port: number;
   /** The port of this host's WireGuard. */
   readonly tunnelPort: number;
-  /** Calls `take` once, with the mux to open a flow on. Undefined if only the peer can open one, or if there is no link. */
+  /**
+   * Calls `take` once, with the mux to open a flow on. Passes undefined if only the peer can open a flow, or if there
+   * is no link.
+   */
   readonly whenUp: (take: (mux: Mux | undefined) => void) => void;
   /** The dependencies of the search for a direct path. If absent, no search runs. */
   readonly direct?: {
@@ -33,7 +37,9 @@ const LOOPBACK = "127.0.0.1";
 const LENGTH_BYTES = 2;
 /** WireGuard repeats a lost handshake only after five seconds, so the first packets wait for the flow. */
 const MAX_WAITING = 16;
-/** The first byte of a message for {@link HolePunch}, which is JSON. That of WireGuard's packets is at most 4. */
+/**
+ * The first byte of a message for {@link HolePunch}, which is JSON. The first byte of a WireGuard packet is at most 4.
+ */
 const BRACE = "{".charCodeAt(0);
 
 export class PacketCarrier {
@@ -41,7 +47,7 @@ export class PacketCarrier {
   readonly #loopback: UdpPort;
   readonly #direct: HolePunch | undefined;
   #flow: Flow | undefined;
-  /** Whether this side has opened the flow. It then begins each search for a direct path. */
+  /** Whether this side opened the flow. The opener starts each search for a direct path. */
   #isOpener = false;
   #isOpening = false;
   #isBacklogged = false;
@@ -125,7 +131,7 @@ export class PacketCarrier {
   }
 }
 
-/** Splits a stream into packets. Each has its length in front of it. */
+/** Splits a stream into length-prefixed packets. */
 function packetReader(receive: (packet: Buffer) => void): (bytes: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   return (bytes) => {

@@ -37,7 +37,7 @@ export class PacketCarriers {
       if (!this.#carriersByPeer.has(peerId)) this.#carriersByPeer.set(peerId, this.#carrier(peerId, port, tunnelPort));
   }
 
-  /** Takes a flow that the peer has opened for the tunnel's packets. */
+  /** Handles a flow that the peer has opened for the tunnel's packets. */
   take(flow: Flow, peerId: string | undefined): void {
     const carrier = this.#carriersByPeer.get(peerId ?? "");
     if (carrier === undefined) {
@@ -66,7 +66,7 @@ export class PacketCarriers {
       whenUp: (take) => {
         const links = this.#linksTo(peerId);
         if (links === undefined) take(undefined);
-        // The tunnel looks for absent peers all the time.
+        // These dials use the retry budget, because the tunnel searches for absent peers continuously.
         else links.whenUp(TIMERS.packetLinkWaitMs, take, true);
       },
       ...(socket === undefined ? {} : { direct: { socket, announced, stunServers, isMetered } }),

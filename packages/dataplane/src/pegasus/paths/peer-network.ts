@@ -36,15 +36,15 @@ export interface PeerNetworkOptions {
   readonly memory: MemoryBudget;
   /** Whether workers of a former data plane of this host still serve their sessions on the link port. */
   hasFormerWorkers(): boolean;
-  /** Takes a client's connection from the peer with that certificate. */
+  /** Handles a client's connection from the peer with this certificate. */
   onConnection(flow: Flow, request: OpenRequest, fingerprint: string): void;
-  /** An entry with that certificate has lost a connection that ended here. */
+  /** Called when the entry with this certificate has lost a connection that ended here. */
   onAbortFromEntry?(request: OpenRequest, fingerprint: string): void;
-  /** An exit has lost a connection that began here. */
+  /** Called when an exit has lost a connection that started here. */
   onAbortFromExit?(request: OpenRequest, peerId: string): void;
   /** Passes an alert to {@link PeerNetwork.handleAlert} in the other workers of this host. */
   onAlert?(alert: LinkAlert): void;
-  /** A peer asked for something that this host does not do. */
+  /** Called when this host refuses a peer's request. */
   onRefused(reason: string): void;
 }
 
@@ -54,11 +54,11 @@ export class PeerNetwork {
   readonly #keepalives: Keepalives;
   readonly #relay: LinkRelay;
   readonly #served: ServedLinks;
-  /** To the targets of entries. */
+  /** The links to the exits of this host's entries. */
   readonly #links: LinksByPeer;
-  /** To the relays that this host uses. */
+  /** The links to the relays that this host uses. */
   readonly #relayLinks: LinksByPeer;
-  /** One for each peer that opens flows to this host, and one more for each of this host's uplinks. */
+  /** For each peer that opens flows to this host: one dialer, plus one for each of this host's uplinks. */
   #reverseDialers = new Map<string, ReverseDialer>();
   readonly #relayClients = new Map<string, RelayClient>();
   /** Only the first worker carries packets, because WireGuard sends them to one port. */
@@ -78,7 +78,7 @@ export class PeerNetwork {
     this.#keepalives = new Keepalives({
       clock: network.clock,
       workers,
-      // The first worker has links to all peers of services, but another one may serve the clients of a relay.
+      // The first worker has links to all peers of services, but another worker may serve the clients of a relay.
       isWatcher: () => worker === 0 || (this.#plan.isRelay === true && worker === RELAY_WORKER % workers),
       isMetered,
       isResting: (fingerprint) => this.#peersByFingerprint.get(fingerprint)?.isResting === true,
@@ -147,7 +147,10 @@ export class PeerNetwork {
     return [...counts, ...others];
   }
 
-  /** An accepted link does not name its relay. So relayed links are left out unless only one relay can be the source. */
+  /**
+   * Counts the links that each peer uses to open flows here. An accepted link does not identify its relay, so a peer
+   * with relayed links is omitted unless only one relay is possible.
+   */
   get servedCounts(): NonNullable<PegasusCounters["servedLinks"]> {
     const linksByFingerprint = Map.groupBy(this.#served.linksInUse, ({ fingerprint }) => fingerprint ?? "");
     return [...linksByFingerprint].flatMap(([fingerprint, links]) => {
@@ -172,7 +175,7 @@ export class PeerNetwork {
     const relays = relaysOf(plan);
     closeStale(this.#relayClients, relays, ({ relay }) => relay.tlsFingerprint);
     this.#dialReverse([...peersOf(plan, "exit").values()], plan.uplinks ?? []);
-    // The relays come first, because a new dial of another peer may need them.
+    // Apply the relays first, because a new dial to another peer may need them.
     this.#relayLinks.apply(relays, plan.uplinks);
     for (const [peerId, peer] of relays) this.#useRelay(peerId, peer);
     this.#links.apply(peersOf(plan, "entry"), plan.uplinks);
@@ -185,10 +188,10 @@ export class PeerNetwork {
     else for (const dialer of this.#reverseDialers.values()) if (dialer.fingerprint === fingerprint) dialer.wake();
   }
 
-  /** Leaves new sessions to the other workers on the port. Serves the open ones to their end. */
+  /** Leaves new sessions to the other workers on the port. Serves the open sessions until they end. */
   retire(): void {
     this.#isRetired = true;
-    // The next data plane of this host needs their ports.
+    // Close the carriers, because the next data plane of this host needs their ports.
     this.#packetCarriers?.close();
     this.#links.retire();
     this.#relayLinks.retire();

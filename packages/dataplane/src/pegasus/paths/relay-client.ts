@@ -11,8 +11,8 @@ import type { PeerLinks } from "../peers/peer-links.ts";
 import { FlowStream } from "./flow-stream.ts";
 
 /**
- * This host's use of one relay: it connects to peers that it cannot reach otherwise, and waits there for peers that cannot
- * reach this host.
+ * The client of one relay. Uses the relay to connect to peers that this host cannot reach directly, and listens at the
+ * relay for peers that cannot reach this host.
  */
 
 export interface RelayClientOptions {
@@ -22,7 +22,7 @@ export interface RelayClientOptions {
   readonly links: () => PeerLinks | undefined;
   /** Whether other peers open flows to this host. */
   readonly isListening: () => boolean;
-  /** Takes a connection that a peer has opened over the relay. TLS has not begun. */
+  /** Handles a connection that a peer has opened over the relay. The TLS handshake has not started yet. */
   readonly accept: (stream: Duplex) => void;
 }
 
@@ -100,7 +100,7 @@ export class RelayClient {
     });
   }
 
-  /** Ends everything that this relay carries, because it does not answer. The links look for another path. */
+  /** Ends everything that this relay carries, because the relay does not answer. The links look for another path. */
   lost(): void {
     for (const stream of [...this.#streams]) stream.destroy(new Error("the link to the relay was lost"));
   }

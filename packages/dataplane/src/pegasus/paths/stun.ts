@@ -2,14 +2,14 @@ import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
 import type { Endpoint } from "../flows/frame.ts";
 
 /**
- * Binding requests of STUN (RFC 8489) and their responses, which say what address and port the request came from. Requests
- * to a peer name the search for a path that they belong to, as in ICE (RFC 8445).
+ * STUN binding requests (RFC 8489), and their responses, which report the request's source address and port. A request
+ * to a peer identifies the path search that it belongs to, as in ICE (RFC 8445).
  */
 export type StunMessage =
   | { readonly type: "request"; readonly id: string; readonly username?: string; readonly isCounted?: boolean }
   | { readonly type: "response"; readonly id: string; readonly seen: Endpoint; readonly counts?: ProbeCounts };
 
-/** What the answering host has received from the asking one. Both numbers wrap at 32 bits. */
+/** The packets that the responder has received from the requester. Both counters wrap at 32 bits. */
 export interface ProbeCounts {
   /** The requests that asked to be counted, and the tunnel's packets. */
   readonly probes: number;
@@ -28,7 +28,7 @@ const USERNAME = 0x0006;
 const XOR_MAPPED_ADDRESS = 0x0020;
 /** RFC 5780. */
 const PADDING = 0x0026;
-/** Arctic's own attribute, which others skip. It is empty in a request. */
+/** Arctic's own attribute, which other implementations skip. It is empty in a request. */
 const COUNTS = 0xc0a1;
 const COUNTS_BYTES = 9;
 const ATTRIBUTE_HEAD_BYTES = 4;
@@ -53,7 +53,7 @@ export function encodeStun(message: StunMessage, fullBytes = 0): Buffer {
   return Buffer.concat([header, body]);
 }
 
-/** Returns undefined for anything else. Unknown attributes are skipped. */
+/** Returns undefined unless the bytes are a binding request or response. Unknown attributes are skipped. */
 export function decodeStun(bytes: Buffer): StunMessage | undefined {
   if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(4) !== COOKIE) return undefined;
   if (bytes.readUInt16BE(2) !== bytes.length - HEADER_BYTES) return undefined;

@@ -6,8 +6,9 @@ import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
 import { type Datagram, WildcardUdpPort } from "./wildcard-udp-port.ts";
 
 /**
- * Exchanges STUN with other hosts on the port of the tunnel, next to WireGuard. So a NAT treats both alike. nftables puts the
- * tunnel's port into the packets of this socket, and gives STUN that arrives at that port to this socket.
+ * Exchanges STUN with other hosts on the tunnel's port, alongside WireGuard, so that a NAT treats both the same.
+ * nftables rewrites the source port of this socket's packets to the tunnel's port, and redirects STUN that arrives at
+ * that port to this socket.
  */
 export class TunnelSocket {
   readonly #port: WildcardUdpPort;
@@ -15,7 +16,7 @@ export class TunnelSocket {
   readonly #waitingById = new Map<string, (seen: Endpoint) => void>();
   readonly #askedByName = new Map<string, (from: Endpoint) => void>();
 
-  /** @param isRelay whether to answer requests of any host, as a STUN server. */
+  /** @param isRelay whether to answer requests from any host, as a STUN server. */
   constructor(port: number, isRelay: () => boolean) {
     this.#isRelay = isRelay;
     this.#port = new WildcardUdpPort(port, (datagram) => this.#receive(datagram));
@@ -62,5 +63,5 @@ export class TunnelSocket {
 /** The largest packet of WireGuard on the narrowest path: 32 bytes more than the packet inside. */
 const FULL_BYTES = NARROWEST_TUNNEL_BYTES + 32;
 
-/** A search for a path to a peer must find one that the tunnel's largest packets pass. */
+/** Pads the requests to a peer to full size, because the path must carry the tunnel's largest packets. */
 const bytesFor = (username: string | undefined): number => (username === undefined ? 0 : FULL_BYTES);

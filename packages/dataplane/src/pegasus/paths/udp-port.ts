@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import * as TIMERS from "../flows/timers.ts";
 
-/** A UDP socket on one IPv4 address. It waits while a former data plane still uses the port. */
+/** A UDP socket on one IPv4 address. Binding is retried while a former data plane still uses the port. */
 export class UdpPort {
   readonly #socket: Socket;
   #isBound = false;
@@ -21,7 +21,7 @@ export class UdpPort {
     bind();
   }
 
-  /** Drops the packet if the port is not ready, or if the packet cannot leave. */
+  /** Drops the packet if the port is not ready, or if the packet cannot be sent. */
   send(packet: Buffer, address: string, port: number): void {
     if (this.#isBound) this.#socket.send(packet, port, address, () => {});
   }

@@ -6,19 +6,22 @@ import * as TIMERS from "../flows/timers.ts";
 import { socketAddress } from "../link/socket.ts";
 
 /**
- * A UDP port on all addresses of the host. It tells at which address each datagram arrived, and sends from a chosen address
- * (IP_PKTINFO in ip(7), and RFC 3542). A reply must leave from the address of its request, or the requester's NAT drops it
- * (RFC 1122, 4.1.3.5). Node's own sockets can do neither.
+ * A UDP port on all addresses of the host. It reports at which address each datagram arrived, and sends from a chosen
+ * address (IP_PKTINFO in ip(7), and RFC 3542). A reply must leave from the address at which its request arrived, or the
+ * requester's NAT drops it (RFC 1122, 4.1.3.5). Node's own sockets can do neither.
  */
 
 export interface Datagram {
   readonly bytes: Buffer;
   readonly from: Endpoint;
-  /** The address of this host that the sender has used. */
+  /** The address of this host to which the datagram was sent. */
   readonly at: IpAddress;
 }
 
-/** `infoAddress` is an offset in struct in_pktinfo or in6_pktinfo, and `nameAddress` one in struct sockaddr_in or sockaddr_in6. */
+/**
+ * `infoAddress` is an offset in struct in_pktinfo or in6_pktinfo, and `nameAddress` is an offset in struct sockaddr_in
+ * or sockaddr_in6.
+ */
 const FAMILIES = {
   4: { domain: 2, level: 0, receiveInfo: 8, info: 8, infoBytes: 12, infoAddress: 4, nameAddress: 4, addressBytes: 4 },
   6: {
@@ -40,10 +43,13 @@ const CONTROL_BYTES = 40;
 const NAME_BYTES = 28;
 /** A longer datagram arrives truncated. */
 const MAX_DATAGRAM_BYTES = 2048;
-/** A flood must not keep the event loop from its other work. */
+/** Limits the reads per turn, so that a flood does not starve the event loop. */
 const DATAGRAMS_PER_TURN = 32;
 
-/** It waits while a former data plane still uses the port. On a kernel without IPv6 it serves IPv4 alone. */
+/**
+ * Binding is retried while a former data plane still uses the port. On a kernel without IPv6, the port serves only
+ * IPv4.
+ */
 export class WildcardUdpPort {
   readonly #receive: (datagram: Datagram) => void;
   readonly #socketByFamily = new Map<4 | 6, { readonly fd: number; readonly poll: { close(): void } }>();
@@ -56,7 +62,7 @@ export class WildcardUdpPort {
   }
 
   /**
-   * @param source one of this host's addresses. If absent, the routes choose one.
+   * @param source one of this host's addresses. If absent, routing chooses the source.
    * @returns false if the port is not ready, or if the kernel refuses the datagram.
    */
   send(bytes: Buffer, to: Endpoint, source?: IpAddress): boolean {
@@ -86,7 +92,7 @@ export class WildcardUdpPort {
 
   #read(family: 4 | 6): void {
     for (let count = 0; count < DATAGRAMS_PER_TURN; count += 1) {
-      // The receiver may close the port.
+      // Look up the socket each time, because the receiver may close the port.
       const socket = this.#socketByFamily.get(family);
       const datagram = socket && receiveDatagram(socket.fd, family);
       if (datagram === undefined) return;
@@ -129,7 +135,9 @@ function receiveDatagram(fd: number, family: 4 | 6): Datagram | undefined {
   return { bytes: Buffer.from(bytes.subarray(0, length)), from: { address, port: name.readUInt16BE(2) }, at };
 }
 
-/** The control message that sets a datagram's source address. It names no interface, so the routes choose one. */
+/**
+ * The control message that sets a datagram's source address. It names no interface, so routing chooses the interface.
+ */
 function sourceControl(source: IpAddress): Buffer {
   const { level, info, infoBytes, infoAddress } = FAMILIES[source.family];
   const control = Buffer.alloc(CONTROL_HEADER_BYTES + infoBytes);

@@ -4,25 +4,25 @@ import type { Clock } from "../flows/clock.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { type AuthenticatedSocket, type DialError, isDialError, type LinkKind, type Network } from "./network.ts";
 
-/** Tries the ways to a peer in their order: its addresses, the port of its agent, and relays. */
+/** Tries the paths to a peer in order: its addresses, its agent's port, and relays. */
 
-/** The line of a host without a list of uplinks: wherever its routes lead. */
+/** The placeholder uplink of a host without configured uplinks. It follows the host's routes. */
 export const ROUTED: PegasusUplink = { name: "", addresses: [] };
 
 export interface DialOptions {
   readonly network: Network;
   readonly kind?: LinkKind;
-  /** The lines to try, in order. One without addresses follows the host's routes, which is the default. */
+  /** The uplinks to try, in order. An uplink without addresses follows the host's routes, which is the default. */
   readonly uplinks?: readonly PegasusUplink[];
   /** One attempt for each relay, in case no address answers soon. */
   readonly viaRelays?: readonly Attempt[];
-  /** Whether to try them before the addresses. */
+  /** Whether to try the relays before the addresses. */
   readonly isRelayFirst?: boolean;
 }
 
 /** One of several ways to open the same connection. */
 export interface Attempt {
-  /** How long to wait for the attempts before this one, unless they all fail sooner. */
+  /** How long to wait for the earlier attempts, unless they all fail sooner. */
   readonly afterMs: number;
   /** Calls `done` once, and not synchronously. Returns a function that cancels the attempt; `done` is then not called. */
   readonly begin: (done: (result: AuthenticatedSocket | DialError) => void) => () => void;
@@ -62,8 +62,9 @@ function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { r
 }
 
 /**
- * Begins one attempt after the other, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done` once: with the
- * first success, or with all errors when every attempt has failed. Returns a function that cancels everything.
+ * Starts the attempts one after another, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done`
+ * once: with the first success, or with all errors when every attempt has failed. Returns a function that cancels
+ * everything.
  */
 function raceAttempts(
   clock: Clock,

@@ -5,8 +5,9 @@ import type { AuthenticatedSocket, Keepalive, KeepalivePace } from "./network.ts
 /**
  * Chooses the TCP keepalives of a worker's links, so that their cost does not grow with the number of links or workers.
  *
- * The links between two addresses fail together. So one worker of the host watches one link of each path. If any link fails, all
- * workers probe their other links to that peer at once. Otherwise these only keep their mappings in NATs alive.
+ * The links between two addresses fail together. So one worker of the host watches one link of each path. If any link
+ * fails, all workers probe their other links to that peer at once. At other times, the keepalives of the other links
+ * only maintain their NAT mappings.
  */
 
 export interface KeepalivesOptions {
@@ -16,9 +17,12 @@ export interface KeepalivesOptions {
   /** Whether this worker watches the paths for its host. */
   isWatcher(): boolean;
   isMetered(fingerprint: string): boolean;
-  /** Whether the path is metered and has had no traffic lately. */
+  /** Whether the path is metered and has had no traffic recently. */
   isResting(fingerprint: string): boolean;
-  /** A link to the peer has failed. The caller passes that on to {@link Keepalives.check} in all workers. */
+  /**
+   * Called when a link to the peer has failed. The callback passes the failure on to {@link Keepalives.check} in all
+   * workers.
+   */
   onFailed(fingerprint: string): void;
 }
 
@@ -40,7 +44,7 @@ const patientPace = (idleMs: number): KeepalivePace => ({ idleMs, retryMs: TIMER
 
 export class Keepalives {
   readonly #options: KeepalivesOptions;
-  /** By the peer's fingerprint, the oldest link first. */
+  /** The links by the peer's fingerprint, oldest first. */
   readonly #linksByPeer = new Map<string, Set<Tracked>>();
   /** The peers whose links are all being probed. */
   readonly #checked = new Set<string>();
@@ -49,7 +53,7 @@ export class Keepalives {
     this.#options = options;
   }
 
-  /** Takes charge of a connection until it ends. */
+  /** Manages a connection's keepalives until the connection ends. */
   add({ fingerprint, keepalive }: Pick<AuthenticatedSocket, "fingerprint" | "keepalive">, isDialled: boolean): void {
     if (keepalive === undefined) return;
     const { clock, onFailed } = this.#options;
@@ -61,7 +65,7 @@ export class Keepalives {
       links.delete(link);
       if (links.size === 0) this.#linksByPeer.delete(fingerprint);
       this.#assign(fingerprint);
-      // A peer resets the new links that it does not need.
+      // Ignore the failure of a new link, because a peer resets the new links that it does not need.
       if (hasFailed && clock.nowMs() - addedAt >= TIMERS.linkKeepAliveMs) onFailed(fingerprint);
     });
     this.#assign(fingerprint);
@@ -101,7 +105,7 @@ export class Keepalives {
       return this.#options.isResting(fingerprint) ? patientPace(TIMERS.meteredKeepAliveMs) : WATCHED_PACE;
     if (!link.isDialled) return patientPace(TIMERS.acceptedKeepAliveMs);
     if (this.#options.isMetered(fingerprint)) return patientPace(TIMERS.natKeepAliveLongestMs);
-    // Together, these links cost no more than the watched one.
+    // Together, these links cost no more than the watched link.
     const sharedMs = TIMERS.linkKeepAliveMs * onPath.length * this.#options.workers;
     return patientPace(Math.min(TIMERS.natKeepAliveLongestMs, Math.max(TIMERS.natKeepAliveMs, sharedMs)));
   }

@@ -3,7 +3,7 @@ import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 
-/** The state of one channel's link on the side that dials, and the choice of a channel for each line. */
+/** The state of one channel's link on the dialling side, and the assignment of channels to uplinks. */
 
 export type LinkSlot =
   | { state: "unused" }
@@ -25,7 +25,7 @@ export const isDown = (slot: LinkSlot | undefined): boolean => slot?.state === "
 export const hasLink = (slot: LinkSlot | undefined, link: PeerLink): boolean =>
   (slot?.state === "joining" || slot?.state === "up") && slot.link === link;
 
-/** The peer, with the address that answered last in front. */
+/** Returns the peer with the address that answered last moved to the front. */
 export function withAddressFirst(peer: PegasusPeer, first: string | undefined): PegasusPeer {
   if (first === undefined || !peer.addresses.includes(first)) return peer;
   return { ...peer, addresses: [first, ...peer.addresses.filter((address) => address !== first)] };
@@ -37,9 +37,9 @@ export function endSlot(slot: LinkSlot | undefined, reason: string): void {
 }
 
 /**
- * The uplink of each channel. The first channel and the message channels take the best one. Each uplink keeps its channel for
- * bulk data, or gets the lowest one that is free.
- * @param isTaken whether a link of the peer's own uplinks uses the channel.
+ * Assigns an uplink to each channel. The first channel and the message channels use the best uplink. Each uplink keeps
+ * its bulk channel, or gets the lowest free channel.
+ * @param isTaken whether a link from the peer's own uplinks uses the channel.
  */
 export function assignUplinks(
   before: readonly (PegasusUplink | undefined)[],
@@ -64,8 +64,8 @@ export function assignUplinks(
 }
 
 /**
- * The channels that must close now that this one has a link. Two links for bulk data on one line would compete and fill its
- * queue. A link that this host has dialled stays, or else the newer one.
+ * Returns the channels that must close now that the channel `fresh` has a link. Two bulk links on one uplink would
+ * compete and fill its queue. A link that this host has dialled is kept, or else the newer link.
  */
 export function twinsOf(
   fresh: number,
@@ -99,7 +99,10 @@ export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: bo
   return fullMs * (0.5 + random / 2);
 }
 
-/** The time until the next attempt to replace a detour by a direct link, after this many failed attempts before the last one. */
+/**
+ * The delay before the next attempt to replace an indirect link with a direct link. `failures` counts the failed
+ * attempts before the latest attempt.
+ */
 export function betterLinkDelayMs(peer: PegasusPeer, failures: number): number {
   if (peer.isMetered !== true) return TIMERS.dialBetterLinkEveryMs;
   return Math.min(TIMERS.meteredBetterLinkLongestMs, TIMERS.dialBetterLinkEveryMs * 4 ** failures);

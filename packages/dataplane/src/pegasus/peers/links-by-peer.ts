@@ -8,7 +8,8 @@ import type { PeerLinksOptions } from "./peer-links-options.ts";
 
 /**
  * The links to the peers that this worker dials. If a peer's data plane is being replaced, its open flows stay on the
- * old session, and further flows use a new one. With many peers, links open on first use and close when they are idle.
+ * old session, and further flows use a new session. With many peers, links open on first use and close when they are
+ * idle.
  */
 export interface LinksByPeerOptions
   extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "lost"> {
@@ -27,7 +28,7 @@ export class LinksByPeer {
   /** Links that close after their last flow. */
   readonly #leaving = new Set<PeerLinks>();
   #peersById: ReadonlyMap<string, PegasusPeer> = new Map();
-  /** The peers whose links were asked for since the last look for idle ones. */
+  /** The peers whose links were requested since the last idle check. */
   readonly #used = new Set<string>();
   readonly #lost = new LostConnections();
   #cancelIdleCheck: (() => void) | undefined;
@@ -38,7 +39,7 @@ export class LinksByPeer {
     this.#options = options;
   }
 
-  /** The links for a new flow to this peer. While a new session is dialled, the old one still takes flows. */
+  /** The links for a new flow to this peer. While a new session is dialled, the old session still accepts flows. */
   linksTo(peerId: string): PeerLinks | undefined {
     this.#used.add(peerId);
     this.#dialIfResting(this.#peersById.get(peerId));
@@ -57,7 +58,7 @@ export class LinksByPeer {
     }));
   }
 
-  /** Keeps links to these peers, and closes the others. */
+  /** Keeps links to these peers, and closes all other links. */
   apply(peersById: ReadonlyMap<string, PegasusPeer>, uplinks?: readonly PegasusUplink[]): void {
     this.#uplinks = uplinks;
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) {
@@ -72,7 +73,7 @@ export class LinksByPeer {
     else for (const peer of peersById.values()) this.#dialIfResting(peer);
   }
 
-  /** Takes a reverse link. A session that has lost all its links needs it most. */
+  /** Handles a reverse link. Prefers a session that has lost all its links. */
   offer(connection: AuthenticatedSocket): void {
     const { fingerprint } = connection;
     const links = [...this.#leaving, ...this.#currentByPeer.values()].filter(
@@ -83,12 +84,12 @@ export class LinksByPeer {
       chosen.offer(connection);
       return;
     }
-    // The peer keeps offering links until this host has shown that it can dial.
+    // Dial the peer, because it keeps offering links until this host has shown that it can dial.
     connection.close();
     this.#dialIfResting([...this.#peersById.values()].find((peer) => peer.tlsFingerprint === fingerprint));
   }
 
-  /** Dials no further sessions. Each open one closes after its last flow. */
+  /** Dials no further sessions. Each open session closes after its last flow. */
   retire(): void {
     this.#isRetired = true;
     for (const links of [...this.#currentByPeer.values()]) this.#leave(links);

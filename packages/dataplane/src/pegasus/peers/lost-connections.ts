@@ -2,8 +2,8 @@ import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_FLOWS, type Mux } from "../flows/mux.ts";
 
 /**
- * Remembers the connections that ended with a session, until another session with the same peer is up. If that peer has rebooted,
- * it knows nothing of them, and its clients or servers still wait.
+ * Remembers the connections that ended with a session, until another session with the same peer is up. If that peer has
+ * rebooted, it has forgotten these connections, and its clients or servers are still waiting on them.
  */
 export class LostConnections {
   readonly #requestsByFingerprint = new Map<string, readonly OpenRequest[]>();
@@ -19,7 +19,7 @@ export class LostConnections {
     return this.#requestsByFingerprint.has(fingerprint);
   }
 
-  /** Names the connections to the peer, and forgets them. */
+  /** Reports the connections to the peer, and forgets them. */
   report(fingerprint: string, mux: Pick<Mux, "abort">): void {
     for (const request of this.#requestsByFingerprint.get(fingerprint) ?? []) mux.abort(request);
     this.#requestsByFingerprint.delete(fingerprint);

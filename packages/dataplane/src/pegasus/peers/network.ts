@@ -2,35 +2,36 @@ import type { Clock } from "../flows/clock.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import type { RetryQueue } from "./retry-queue.ts";
 
-/** All that the code of this folder knows of time, randomness and sockets. */
+/** The clock, randomness and sockets that are injected into the code of this folder. */
 
 export interface Network {
   readonly clock: Clock;
   /** Shared by all dials of a worker. */
   readonly retries: RetryQueue;
-  /** From 0 to below 1. */
+  /** A number from 0 (inclusive) to 1 (exclusive). */
   random(): number;
-  /** In hexadecimal, and not guessable. */
+  /** An unpredictable id, in hexadecimal. */
   randomId(bytes: number): string;
   /** Calls `done` once and not synchronously, unless the returned function cancels the connection. */
   connect(target: Target, done: (result: AuthenticatedSocket | DialError) => void): () => void;
 }
 
 /**
- * What a link is for. The handshake names it (ALPN), with the protocol's version.
- * - `link`: the side that dials opens flows.
- * - `reverse`: the side that was dialled uses it as if it had dialled. So a host behind NAT can be reached.
- * - `line`: the same, from one of several uplinks. It adds to the other links.
+ * The purpose of a link. ALPN negotiates it together with the protocol's version.
+ *
+ * - `link`: the dialling side opens flows.
+ * - `reverse`: the accepting side uses the link as if it had dialled, so that a host behind NAT can be reached.
+ * - `line`: like `reverse`, but dialled from one of several uplinks, and used in addition to the other links.
  */
 export type LinkKind = "link" | "reverse" | "line";
 
 export interface Target {
   readonly host: string;
   readonly port: number;
-  /** The host's routes choose one if it is absent. */
+  /** If absent, the host's routes choose the source address. */
   readonly localAddress?: string;
   readonly kind: LinkKind;
-  /** Of the certificate that the other side must prove. */
+  /** The fingerprint of the certificate with which the other side must authenticate. */
   readonly fingerprint: string;
 }
 
@@ -56,28 +57,28 @@ export interface Keepalive {
   readonly path: string;
   /** Probes at once if the connection has been silent for longer than the new `idleMs`. */
   setPace(pace: KeepalivePace): void;
-  /** @param listener gets true if the connection has timed out or was reset. */
+  /** @param listener called with true if the connection timed out or was reset. */
   onEnded(listener: (hasFailed: boolean) => void): void;
 }
 
 /** A connection to a peer after the TLS handshake. Nothing reads from it until {@link open} makes it a link. */
 export interface AuthenticatedSocket {
   readonly kind: LinkKind;
-  /** Of the certificate that the other side proved. */
+  /** The fingerprint of the certificate with which the other side authenticated. */
   readonly fingerprint: string;
-  /** The other end, for people. */
+  /** A description of the other end, for messages. */
   readonly where: string;
   /** The address that answered, if this host dialled it. */
   readonly address?: string;
   /** The peer that relays the connection. Undefined if it is direct. */
   readonly relayId?: string;
-  /** Whether it leads through the peer's agent. */
+  /** Whether the connection goes through the peer's agent. */
   readonly isShared?: boolean;
   /** Undefined if the connection runs over a relay. */
   readonly keepalive?: Keepalive | undefined;
-  /** Begins to read. */
+  /** Starts reading. */
   open(handlers: LinkHandlers): PeerLink;
-  /** Keeps it alive for a later {@link open}. */
+  /** Keeps the connection alive for a later {@link open}. */
   hold(onClosed: () => void): void;
   close(): void;
 }

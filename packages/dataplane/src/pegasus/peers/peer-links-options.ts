@@ -5,7 +5,7 @@ import type { Attempt } from "./dial.ts";
 import type { LostConnections } from "./lost-connections.ts";
 import type { Network } from "./network.ts";
 
-/** What the links to one peer need from their worker, and what they tell it. */
+/** The dependencies and callbacks that the links to one peer get from their worker. */
 export interface PeerLinksOptions {
   readonly network: Network;
   /** The number of this worker. */
@@ -19,7 +19,7 @@ export interface PeerLinksOptions {
   readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
   /** Called when the last link is lost. */
   readonly onDown?: () => void;
-  /** Keeps the connections of a session that has ended, and names them to the peer in the next one. */
+  /** Keeps the connections of a session that has ended, and reports them to the peer in the next session. */
   readonly lost?: LostConnections;
   /** Called for each connection that the peer has lost with an earlier session. */
   readonly onAbort?: (request: OpenRequest) => void;

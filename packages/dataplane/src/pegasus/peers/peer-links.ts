@@ -27,12 +27,12 @@ import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./pre
 import { Renewal } from "./renewal.ts";
 
 /**
- * The session with one peer, and its links: one for small requests, one for bulk data on each line, and on a lossy path some for
- * short messages. The first link is dialled alone, and a lost one is dialled again. If the peer dials reverse links, they are used like dialled ones. A link over
- * a relay is replaced as soon as a direct one opens.
+ * The session with one peer, and its links: one link for small requests, one for bulk data on each uplink, and on a
+ * lossy path several for short messages. The first link is dialled alone, and a lost link is redialled. The peer's
+ * reverse links are used like dialled links. A relayed link is replaced as soon as a direct link opens.
  */
 
-/** The most dials in a row that may reach a worker that does not serve this one. */
+/** The maximum number of consecutive dials that may reach the wrong worker of the peer. */
 const MAX_MISDIALS = 64;
 /** An error may list every address and relay, so it is cut to this length. */
 const MAX_ERROR_LENGTH = 1_000;
@@ -44,14 +44,16 @@ export class PeerLinks {
   #session: Session;
   /** Whether the peer has joined the current session. */
   #hasJoined = false;
-  /** One for each channel. */
+  /** One slot for each channel. */
   readonly #slots: LinkSlot[] = Array.from({ length: MAX_CHANNELS }, () => ({ state: "unused" }));
-  /** The best line first. */
+  /** The best uplink comes first. */
   #uplinks: readonly PegasusUplink[] = [];
-  /** The line that each channel dials from. A channel without one takes only links from the peer's own uplinks. */
+  /**
+   * The uplink that each channel dials from. A channel without an uplink accepts only links from the peer's uplinks.
+   */
   #uplinkBySlot: readonly (PegasusUplink | undefined)[] = this.#slots.map(() => undefined);
   readonly #failuresBySlot: number[] = [];
-  /** How many message channels the session has asked for. They stay until it ends. */
+  /** How many message channels the session has asked for. They stay until the session ends. */
   #messageChannels = 0;
   readonly #waiting: MuxWaiters;
   /** A reverse link that no channel needs yet. */
@@ -106,7 +108,7 @@ export class PeerLinks {
 
   /**
    * Applies the peer's new record. If its addresses or port have changed, missing links are dialled at once. Open links
-   * stay until the peer has answered at its present address.
+   * stay until the peer has answered at its current address.
    */
   update(peer: PegasusPeer): void {
     const hasMoved = peer.port !== this.#peer.port || peer.addresses.join() !== this.#peer.addresses.join();
@@ -122,11 +124,11 @@ export class PeerLinks {
     this.#renewal.restart();
   }
 
-  /** Closes the links of lines that are no longer listed, and dials from the new ones. */
+  /** Closes the links of uplinks that are no longer listed, and dials from the new uplinks. */
   useUplinks(uplinks: readonly PegasusUplink[] = []): void {
     const before = this.#uplinkBySlot;
     this.#uplinks = uplinks.length === 0 ? [ROUTED] : uplinks;
-    // Version 2 cannot move data away from a dead line, so it uses only the best one.
+    // Version 2 cannot move data away from a dead uplink, so it uses only the best uplink.
     const used = this.#session.version === 2 ? this.#uplinks.slice(0, 1) : this.#uplinks;
     const isTaken = (at: number) => this.#slots[at]?.state !== "unused";
     this.#uplinkBySlot = assignUplinks(before, used, this.#messageChannels, isTaken);
@@ -135,7 +137,7 @@ export class PeerLinks {
     this.#dialMissing();
   }
 
-  /** Takes a reverse link. Closes it if there is one in reserve already. */
+  /** Uses a reverse link, or keeps it in reserve. Closes it if another link is already in reserve. */
   offer(connection: AuthenticatedSocket): void {
     if (this.#use(connection)) return;
     if (this.#reserve !== undefined || this.#isClosed || connection.kind === "line") {
@@ -166,7 +168,7 @@ export class PeerLinks {
 
   /**
    * Calls `take` once: with the mux when a link is up, or with `undefined` after `waitMs` or when the peer leaves.
-   * @param isBudgeted whether its dials keep to the retry budget. Links that stay open have none.
+   * @param isBudgeted whether the dials are subject to the retry budget. Links that stay open have no budget.
    */
   whenUp(waitMs: number, take: (mux: Mux | undefined) => void, isBudgeted = false): void {
     const isUrgent = !isBudgeted || this.#options.isKept === true;
@@ -242,7 +244,7 @@ export class PeerLinks {
     }
     const { network, viaRelays } = this.#options;
     const peer = withAddressFirst(this.#peer, this.#address);
-    // The first channel may dial from any line. The host's routes may know a further way.
+    // The first channel may dial from any uplink. The host's routes may offer another path.
     const uplinks = [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];
     const dial = this.#isOnBestLine(at)
       ? { network, uplinks, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
@@ -254,12 +256,12 @@ export class PeerLinks {
     this.#slots[at] = { state: "dialling", cancel };
   }
 
-  /** Such a channel takes any way to the peer. The others must stay on their lines. */
+  /** A channel on the best uplink may take any path to the peer. Other channels must stay on their uplinks. */
   #isOnBestLine(at: number): boolean {
     return isSameUplink(this.#uplinkBySlot[at], this.#uplinks[0]);
   }
 
-  /** Uses a connection for the channel that needs it most. Returns false if none does. */
+  /** Uses a connection for the channel that needs it most. Returns false if no channel needs it. */
   #use(socket: AuthenticatedSocket): boolean {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
     const isFree = ({ state }: LinkSlot, at: number) =>
@@ -281,14 +283,14 @@ export class PeerLinks {
     return dialPeer(peer, { network: this.#options.network, uplinks: [...new Set([uplink, ROUTED])] }, done);
   }
 
-  /** Moves a channel to a new direct link. Links to the same address are as good as that one, and stay. */
+  /** Moves a channel to a new direct link. Existing links to the same address are just as good, and stay. */
   #replace(socket: AuthenticatedSocket): void {
     for (const slot of this.#slots)
       if (slot.state === "up" && slot.socket.where === socket.where) slot.isOutdated = false;
     if (!this.#use(socket)) socket.close();
   }
 
-  /** Sends the preface for a channel. If the channel has a link, the new one takes its place. */
+  /** Sends the preface for a channel. If the channel has a link, the new link replaces it. */
   #sendPreface(at: number, socket: AuthenticatedSocket): void {
     const session = this.#session;
     let hasReplied = false;
@@ -333,7 +335,7 @@ export class PeerLinks {
       this.#misdials = (this.#misdials + 1) % MAX_MISDIALS;
       const isExhausted = this.#misdials === 0;
       if (isExhausted && !this.#hasJoined) throw new ProtocolError("none of the peer's workers serves this worker");
-      // With a link, the session lives, and the dials only missed its worker.
+      // If the session still has a link, it is alive, and the dials only missed its worker.
       if (isExhausted && session.hasLink) this.#sleep(at, "none of the dials reached the session's worker");
       else if (isExhausted) session.close("none of the peer's workers has this session");
       else {
@@ -355,7 +357,7 @@ export class PeerLinks {
     this.#waiting.answer(this.mux);
   }
 
-  /** The first link is dialled alone, until the peer has answered. */
+  /** Dials the missing links. Only the first link is dialled until the peer has answered. */
   #dialMissing(): void {
     for (const [at, uplink] of this.#uplinkBySlot.slice(0, this.#hasJoined ? undefined : 1).entries())
       if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);

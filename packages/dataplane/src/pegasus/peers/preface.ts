@@ -11,8 +11,8 @@ export interface Preface {
   /** Random. The side that dials chooses it once for each session. */
   readonly sessionId: string;
   /**
-   * The number of the worker that dials, or {@link RELAY_WORKER}. The other host serves it with the worker of that number
-   * modulo its worker count.
+   * The number of the worker that dials, or {@link RELAY_WORKER}. The other host serves the session with the worker of
+   * that number modulo its worker count.
    */
   readonly worker: number;
   readonly channel: number;
@@ -27,7 +27,7 @@ export interface Preface {
 /** Sent by the side that was dialled. */
 export type PrefaceReply =
   | { readonly type: "joined"; readonly received: number }
-  /** Another worker serves this session. Dial again to reach it. */
+  /** Another worker serves this session. Dial again to reach that worker. */
   | { readonly type: "elsewhere" }
   /** The worker does not know the session. It was probably restarted. */
   | { readonly type: "lost" };

@@ -1,11 +1,13 @@
 import type { Clock } from "../flows/clock.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 
-/** Looks for a better way to a peer while its links take a detour, or lead to an address that it may have left. */
+/**
+ * Looks for a better path to a peer while its links are indirect, or lead to an address that the peer may have left.
+ */
 
 export interface RenewalOptions {
   readonly clock: Clock;
-  /** Begins a dial and returns the function that cancels it. Undefined if no link needs a better way. */
+  /** Starts a dial and returns the function that cancels it. Returns undefined if no link needs a better path. */
   readonly dial: (done: (result: AuthenticatedSocket | DialError) => void) => (() => void) | undefined;
   /** The pause after a failed dial, by the number of failed dials before it. */
   readonly delayMs: (failures: number) => number;
@@ -21,7 +23,7 @@ export class Renewal {
     this.#options = options;
   }
 
-  /** Does nothing if it is looking already. */
+  /** Does nothing if a search is already running. */
   start(): void {
     this.#cancel ??= this.#options.dial((result) => {
       if (isDialError(result)) {

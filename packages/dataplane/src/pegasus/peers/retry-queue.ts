@@ -12,12 +12,12 @@ export const RETRY_BURST = 32;
 const MANY_FAILURES = 8;
 const INTERVAL_MS = 1000 / RETRIES_PER_SECOND;
 
-/** Returns `false` if it did not have to dial, which spends nothing. */
+/** Returns `false` if no dial was needed. Such a retry does not spend any budget. */
 type Retry = () => unknown;
 
 export class RetryQueue {
   readonly #clock: Clock;
-  /** By the number of failures, the oldest first. */
+  /** One queue for each number of failures, oldest retry first. */
   readonly #waiting = Array.from({ length: MANY_FAILURES + 1 }, () => new Set<Retry>());
   /** When the token bucket is full again. */
   #fullAt = Number.NEGATIVE_INFINITY;

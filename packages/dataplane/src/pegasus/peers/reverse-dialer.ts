@@ -8,18 +8,21 @@ import type { ServedState } from "./served-links.ts";
 
 /**
  * Dials reverse links to a peer that opens flows to this host, because that peer may not be able to dial this host. The
- * peer keeps one reverse link in reserve. When it begins to use that link, this host dials the next one.
+ * peer keeps one reverse link in reserve. When the peer starts using that link, this host dials the next link.
  *
- * Each link reaches a random worker of the peer, and their number is unknown. So this host offers links until the peer has left so
- * many unused that each worker has very probably seen one. Then it rests while no known session lacks a link, because each offer
- * costs a TLS handshake.
+ * Each link reaches a random worker of the peer, and the number of workers is unknown. So this host offers links until
+ * the peer has left so many unused that each worker has very probably seen a link. The dialer then rests as long as no
+ * known session lacks a link, because each offer costs a TLS handshake.
  */
 
 export interface ReverseDialerOptions {
   readonly network: Network;
-  /** If set, it offers the peer this one of the host's lines, in addition to the other links. */
+  /** If set, the dialer offers the peer links on this uplink, in addition to the other links. */
   readonly uplink?: PegasusUplink;
-  /** Whether the peer has a direct link that it dialled itself, or one on the line. It then needs no reverse link. */
+  /**
+   * Whether the peer has a direct link that it dialled itself, or a link on `uplink`. The peer then needs no reverse
+   * link.
+   */
   isDialledBy(peer: PegasusPeer): boolean;
   /** The state of the peer's sessions at this worker. Default: `incomplete`. */
   stateOf?(peer: PegasusPeer): ServedState;
@@ -29,7 +32,7 @@ export interface ReverseDialerOptions {
   serve(connection: AuthenticatedSocket, used: (preface: Preface) => void): void;
 }
 
-/** A worker is missed by so many offers for each of the peer's workers less than once in 400 times. */
+/** With this many offers for each of the peer's workers, the chance of missing a given worker is below 1 in 400. */
 const OFFERS_PER_WORKER = 6;
 
 export class ReverseDialer {
@@ -38,7 +41,7 @@ export class ReverseDialer {
   #failures = 0;
   /** The failed dials in a row while the peer uses a relay. */
   #relayedFailures = 0;
-  /** How many workers the peer has at least, by its prefaces. */
+  /** A lower bound on the number of the peer's workers, derived from its prefaces. */
   #peerWorkers = 0;
   /** The unused links that may still be offered before a rest. */
   #offersLeft = 2 * OFFERS_PER_WORKER;
@@ -71,7 +74,10 @@ export class ReverseDialer {
     if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
   }
 
-  /** Ends a rest, because the peer has asked another worker of this host for a link that it does not serve. */
+  /**
+   * Ends a rest, because the peer has asked another worker of this host for a link that the other worker does not
+   * serve.
+   */
   wake(): void {
     this.#allowOffers();
     if (this.#isResting) this.lost();
@@ -94,7 +100,10 @@ export class ReverseDialer {
     if (!this.#isClosed) this.#cancelWait = this.#options.network.clock.after(delayMs, () => this.#dial());
   }
 
-  /** Keeps to the retry budget, because hundreds of peers are lost together, and most of them dial by themselves. */
+  /**
+   * Dials within the retry budget, because hundreds of peers may be lost at once, and most of them redial by
+   * themselves.
+   */
   #retryIn(delayMs: number): void {
     this.#isResting = false;
     this.#cancelWait?.();

@@ -10,14 +10,15 @@ import type { AuthenticatedSocket } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface, RELAY_WORKER } from "./preface.ts";
 
 /**
- * The links on which other hosts open flows, and their sessions. It disconnects hosts that are not in the plan before it reads
- * any data from them.
+ * The links on which other hosts open flows, and their sessions. Hosts that are not in the plan are disconnected before
+ * any of their data is read.
  */
 
 export interface ServedLinksOptions {
   readonly clock: Clock;
   /**
-   * The number of this worker. With `workers`, it decides which workers of other hosts it serves; see {@link Preface}.
+   * The number of this worker. Together with `workers`, it decides which workers of other hosts this worker serves; see
+   * {@link Preface}.
    */
   readonly worker: number;
   readonly workers: number;
@@ -28,7 +29,7 @@ export interface ServedLinksOptions {
   isKnown(fingerprint: string): boolean;
   /** Whether either end pays for the bytes between this host and that peer. */
   isMetered?(fingerprint: string): boolean;
-  /** @param fingerprint of the certificate of the peer that opened the flow. */
+  /** @param fingerprint the certificate fingerprint of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has lost a connection that it had opened in an earlier session. */
   onAbort?(request: OpenRequest, fingerprint: string): void;
@@ -56,9 +57,9 @@ export class ServedLinks {
   readonly #sessionByLink = new WeakMap<PeerLink, Session>();
   /** The links for bulk data. */
   readonly #bulkLinks = new WeakSet<PeerLink>();
-  /** By owner (the peer's fingerprint and the number of its worker) and session id. */
+  /** The sessions by owner (the peer's fingerprint and the number of its worker) and session id. */
   readonly #sessionsByKey = new Map<string, Session>();
-  /** By fingerprint. */
+  /** Until when each peer needs no reverse links, by fingerprint. */
   readonly #restsUntil = new Map<string, number>();
   readonly #lost = new LostConnections();
   #isRetired = false;
@@ -71,7 +72,7 @@ export class ServedLinks {
     return this.#links;
   }
 
-  /** The links that belong to a session. The others are offers that the peer has not taken. */
+  /** The links that belong to a session. The other links are offers that the peer has not used. */
   get linksInUse(): PeerLink[] {
     return [...this.#links].filter((link) => this.#sessionByLink.has(link));
   }
@@ -85,7 +86,10 @@ export class ServedLinks {
     this.#lost.keepOnly(isKnown);
   }
 
-  /** Asks all peers for new sessions, which the other workers on this port serve. Serves the open ones to their end. */
+  /**
+   * Asks all peers for new sessions, which the other workers on this port serve. Serves the open sessions until they
+   * end.
+   */
   retire(): void {
     this.#isRetired = true;
     for (const session of this.#sessionsByKey.values()) session.mux.goAway();
@@ -96,7 +100,7 @@ export class ServedLinks {
     for (const link of [...this.#links]) link.close(reason);
   }
 
-  /** Takes a connection that another host has dialled. */
+  /** Handles a connection that another host has dialled. */
   accept(connection: AuthenticatedSocket): void {
     const { fingerprint, kind } = connection;
     if (!this.#options.isKnown(fingerprint) || this.#countOf(fingerprint) >= MAX_LINKS_PER_PEER) connection.close();
@@ -121,13 +125,13 @@ export class ServedLinks {
     return links.length > 0 && [...this.#sessionsByKey].every(isComplete) ? "complete" : "incomplete";
   }
 
-  /** Whether the peer has a link that it dialled directly, or will dial one when it needs it. */
+  /** Whether the peer has a link that it dialled directly, or will dial a link when needed. */
   isDialledBy(fingerprint: string): boolean {
     if (this.#isResting(fingerprint)) return true;
     return [...this.#links].some((link) => link.fingerprint === fingerprint && this.#directLinks.has(link));
   }
 
-  /** Whether the peer could use a line with these addresses, and has no link for bulk data on it. */
+  /** Whether the peer could use the uplink with these addresses, and has no bulk link on that uplink. */
   lacksLine(fingerprint: string, addresses: readonly string[]): boolean {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
     const isOnLine = (link: PeerLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
@@ -138,15 +142,14 @@ export class ServedLinks {
     return (this.#restsUntil.get(fingerprint) ?? 0) > this.#options.clock.nowMs();
   }
 
-  /** Closes the links on a line that is no longer used. */
+  /** Closes the links on an uplink that is no longer used. */
   closeLine(addresses: readonly string[]): void {
     for (const link of [...this.#links])
       if (addresses.includes(link.localAddress ?? "")) link.close("its line is no longer used");
   }
 
   /**
-   * Serves an authenticated connection, also one that this host has dialled. Calls `used` when the peer's preface has
-   * arrived.
+   * Serves an authenticated connection, even if this host dialled it. Calls `used` when the peer's preface has arrived.
    */
   serve(connection: AuthenticatedSocket, used: (preface: Preface) => void = () => {}): PeerLink {
     let isUsed = false;
@@ -184,7 +187,10 @@ export class ServedLinks {
     return receive;
   }
 
-  /** A session with a relay leads to a part of the peer that has no clients. */
+  /**
+   * Reports lost connections to the peer. Skips sessions with a relay, which lead to a part of the peer that has no
+   * clients.
+   */
   #reportLost(fingerprint: string): void {
     if (!this.#lost.has(fingerprint)) return;
     for (const [key, session] of this.#sessionsByKey) {
@@ -195,8 +201,8 @@ export class ServedLinks {
   }
 
   /**
-   * Finds or creates a session, or says why this worker has none. Sessions are stored by the proven certificate, so a
-   * peer cannot reach those of another.
+   * Finds or creates a session, or returns why this worker has none. Sessions are keyed by the authenticated
+   * certificate, so a peer cannot reach another peer's sessions.
    */
   #sessionOf({ sessionId, worker, isResumed }: Preface, fingerprint: string): Session | "elsewhere" | "lost" {
     const owner = `${fingerprint} ${worker} `;

@@ -3,8 +3,9 @@ import { libc } from "../../linux/libc.ts";
 import type { FairShares } from "./fair-shares.ts";
 
 /**
- * Finds clients that connect faster than the worker accepts. A fixed rate cannot tell, because it depends on the host. The
- * connections in a listener's queue are taken to belong to the same clients as those that were accepted last.
+ * Finds clients that connect faster than the worker accepts. A fixed rate limit would not work, because the worker's
+ * accept rate depends on the host. The connections in a listener's queue are assumed to come from the same clients as
+ * the most recently accepted connections.
  */
 
 const SAMPLED_CONNECTIONS = 128;
@@ -26,7 +27,8 @@ export function watchAcceptQueue(listenerFd: number, shares: FairShares): (clien
     if (queue === undefined || queue.length < queue.limit / 2) return;
     for (const own of Map.groupBy(clients, ({ value }) => value).values()) {
       const held = (queue.length * own.length) / clients.length;
-      // A full queue stays full, and must not divert the clients that merely appear in the sample.
+      // Assume some free space, so that a queue that stays full does not divert every client that merely appears in the
+      // sample.
       const free = Math.max(queue.limit - queue.length, queue.limit / 32);
       shares.measured(own[0] ?? accepted, "accept_queue", { held, free });
     }

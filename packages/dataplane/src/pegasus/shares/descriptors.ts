@@ -10,8 +10,8 @@ const RESERVED_DESCRIPTORS = 256;
 const KERNEL_MAX_DESCRIPTORS = 2 ** 30;
 
 /**
- * How many flows a worker can hold. Each needs a descriptor, up to the hard limit of this process: Node raises its soft
- * limit to the hard one, and the workers do the same.
+ * How many flows a worker can hold. Each flow needs a descriptor, up to the hard limit of this process: Node raises its
+ * soft limit to the hard limit, and the workers do the same.
  * @param limits the text of /proc/self/limits.
  */
 export function flowsAtMost(limits: string = readFileSync("/proc/self/limits", "utf8")): number {

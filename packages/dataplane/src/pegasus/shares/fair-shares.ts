@@ -2,12 +2,13 @@ import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
 import type { ExcessClient, SharedResource } from "../../contract/excess.ts";
 
 /**
- * Divides a worker's resources among clients by dynamic thresholds (Choudhury and Hahne, "Dynamic queue length thresholds for
- * shared-memory packet switches", 1998): a client may hold a multiple of what is still free. So no client is limited while a
- * quarter of a resource is free, and a client that holds little is served until almost nothing is.
+ * Divides a worker's resources among clients by dynamic thresholds (Choudhury and Hahne, "Dynamic queue length
+ * thresholds for shared-memory packet switches", 1998): a client may hold a multiple of the amount that is still free.
+ * So no client is limited while a quarter of a resource is free, and a client that holds little is served until almost
+ * nothing is free.
  *
- * Above the first threshold, the kernel is told to divert the client's new connections. The second threshold refuses those that
- * still arrive. An exit has only the second one, so that the entry acts first.
+ * Above the first threshold, the kernel is told to divert the client's new connections. The second threshold refuses
+ * the connections that still arrive. An exit has only the second threshold, so that the entry acts first.
  */
 
 export interface FairSharesOptions {
@@ -30,7 +31,10 @@ export interface Usage {
   readonly free: number;
 }
 
-/** A pending attempt also counts as a descriptor: it has one at the exit, and needs one here when it succeeds. */
+/**
+ * A pending attempt also counts as a descriptor: it holds a descriptor at the exit, and needs another here when it
+ * succeeds.
+ */
 type CountedResource = Extract<SharedResource, "attempts" | "descriptors">;
 
 interface Diversion {
@@ -43,7 +47,7 @@ export const MAX_PENDING_ATTEMPTS = 4096;
 /** A lone client reaches these thresholds at 3/4 and at 7/8 of a resource. */
 const DIVERT_FACTOR = 3;
 const REFUSE_FACTOR = 7;
-/** An exit does not say when it has room again, so the entry tries after this time. */
+/** An exit does not report when it has room again, so the entry retries after this time. */
 const EXIT_RETRY_MS = 60_000;
 const REPORTED_CLIENTS = 8;
 
@@ -51,7 +55,7 @@ export class FairShares {
   readonly #options: FairSharesOptions;
   readonly #pools: Readonly<Record<CountedResource, Pool>>;
   readonly #diversionsByClient = new Map<bigint, Diversion>();
-  /** The oldest first. */
+  /** Ordered from oldest to newest. */
   readonly #reportsByKey = new Map<string, ExcessClient>();
 
   constructor(options: FairSharesOptions) {
@@ -64,12 +68,15 @@ export class FairShares {
     return [...this.#reportsByKey.values()];
   }
 
-  /** Counts what a client takes (1) or gives back (-1). */
+  /** Counts a unit that a client acquires (1) or releases (-1). */
   count(client: IpAddress, resource: CountedResource, change: 1 | -1): void {
     this.#pools[resource].add(client, change);
   }
 
-  /** Whether the entry may take one more connection of the client. Diverts the following ones if the client exceeds its share. */
+  /**
+   * Whether the entry may accept another connection from the client. Diverts later connections if the client exceeds
+   * its share.
+   */
   admitsConnection(client: IpAddress, roomAtPeer: RoomAtPeer): boolean {
     return this.#admits(client, "descriptors", () => this.#descriptorsOf(client, roomAtPeer));
   }
@@ -82,14 +89,14 @@ export class FairShares {
     );
   }
 
-  /** Whether the exit may take one more flow of the client. */
+  /** Whether the exit may accept another flow from the client. */
   admitsAtExit(client: IpAddress, roomAtPeer: RoomAtPeer): boolean {
     const isAdmitted = !exceeds(this.#descriptorsOf(client, roomAtPeer), REFUSE_FACTOR);
     if (!isAdmitted) this.report(client, "descriptors");
     return isAdmitted;
   }
 
-  /** Diverts a client that an exit has had no room for, until the client holds fewer connections. */
+  /** Diverts a client that an exit has refused for lack of room, until the client holds fewer connections. */
   refusedByExit(client: IpAddress): void {
     const held = () => this.#pools.descriptors.usageOf(client).held - this.#pools.attempts.usageOf(client).held;
     const heldAtRefusal = Math.max(1, held());
@@ -116,7 +123,8 @@ export class FairShares {
       holder.held += bytes;
       holdersByClient.set(client.value, holder);
     }
-    // Open flows cannot be refused, so they may exceed the limit. That must not divert every client with a few bytes.
+    // Assume some free memory. Open flows cannot be refused, so they may exceed the limit, and that must not divert
+    // every client with a few bytes.
     const leastFree = this.#options.memoryBytes / 64;
     for (const { client, held } of holdersByClient.values())
       this.measured(client, "memory", { held, free: Math.max(leastFree, free) });

@@ -9,7 +9,7 @@ export interface DialTarget {
   readonly host: string;
   readonly port: number;
   readonly timeoutMs: number;
-  /** If a source is taken, the dial tries the next one. Absent: the kernel chooses the source. */
+  /** If a source is in use, the dial tries the next source. If absent, the kernel chooses the source. */
   readonly sources?: readonly DialSource[];
   /** Sets the options of a source's socket before it connects. */
   readonly prepare?: (fd: number) => void;
@@ -18,10 +18,15 @@ export interface DialTarget {
 /** Creates a socket and passes on its descriptor. */
 export type DialSource = (take: (socket: number | SocketError) => void) => void;
 
-/** Gets the connected socket or the reason of the failure, once, and never in the turn that started the dial. */
+/**
+ * Receives the connected socket or the reason for the failure. Called once, and never in the turn that started the
+ * dial.
+ */
 export type OnDialled = (result: Socket | ResetCode) => void;
 
-/** Errors of a source port that another connection to the same destination still uses, or that is privileged. */
+/**
+ * The errors that mean that a source port is privileged, or is in use by another connection to the same destination.
+ */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
 
 export class ServerDial {

@@ -4,22 +4,26 @@ import { fdOf } from "../link/node-internals.ts";
 import type { EndpointSample } from "../liveness/watched-connection.ts";
 
 /**
- * The options that make a connection to a client or a server behave as if it led to the other one (tcp(7), socket(7)). A
- * connection that has ended ignores them.
+ * The socket options that make a connection to a client or a server behave as if it led directly to the other endpoint
+ * (tcp(7), socket(7)). A connection that has ended ignores them.
  */
 
 /**
- * Probes keep the state of firewalls alive, as those of the two programs would, and find a host that has restarted. A silent
- * host is given up after four hours. RFC 5382 demands two of a NAT, and Linux allows no more probes.
+ * Keepalives maintain the state in firewalls, as the two programs' own keepalives would, and detect a host that has
+ * restarted. A connection to a silent host ends after four hours. RFC 5382 requires a NAT to wait two hours, and Linux
+ * allows no more probes.
  */
 export const KEEP_ALIVE = { idleS: 60, probeEveryS: 120, probes: 127 } as const;
 
-/** What the kernel keeps for a reader that has stopped. Bytes on their way do not count, so far readers lose no speed. */
+/**
+ * The unsent bytes that the kernel holds for a stalled reader. Bytes in flight do not count, so distant readers lose no
+ * speed.
+ */
 const UNSENT_BYTES = 128 * 1024;
 
 /**
- * For a socket that is connected, or a listener, whose connections inherit the options. From now on the connection ends with
- * a reset, so that a part of a stream does not look like the whole.
+ * Sets the options of a connected socket, or of a listener, whose connections inherit them. From now on, closing sends
+ * a reset, so that a truncated stream does not look complete.
  */
 export function prepareLanSocket(fd: number): void {
   closeWith(fd, "reset");
@@ -42,19 +46,25 @@ export function setIpHeader(
   if (hopLimit !== undefined) setOption(fd, level, hops, hopLimit);
 }
 
-/** Says how the kernel ends the connection when its descriptor is closed, also by the death of this process. */
+/** Sets how the kernel ends the connection when its descriptor is closed, even if this process dies. */
 export function closeWith(fd: number, end: "reset" | "end_of_stream"): void {
   libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER[end], LINGER[end].length);
 }
 
-/** Resets a connection, also one whose end waits to be sent. Node's `resetAndDestroy` would then leave the descriptor open. */
+/**
+ * Resets a connection, even if its FIN is waiting to be sent. In that case Node's `resetAndDestroy` would leave the
+ * descriptor open.
+ */
 export function resetSocket(socket: Socket): void {
   const fd = fdOf(socket);
   if (fd !== undefined) closeWith(fd, "reset");
   socket.destroy();
 }
 
-/** Whether the end that Node has reported is a reset. libuv takes one that arrives together with data for the end of the stream. */
+/**
+ * Whether the end of stream that Node has reported is really a reset. libuv mistakes a reset that arrives together with
+ * data for the end of the stream.
+ */
 export function wasReset(socket: Socket): boolean {
   const fd = fdOf(socket);
   return fd !== undefined && libc().recv(fd, optionBytes, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
@@ -84,13 +94,19 @@ export function sampleEndpoint(socket: Socket): EndpointSample | undefined {
   };
 }
 
-/** Setting the idle time restarts the keepalive timer. It fires at once if the other side has been quiet for that second. */
+/**
+ * Sends a keepalive by setting the idle time to one second, which restarts the keepalive timer. The timer fires at once
+ * if the other side has already been quiet for a second.
+ */
 export function probeNow(socket: Socket): void {
   const fd = fdOf(socket);
   if (fd !== undefined) setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
 }
 
-/** With a user timeout, the kernel measures the silence and does not count the probes. It would also end a long pause of the reader. */
+/**
+ * Sets or clears a user timeout, with which the kernel limits the duration of the silence instead of counting probes.
+ * It is not always on, because it would also end a connection whose reader pauses for long.
+ */
 export function tolerateSilence(socket: Socket, isOn: boolean): void {
   const fd = fdOf(socket);
   const limitMs = KEEP_ALIVE.probes * KEEP_ALIVE.probeEveryS * 1000;

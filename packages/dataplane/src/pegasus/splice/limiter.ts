@@ -1,7 +1,7 @@
 import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 
 /**
- * Limits the rate of one service in one direction. Its flows take turns to use one token bucket. Small messages have
+ * Limits the rate of one service in one direction. Its flows take turns to use one token bucket. Small messages get
  * every second turn, so that they do not wait for a round of all downloads.
  */
 
@@ -30,7 +30,7 @@ export interface Paced {
 export interface LimitUse {
   /** Bytes released. */
   readonly bytes: number;
-  /** The most flows that waited at the same time because the limit was reached. */
+  /** The largest number of flows that waited at the same time because the limit was reached. */
   readonly waiting: number;
 }
 
@@ -199,7 +199,7 @@ export class Pacer implements Paced {
 
 /** Keeps a slice large enough to be worth a write, even at a low rate. */
 const MIN_BURST_BYTES = 4096;
-/** A busy host may run this process this much late. The burst makes up for the delay. */
+/** A busy host may run this process late by this much. The burst compensates for the delay. */
 const BURST_SECONDS = 1 / 20;
 const SLICES_PER_BURST = 10;
 
@@ -218,7 +218,10 @@ class TokenBucket {
     this.#filledAt = nowMs;
   }
 
-  /** The most bytes to take at once. It is a fraction of the burst, so that flows take turns within a burst. */
+  /**
+   * The maximum number of bytes to take at once. It is a fraction of the burst, so that flows take turns within a
+   * burst.
+   */
   get sliceBytes(): number {
     return Math.max(MIN_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_PER_BURST));
   }

@@ -14,7 +14,7 @@ export class ReceiveBuffer {
   readonly #socket: Socket;
   #limitBps = 0;
   #readBytes = 0;
-  /** The value for SO_RCVBUF that the buffer still has to shrink to. */
+  /** The SO_RCVBUF value that the buffer still has to shrink to. */
   #shrinkTo: number | undefined;
 
   /**
@@ -42,7 +42,8 @@ export class ReceiveBuffer {
     const { used, size } = memoryOf(fd);
     const freed = used <= readBytes ? used : readBytes - MAX_PACKET_BYTES;
     const bytes = Math.max(this.#shrinkTo, Math.ceil((size - freed) / 2));
-    // The kernel may cut a larger value down to `rmem_max`, which would be too large a step.
+    // Skip a value above `MAX_RECEIVE_BYTES`: the kernel may clamp it to `rmem_max`, which would shrink the buffer too
+    // much at once.
     if (freed <= 0 || bytes > MAX_RECEIVE_BYTES) return;
     setOption(fd, SOL_SOCKET, SO_RCVBUF, bytes);
     if (bytes === this.#shrinkTo) this.#shrinkTo = undefined;
@@ -67,21 +68,23 @@ export class ReceiveBuffer {
   }
 }
 
-/** Up to here, the size rests on the handshake's round trip, which may include the time for ARP. */
+/**
+ * Until this many bytes are read, the size is based on the handshake's round trip, which may include the time for ARP.
+ */
 const SHORT_FLOW_BYTES = 64 * 1024;
 /** The kernel frees a packet when all of it is read. GRO merges packets up to this size. */
 const MAX_PACKET_BYTES = 64 * 1024;
-/** The most that Linux allows by default (`rmem_max`). It doubles each size for its own bookkeeping. */
+/** The largest size that Linux allows by default (`rmem_max`). Linux doubles each size for its own bookkeeping. */
 const MAX_RECEIVE_BYTES = 208 * 1024;
 const MIN_RECEIVE_BYTES = 4 * 1024;
 /** Up to this round trip, the largest buffer carries several Gbit/s. */
 const NEAR_MS = 1;
-/** The doubled buffer and the read that waits for the limiter then hold 50 ms together. */
+/** With this value, the doubled buffer and the read that waits for the limiter together hold 50 ms of data. */
 const LIMITED_QUEUE_MS = 12.5;
 
 /**
- * The buffer that a sender needs to keep its rate. All beyond that would only be a queue. Undefined for a far and fast sender,
- * whose buffer the kernel has to tune.
+ * The buffer size that a sender needs to keep its rate. Anything more would only add queueing delay. Undefined for a
+ * distant, fast sender, whose buffer the kernel has to tune.
  */
 function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
   const forLimit = Math.ceil((limitBps / 8000) * (LIMITED_QUEUE_MS + 2 * roundTripMs));

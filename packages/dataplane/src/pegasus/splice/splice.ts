@@ -13,7 +13,7 @@ import { ReceiveBuffer } from "./receive-buffer.ts";
 
 /**
  * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
- * before the next one. An idle flow therefore needs no buffer, and a busy one is read in large pieces.
+ * before the next read. An idle flow therefore needs no buffer, and a busy flow is read in large pieces.
  */
 
 export interface SpliceJob {
@@ -46,12 +46,15 @@ export interface SpliceWatcher {
 
 /** One read fills one write of a link. */
 const READ_BYTES = 4 * SENT_DATA_BYTES;
-/** The most bytes to collect for a socket before they are written. */
+/** The maximum number of bytes to collect for a socket before they are written. */
 const GATHER_BYTES = 256 * 1024;
 
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-/** A worker holds many idle splices, so a splice needs few closures, and keeps nothing of its dial. */
+/**
+ * A worker holds many idle splices, so a splice uses few closures, and keeps no reference to its dial once it has
+ * connected.
+ */
 export class Splice implements FlowHandler {
   readonly #flow: Flow;
   readonly #watcher: SpliceWatcher;
@@ -172,7 +175,7 @@ export class Splice implements FlowHandler {
     this.#fromSocket.end();
   }
 
-  /** Passes on what was read. Returns false to pause the socket. The next read overwrites the buffer. */
+  /** Passes on the bytes that were read. Returns false to pause the socket. The next read overwrites the buffer. */
   #read(length: number, buffer: Uint8Array): boolean {
     if (this.#state === "finished") return false;
     this.#watched?.afterRead();
@@ -267,7 +270,7 @@ export class Splice implements FlowHandler {
     this.#socket.uncork();
   }
 
-  /** Resets the connection as soon as the other side has everything that was sent before. */
+  /** Resets the connection as soon as the other side has received all earlier data. */
   #resetWhenRead(untilMs: number): void {
     if (this.#state === "finished") return;
     this.#writeGathered();

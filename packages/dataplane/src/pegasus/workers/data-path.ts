@@ -41,7 +41,7 @@ export interface DataPathOptions {
   readonly workers: number;
   /** Whether workers of a former data plane of this host still serve their sessions on the link port. */
   hasFormerWorkers(): boolean;
-  /** Receives the first packets of connections, on one worker of the host. */
+  /** Delivers the SYNs of new connections. Only one worker of the host has it. */
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
   /** Passes an alert to the other workers of this host. */
@@ -57,7 +57,7 @@ export class DataPath {
   readonly #memory: MemoryBudget;
   readonly #shares: FairShares;
   #network: PeerNetwork | undefined;
-  /** By role and service id. Each host limits the bytes that enter its links. */
+  /** The limiters by role and service id. Each host limits the bytes that enter its links. */
   readonly #limitersByKey = new Map<string, Limiter>();
   /** The plan's services with a limit. */
   #limited: readonly ServiceEnd[] = [];
@@ -177,8 +177,8 @@ export class DataPath {
   }
 
   /**
-   * Leaves new flows to the other workers on the same ports. Resolves when the open ones have ended, or after `limitMs`
-   * when it has reset them.
+   * Leaves new flows to the other workers on the same ports. Resolves when the open flows have ended. Resets them after
+   * `limitMs`.
    */
   async retire(limitMs: number): Promise<void> {
     this.#entry.stopListening();
@@ -192,7 +192,7 @@ export class DataPath {
     await this.stop(0);
   }
 
-  /** Accepts no new flows, waits up to `drainMs` for open ones to end, and resets the rest. */
+  /** Stops accepting flows, waits up to `drainMs` for open flows to end, and resets the rest. */
   async stop(drainMs: number): Promise<void> {
     this.#exitWatch.stop();
     this.#entry.stopListening();

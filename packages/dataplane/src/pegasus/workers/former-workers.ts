@@ -24,15 +24,15 @@ export function newSocketPath(folder: string, hasInnerNamespace: boolean): strin
   return join(folder, `${hasInnerNamespace ? "inside" : "worker"}-${randomBytes(4).toString("hex")}.sock`);
 }
 
-/** Whether workers may have connections in the host's own namespace, as those of version 0.2 do. */
+/** Whether workers may have connections in the host's own namespace, as 0.2 workers do. */
 export async function hasWorkersInHostNamespace(folder: string): Promise<boolean> {
   const names = await readdir(folder).catch(() => []);
   return names.some((name) => SOCKET_NAME.exec(name)?.[1] === "worker");
 }
 
 /**
- * Tells the workers that a data plane is starting, so that they wait for it. Programming the kernel may take a slow host
- * longer than they would. The connections stay until either side exits.
+ * Tells the workers that a data plane is starting, so that they wait for it. On a slow host, programming the kernel may
+ * take longer than they would otherwise wait. The connections stay open until either side exits.
  */
 export async function holdFormerWorkers(folder: string): Promise<void> {
   const names = await readdir(folder).catch(() => []);
@@ -46,16 +46,16 @@ export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();
   readonly #log: PegasusLog;
-  /** Called when one of them has exited and its socket is gone. */
+  /** Called when a former worker has exited and its socket is gone. */
   onEnded: () => void = () => {};
-  /** Called when the last of them has exited. */
+  /** Called when the last former worker has exited. */
   onAllEnded: () => void = () => {};
 
   private constructor(log: PegasusLog) {
     this.#log = log;
   }
 
-  /** Connects to the workers whose sockets are in the folder, and removes the sockets of dead ones. */
+  /** Connects to the workers whose sockets are in the folder, and removes the sockets of dead workers. */
   static async find(folder: string, log: PegasusLog): Promise<FormerWorkers> {
     const former = new FormerWorkers(log);
     const names = await readdir(folder).catch(() => []);
@@ -72,14 +72,17 @@ export class FormerWorkers {
     return [...this.#totalsBySocket.values()];
   }
 
-  /** Call it when the workers of this data plane have applied the plan: the former ones then leave new flows to them. */
+  /**
+   * Call it when the workers of this data plane have applied the plan. The former workers then leave new flows to the
+   * new workers.
+   */
   apply(plan: PegasusPlan): void {
     if (this.isServing) this.#send({ type: "plan", plan: { ...plan, services: plan.services.map(forFormerWorker) } });
   }
 
   /** Resets all flows. Resolves when the workers have exited. */
   async end(): Promise<void> {
-    // A worker that exits by itself at this moment resets its socket, which `once` would take for a failure.
+    // Avoid `events.once`: a worker that exits at this moment resets its socket, which `once` would treat as a failure.
     const closed = [...this.#sockets].map((socket) => new Promise((resolve) => socket.once("close", resolve)));
     this.#send({ type: "end" });
     await Promise.all(closed);
@@ -106,7 +109,8 @@ export class FormerWorkers {
     socket.on("error", () => {});
     const endWatch = watchForHang(runsEventLoop(pid, sendsOn(socket)), () => {
       this.#log.error({ reason: HUNG }, "former_worker_ended");
-      // It may still share the ports of the new workers, and so take a part of their connections.
+      // Kill the hung worker. It may still share the ports of the new workers, and would take some of their
+      // connections.
       kill(pid);
       socket.destroy();
     });
@@ -131,7 +135,10 @@ export class FormerWorkers {
   }
 }
 
-/** A worker sends its counts every second. */
+/**
+ * Returns a function that reports whether the worker has sent anything since the last call. A live worker sends its
+ * counts every second.
+ */
 function sendsOn(socket: Socket): () => boolean {
   let bytesBefore = 0;
   return () => {
@@ -141,7 +148,7 @@ function sendsOn(socket: Socket): () => boolean {
   };
 }
 
-/** The process id of the worker whose last argument is the name of this socket. Workers of version 0.2 have no such argument. */
+/** The process id of the worker whose last argument is the name of this socket. A 0.2 worker has no such argument. */
 async function findWorker(socketName: string): Promise<number | undefined> {
   for (const pid of (await readdir("/proc")).map(Number).filter(Number.isInteger)) {
     try {

@@ -8,7 +8,7 @@ import { createTlsIdentity, fingerprintOf, type TlsIdentity } from "../link/cert
  * Reads the identity from `stateDir`. The first start creates the folder (0700) and the identity. An existing identity
  * is not replaced.
  * @throws Error that names the file and the remedy if a file is missing, has the wrong mode or owner, is not a regular
- * file, or does not match the other one.
+ * file, or does not match the other file.
  */
 export async function openLinkIdentity(stateDir: string): Promise<TlsIdentity> {
   await mkdir(stateDir, { recursive: true, mode: 0o700 });
@@ -18,8 +18,8 @@ export async function openLinkIdentity(stateDir: string): Promise<TlsIdentity> {
   const privateKey = await readRegular(keyPath, 0o600);
   const certificate = await readRegular(certificatePath, 0o644);
   if (privateKey === undefined) {
-    // The certificate is written first. One without a key comes from an interrupted first start, and no peer has seen
-    // it.
+    // The certificate is written first. A certificate without a key comes from an interrupted first start, and no peer
+    // has seen it.
     const fresh = createTlsIdentity();
     await writeDurably(certificatePath, fresh.certificate, 0o644, "replace");
     await writeDurably(keyPath, fresh.privateKey, 0o600, "create");
@@ -96,7 +96,7 @@ async function openNoFollow(file: string): Promise<FileHandle | undefined> {
   }
 }
 
-/** Writes a complete file under its final name, or nothing. `create` fails if the file exists. */
+/** Writes a file atomically. `create` fails if the file exists. */
 async function writeDurably(file: string, text: string, mode: number, how: "create" | "replace"): Promise<void> {
   const temporary = `${file}.${randomBytes(6).toString("hex")}.new`;
   const handle = await open(temporary, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, mode);

@@ -24,7 +24,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     await checkPortFree(options.linkPort, undefined);
     if (options.namespacePath === undefined) await checkPortFree(options.capturePort, "127.0.0.1");
   }
-  // Check it here, because workers may not load the kernel module.
+  // Check for BBR in the parent, because workers are not allowed to load the kernel module.
   const congestionControl = hasBbr() ? "bbr" : "the host's default";
   const pool = await startPool({
     workers: options.workers,
@@ -75,8 +75,9 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
 }
 
 /**
- * Linux shares a port only within one user, and workers run as root if they lack the rights to change it. A pool that
- * cannot listen ends the former workers, so a second one finds the ports free.
+ * Starts the pool, and retries once if it cannot share the ports of former workers. Linux shares a port only among
+ * sockets of the same user, and workers run as root if they lack the rights to change their user. A pool that cannot
+ * listen ends the former workers, so a second pool finds the ports free.
  */
 async function startPool(options: WorkerPoolOptions): Promise<WorkerPool> {
   const hadFormerWorkers = options.former.isServing;
@@ -97,8 +98,8 @@ export async function endWorkers(stateDir: string, log: PegasusLog): Promise<voi
 }
 
 /**
- * Checks that no other process uses the port. Workers share their ports, also with those of a former data plane, so a
- * second Pegasus of the same user would otherwise share them unnoticed.
+ * Checks that no other process uses the port. Workers share their ports, even with the workers of a former data plane,
+ * so a second Pegasus of the same user would otherwise share them unnoticed.
  */
 function checkPortFree(port: number, host: string | undefined): Promise<void> {
   const probe = net.createServer();

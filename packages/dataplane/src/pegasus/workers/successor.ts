@@ -9,16 +9,19 @@ import type { WorkerCounts } from "../metrics/worker-counts.ts";
  * socket in its private folder, and the worker inherits it.
  */
 
-/** A line of JSON to a worker of a former data plane. The next version sends it too, so it may only be extended. */
+/**
+ * A line of JSON to a worker of a former data plane. Later releases send it to this release's workers, so the format
+ * may only be extended.
+ */
 export type ToFormerWorker =
-  /** The sender's workers listen. Leave new flows to them, and continue the open ones under this plan. */
+  /** The sender's workers are listening. Leave new flows to them, and continue the open flows under this plan. */
   | { readonly type: "plan"; readonly plan: PegasusPlan }
   /** Reset all flows and exit. */
   | { readonly type: "end" };
 
 export interface SuccessorOptions {
   readonly onMessage: (message: ToFormerWorker) => void;
-  /** Called when the worker has had no data plane for half a minute in all, since its last plan. */
+  /** Called when the worker has had no data plane for half a minute in total since its last plan. */
   readonly onAbandoned: () => void;
   readonly counts: () => WorkerCounts;
 }
@@ -26,10 +29,16 @@ export interface SuccessorOptions {
 /** Serves the data planes that follow the worker's parent. */
 export class Successors {
   readonly #options: SuccessorOptions;
-  /** The parent, and the successors that are connected. On a slow host, their first message follows much later. */
+  /**
+   * The number of connected data planes: the parent and its successors. A successor counts once it connects, because on
+   * a slow host its first message follows much later.
+   */
   #dataplanes = 1;
   #timer: NodeJS.Timeout | undefined;
-  /** It adds up, so that a data plane that fails at each start does not keep an outdated plan in force. */
+  /**
+   * The time without a data plane. It accumulates, so that a data plane that fails at each start does not keep an
+   * outdated plan in force.
+   */
   #aloneMs = 0;
   #aloneSince = 0;
 
@@ -39,7 +48,7 @@ export class Successors {
     server.on("connection", (socket) => this.#serve(socket));
   }
 
-  /** Call it when the parent has left. */
+  /** Call it when the parent has disconnected. */
   countGone(): void {
     this.#dataplanes -= 1;
     if (this.#dataplanes > 0) return;

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 
-/** The command that starts a worker. The worker gives up its rights by itself, when it has loaded its code. */
+/** The command that starts a worker. The worker drops its own privileges after it has loaded its code. */
 
 export interface WorkerCommand {
   readonly command: string;
@@ -32,7 +32,7 @@ export function workerPathFrom(moduleUrl: string): string {
 /** The descriptor of the socket for the next data plane. */
 export const SUCCESSOR_FD = 4;
 
-/** The descriptor of the log of first packets. The first worker inherits it. */
+/** The descriptor of the packet log that delivers SYNs. The first worker inherits it. */
 export const PACKET_LOG_FD = 5;
 
 /** The descriptor of the host's network namespace. */

@@ -54,7 +54,7 @@ const useSchema = z.object({
   role: z.enum(["entry", "exit"]),
   bytes: count,
   bitsPerSecond: z.number().min(0),
-  /** The most flows that waited at the same time. */
+  /** The largest number of flows that waited at the same time. */
   waiting: count,
 });
 
@@ -72,7 +72,10 @@ const exitReportSchema = z.object({
 });
 
 export const fromWorkerSchema = z.discriminatedUnion("type", [
-  /** The worker runs and can create transparent sockets. `keepsRights` says why it still has those of its parent. */
+  /**
+   * The worker runs and can create transparent sockets. `keepsRights` says why the worker still has its parent's
+   * privileges.
+   */
   z.object({ type: z.literal("hello"), engine: z.string(), keepsRights: text.optional() }),
   z.object({ type: z.literal("unable"), reason: text }),
   /** Comes with the socket of a link, whose buffers the parent enlarges. */
@@ -84,14 +87,14 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   /** The state of an exit has changed. */
   z.object({ type: z.literal("exits"), reports: z.array(exitReportSchema) }),
   z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema) }),
-  /** For the other workers. */
+  /** An alert to pass on to the other workers. */
   z.object({
     type: z.literal("alert"),
     alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted"]) }),
   }),
   z.object({ type: z.literal("use"), use: z.array(useSchema) }),
   z.object({ type: z.literal("flows"), flows: z.array(loggedFlowSchema), missed: count }),
-  /** Without counts if the worker does not listen yet. */
+  /** `counts` is absent if the worker is not listening yet. */
   z.object({ type: z.literal("counts"), request: count, counts: workerCountsSchema.optional() }),
   z.object({ type: z.literal("probed"), request: count, outcome: outcomeSchema }),
 ]);

@@ -21,7 +21,10 @@ import type { WorkerCommand } from "./worker-command.ts";
 import { type StartMessage, WorkerProcess } from "./worker-process.ts";
 import { WorkerRates } from "./worker-rates.ts";
 
-/** Runs the workers of one Pegasus: gives all of them the same plan, restarts those that die or hang, and sums their counts. */
+/**
+ * Runs the workers of one Pegasus: gives all of them the same plan, restarts workers that die or hang, and sums their
+ * counts.
+ */
 
 export interface WorkerPoolOptions {
   readonly workers: number;
@@ -41,7 +44,7 @@ export interface WorkerPoolOptions {
 interface WorkerSlot {
   worker: WorkerProcess | undefined;
   totals: WorkerTotals;
-  /** Deaths in a row. A worker that ran for a while resets the count. */
+  /** The number of consecutive deaths. A worker that ran for a while resets the count. */
   deaths: number;
   /** Why the last worker did not start; undefined if it did. */
   fault: string | undefined;
@@ -126,13 +129,13 @@ export class WorkerPool {
     for (const worker of this.#running()) worker.leave();
   }
 
-  /** One worker tries the flow. */
+  /** Opens the probe flow in one of the workers. */
   async probe(peerId: string, request: OpenRequest, limitMs: number): Promise<ProbeOutcome> {
     const [worker] = this.#running();
     return worker?.probe(peerId, request, limitMs) ?? { type: "no_link", reason: "Pegasus is not running" };
   }
 
-  /** Waits up to `drainMs` for open flows to end. Resolves when all workers have exited, also former ones. */
+  /** Waits up to `drainMs` for open flows to end. Resolves when all workers have exited, including former workers. */
   async stop(drainMs: number): Promise<void> {
     this.#stopControl();
     const stopped = this.#running().map(async (worker) => {
@@ -247,7 +250,10 @@ export class WorkerPool {
     return { ...this.#plan, services: this.#plan.services.map(shareOf) };
   }
 
-  /** The counts of flows have to outlast a worker's death, so they are fetched every second. Links end with their worker. */
+  /**
+   * Fetches the workers' counts. Flow counts must survive a worker's death, so they are fetched every second. Link
+   * counts need not be, because links end with their worker.
+   */
   async #count(withLinks: boolean): Promise<void> {
     await Promise.all(
       this.#slots.map(async (slot) => {

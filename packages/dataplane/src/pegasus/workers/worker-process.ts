@@ -48,9 +48,9 @@ export class WorkerProcess {
   #stderr = "";
   #useByKey: ReadonlyMap<string, ServiceUse> = new Map();
   readonly #bytesByKey = new Map<string, number>();
-  /** Why the worker has the rights of its parent. Undefined if it has given them up. */
+  /** Why the worker still has its parent's privileges. Undefined if it has dropped them. */
   keepsRights: string | undefined;
-  /** Gets the connections that have ended, if they are logged. */
+  /** Receives the connections that have ended, if they are logged. */
   onFlows: (flows: readonly LoggedFlow[], missed: number) => void = () => {};
   /** Resolves when the process has exited or could not be started, with the reason and the end of its standard error. */
   readonly exited: Promise<string>;
@@ -60,10 +60,11 @@ export class WorkerProcess {
   onAlert: (alert: LinkAlert) => void = () => {};
 
   private constructor(command: WorkerCommand, socketPath: string, packetLogFd: number | undefined) {
-    // The worker cannot open it by its path, which is in a private folder. See successor.ts.
+    // Create the socket in the parent, because the worker cannot access its path in the private folder. See
+    // successor.ts.
     const successorFd = listenUnix(socketPath);
     const hostFd = openOwnNamespace();
-    // The worker ignores the last argument. By it, the next data plane finds a worker that hangs.
+    // The worker ignores the last argument. The next data plane uses that argument to find a hung worker.
     this.#child = startProcess(command.command, [...command.args, basename(socketPath)], {
       env: workerEnvironment(),
       stdio: ["ignore", "ignore", "pipe", "ipc", successorFd, packetLogFd ?? "ignore", hostFd],
@@ -99,9 +100,9 @@ export class WorkerProcess {
 
   /**
    * Starts the process.
-   * @param socketPath of the unix socket through which the next data plane can find the worker.
-   * @param packetLogFd for {@link PACKET_LOG_FD}.
-   * @throws Error with the reason if it cannot work.
+   * @param socketPath the path of the unix socket through which the next data plane can find the worker.
+   * @param packetLogFd the descriptor to pass as {@link PACKET_LOG_FD}.
+   * @throws Error with the reason if the worker cannot run.
    */
   static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
     const worker = new WorkerProcess(command, socketPath, packetLogFd);
@@ -126,7 +127,10 @@ export class WorkerProcess {
     throw new Error(reply?.type === "failed" ? reply.reason : await this.exited);
   }
 
-  /** Resolves when the worker has applied the plan, or has ended. It may take any time unless it hangs. @throws Error if it failed. */
+  /**
+   * Resolves when the worker has applied the plan, or has ended. There is no timeout, unless the worker hangs.
+   * @throws Error if it failed.
+   */
   async apply(plan: PegasusPlan): Promise<void> {
     const answer = await this.#ask((request) => ({ type: "apply", request, plan }), "without_limit");
     if (answer.isMissing !== true && answer.error !== undefined) throw new Error(answer.error);
@@ -187,7 +191,10 @@ export class WorkerProcess {
     this.#child.kill("SIGKILL");
   }
 
-  /** The pool asks for counts every second, so a worker that listens is never silent. */
+  /**
+   * Returns whether the worker has sent a message since the last call. The pool asks for counts every second, so a
+   * healthy listening worker is never silent.
+   */
   #takeWasHeard(): boolean {
     const wasHeard = this.#wasHeard;
     this.#wasHeard = false;
@@ -289,9 +296,10 @@ export class WorkerProcess {
   }
 }
 
-/** Only what a worker needs: the parent's environment may hold secrets. */
+/** Passes only the variables that a worker needs, because the parent's environment may hold secrets. */
 function workerEnvironment(): Record<string, string> {
-  // The pool only creates sockets. The C library returns the memory of its first arena more completely than that of others.
+  // One thread suffices for libuv's pool, which only creates sockets. One arena saves memory, because the C library
+  // releases the memory of its first arena more completely than that of other arenas.
   const path = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", UV_THREADPOOL_SIZE: "1", MALLOC_ARENA_MAX: "1" };
   const cache = getCompileCacheDir();
   // Node keeps the compiled code in a folder per version below NODE_COMPILE_CACHE.

@@ -85,14 +85,14 @@ interface WorkerUse {
   readonly waiting: number;
 }
 
-/** The least share of a worker, as a part of the limit. A new flow can use it until the next split. */
+/** The minimum share of a worker, as a fraction of the limit. A new flow can use it until the next split. */
 const MIN_SHARE = 0.05;
 /** If no flow of a worker waits, its share is its current rate times this factor, so that the rate can grow. */
 const HEADROOM = 1.25;
 
 /**
- * Returns each worker's share of a limit, in bits per second. Workers without waiting flows get what they use. The
- * waiting flows share the rest equally, on whichever worker they are.
+ * Returns each worker's share of a limit, in bits per second. Workers without waiting flows get the rate that they use.
+ * The waiting flows share the rest equally, regardless of their worker.
  */
 export function sharesOf(limit: number, uses: readonly WorkerUse[]): number[] {
   if (uses.length === 1) return [limit];

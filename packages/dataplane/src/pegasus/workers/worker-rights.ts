@@ -11,8 +11,8 @@ const PR_CAPBSET_DROP = 24;
 const CAPABILITY_VERSION = 0x20080522;
 
 /**
- * Gives up root before the worker reads anything from the network. All threads get a user id without a name. The main thread
- * keeps the capability for transparent and marked sockets, and the others keep none.
+ * Drops root before the worker reads anything from the network. All threads get a user id without a name. The main
+ * thread keeps the capability for transparent and marked sockets, and the other threads keep none.
  * @returns why the worker keeps its parent's rights, if it does.
  */
 export function dropRights(): string | undefined {
@@ -21,7 +21,7 @@ export function dropRights(): string | undefined {
   for (let bit = 0; bit <= LAST_CAPABILITY; bit += 1)
     if (!kept.includes(bit)) libc().prctl(PR_CAPBSET_DROP, bit, 0, 0, 0);
   try {
-    // This holds for the calling thread alone, while the C library changes the ids of all threads.
+    // PR_SET_KEEPCAPS applies only to the calling thread, whereas the C library changes the ids of all threads.
     libc().prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0);
     process.setgroups?.([]);
     process.setgid?.(WORKER_UID);

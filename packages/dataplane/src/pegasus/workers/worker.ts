@@ -26,7 +26,7 @@ import { dropRights } from "./worker-rights.ts";
 
 /**
  * Each flow runs the same small amount of code, so V8 optimises it after a sixth of the usual calls and skips its
- * middle compiler. A V8 without one of these flags reports that on standard error and continues.
+ * mid-tier compiler. A V8 without one of these flags reports that on standard error and continues.
  */
 const V8_FLAGS = [
   "--no-maglev",
@@ -65,7 +65,7 @@ lendSocketsBy(
 );
 void sayHello();
 
-/** Leaves libuv's pool in the inner namespace, moves the main thread to the host's, and gives up root. */
+/** Leaves libuv's pool in the inner namespace, moves the main thread to the host's namespace, and drops root. */
 async function sayHello(): Promise<void> {
   try {
     reserveCallMemory();
@@ -81,14 +81,14 @@ async function sayHello(): Promise<void> {
   }
 }
 
-/** The optimising compiler takes 6 MB, so an idle worker does without it. */
+/** Enables the V8 flags after some flows. The optimising compiler takes 6 MB, so an idle worker does without it. */
 function tuneV8(): void {
   if (isTuned || (path?.flowsTotal ?? 0) < TUNE_AFTER_FLOWS) return;
   isTuned = true;
   for (const flag of V8_FLAGS) setFlagsFromString(flag);
 }
 
-/** Reports the use of limits while there is any, and once more afterwards. */
+/** Reports the use of limits while there is any, and once more afterwards, so that the parent sees it fall to zero. */
 function reportUse(): void {
   const use = path?.takeUse() ?? [];
   const isUsed = use.some(({ bytes, waiting }) => bytes > 0 || waiting > 0);
@@ -194,7 +194,7 @@ function receiveFromSuccessor(message: ToFormerWorker): void {
   }
   if (!isRetired) void path?.retire(drainLimitMs).then(() => process.exit(0));
   isRetired = true;
-  // If the plan cannot be applied, it may no longer allow the open flows.
+  // If the plan cannot be applied, stop the worker, because that plan may no longer allow the open flows.
   applied = applied.then(() => path?.apply(message.plan)).catch(() => stop(0));
 }
 

@@ -1,6 +1,6 @@
 /**
- * Decides which writes of small flows leave at once. BBR spreads a write over a share of the round trip, and stops every ten
- * seconds to measure the path. Both only delay a link that is mostly idle. Pure.
+ * Decides which writes of small flows are sent without pacing. BBR spreads a write over a fraction of the round trip,
+ * and pauses every ten seconds to measure the path. On a mostly idle link, both only add delay. Pure.
  */
 
 export interface IdleSample {
@@ -12,11 +12,14 @@ export interface IdleSample {
   readonly timeoutMs: number;
 }
 
-/** On a shorter path, pacing delays nothing that anybody notices. */
+/** On a shorter path, the delay from pacing is not noticeable. */
 export const SHORTEST_PATH_MS = 3;
-/** A line's queue should hold this much. The allowance returns within an eighth of a round trip. */
+/**
+ * The size of the allowance, which an uplink's queue should be able to hold. It refills within an eighth of a round
+ * trip.
+ */
 const BURST_BYTES = 64 * 1024;
-/** Such a write adds nothing to a long queue. */
+/** A write up to this size adds little to a long queue, so it may skip pacing even then. */
 const SMALL_BYTES = 4 * 1024;
 const REFILL_SHARE = 1 / 8;
 
@@ -30,7 +33,7 @@ export class BurstAllowance {
     const refilled = (BURST_BYTES * (nowMs - this.#at)) / (leastRoundTripMs * REFILL_SHARE);
     this.#bytes = Math.min(BURST_BYTES, this.#bytes + refilled);
     this.#at = nowMs;
-    // After a pause of a whole timeout, the kernel would shrink the window of any other algorithm than BBR.
+    // After a pause of a whole timeout, the kernel would shrink the window of any algorithm other than BBR.
     const isWindowKept = path.silentMs < path.timeoutMs * 0.9;
     const hasRoom = path.unsentBytes === 0 && (bytes <= SMALL_BYTES || roundTripMs < 2 * leastRoundTripMs + 10);
     if (!isWindowKept || !hasRoom || bytes > this.#bytes) return false;

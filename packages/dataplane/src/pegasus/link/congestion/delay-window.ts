@@ -1,40 +1,51 @@
 /**
- * Limits a link's bulk data in flight by the queueing delay that it causes. BBR remembers a mobile uplink's best rate for ten
- * round trips, so it builds a long queue whenever the rate falls. This window follows the rate at once. Pure.
+ * Limits a link's bulk data in flight according to the queueing delay that it causes. BBR remembers a mobile uplink's
+ * best rate for ten round trips, so it builds a long queue whenever the rate falls. This window follows the rate at
+ * once. Pure.
  *
- * - The **floor** is the round trip that remains if this link sends almost nothing. It includes the queue of a neighbour.
+ * - The **floor** is the round trip that remains if this link sends almost nothing. It includes the queue of a
+ *   neighbour, which is a competing flow on the same path.
  * - The **allowance** is the delay that this link may add to the floor.
- * - The **window** is the data that the path has lately delivered in the time of floor and allowance, as in FAST TCP.
+ * - The **window** is the data that the path delivers at its recent rate during floor plus allowance, as in FAST TCP.
  * - A **drain** shrinks the window for a round trip, to measure the floor again.
  *
- * If a queue survives a drain, yielding does not help. The allowance then grows with that queue, so that the link keeps its share.
- * Copa tells its own queue from a neighbour's in a similar way (Arun and Balakrishnan, NSDI 2018).
+ * If a queue survives a drain, yielding does not help. The allowance then grows with that queue, so that the link keeps
+ * its share. Copa distinguishes its own queue from a neighbour's in a similar way (Arun and Balakrishnan, NSDI 2018).
  */
 
 import { FlightMeter, type FlightReading, type FlightSample } from "./flight-meter.ts";
 
 const ALLOWANCE = {
   leastMs: 22,
-  /** Of the least round trip. On a long path, this share lets the window grow fast enough. */
+  /** A fraction of the minimum round trip. On a long path, this term lets the window grow fast enough. */
   roundTripShare: 0.4,
-  /** A path whose rate varies less than this needs no reserve in its queue, and gets a smaller share of the two above. */
+  /**
+   * A path whose rate varies less than this needs no reserve in its queue, so the two terms above are scaled down, at
+   * most to `steadyShare`.
+   */
   variation: 0.12,
   steadyShare: 0.25,
-  /** Of the path's stalls. A radio delivers in bursts, and only data that is already queued can use them. */
+  /**
+   * A fraction of the path's stall time. A radio link delivers in bursts, and only data that is already queued can use
+   * a burst.
+   */
   stallShare: 0.8,
-  /** Of a neighbour's queue. With this factor, the window is no tighter than BBR's own. */
+  /** A multiple of a neighbour's queueing delay. With this factor, the window is no tighter than BBR's own. */
   neighbourFactor: 2,
 } as const;
-/** Links that share a queue converge on equal windows, because each one adds these segments. */
+/** Links that share a queue converge on equal windows, because each link adds these segments. */
 const EXTRA_SEGMENTS = 3;
 const FEWEST_SEGMENTS = 4;
 /** The window shrinks by at most this share of the delivered bytes. So it halves in a round trip, and an outage does not change it. */
 const SHRINK_SHARE = 0.5;
 /** A drain keeps this share of the data in flight that would fill an empty path. */
 const DRAIN_SHARE = 0.75;
-/** A drain begins at a multiple of a period, so that all links drain together. The period doubles until it has this many round trips. */
+/**
+ * Drains start at multiples of a period, so that all links drain together. The period doubles until it spans this many
+ * round trips.
+ */
 const DRAIN_PERIOD = { shortestMs: 1000, roundTrips: 10 } as const;
-/** A queue must have stood for this long before a drain. */
+/** A queue must have persisted for this long before a drain. */
 const STANDING_MS = 600;
 /** The window is lifted after this time without a queue. */
 const CALM_MS = 5000;
@@ -59,7 +70,10 @@ interface Draining {
   readonly untilMs: number;
 }
 
-/** The window is back. The data that was sent during the drain is returning, and its least round trip is the new floor. */
+/**
+ * The window is restored. The data sent during the drain is being acknowledged, and its minimum round trip becomes the
+ * new floor.
+ */
 interface Measuring {
   readonly name: "measuring";
   readonly windowBytes: number;
@@ -69,7 +83,7 @@ interface Measuring {
 
 type Phase = Open | Limiting | Draining | Measuring;
 
-/** A sample, and what follows from it. */
+/** A sample, and the values derived from it. */
 interface Step {
   readonly sample: FlightSample;
   readonly reading: FlightReading;
@@ -80,7 +94,7 @@ interface Step {
   readonly queueMs: number;
   /** Whether the path has almost no queue, not even a neighbour's. */
   readonly isCalm: boolean;
-  /** The window that fits the present rate. Undefined while the rate is unknown. */
+  /** The window that fits the current rate. Undefined while the rate is unknown. */
   readonly fittingBytes: number | undefined;
 }
 
@@ -94,9 +108,9 @@ export class DelayWindow {
   #sampledAtMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * Returns the most bytes that the kernel should hold for this link, or undefined if there is no limit. Call it every few
-   * milliseconds while the link has data.
-   * @param nowMs by a clock that all workers share. It may be set backwards.
+   * Returns the maximum number of bytes that the kernel should hold for this link, or undefined if there is no limit.
+   * Call it every few milliseconds while the link has data.
+   * @param nowMs the time by a clock that all workers share. That clock may be set backwards.
    */
   next(sample: FlightSample, nowMs: number): number | undefined {
     const step = this.#measure(sample, nowMs);
@@ -147,7 +161,7 @@ export class DelayWindow {
   #whileLimiting(phase: Limiting, step: Step): Open | Limiting | Draining {
     const { sample, reading, nowMs, allowanceMs, queueMs, fittingBytes = phase.windowBytes } = step;
     if (nowMs - this.#queuedAtMs > CALM_MS) return { name: "open" };
-    // Without a queue, a low rate only means that the link had little to send.
+    // Shrink only if there is a queue. Without a queue, a low rate only means that the link had little to send.
     const shrinkBytes = queueMs > allowanceMs ? SHRINK_SHARE * reading.deliveredBytes : 0;
     const windowBytes = Math.max(fittingBytes, phase.windowBytes - shrinkBytes);
     const isStanding = nowMs - this.#calmAtMs > STANDING_MS;

@@ -1,4 +1,4 @@
-/** Holds back the next write of a bulk link while the kernel has a whole {@link DelayWindow} of its data. */
+/** Holds back the next write of a bulk link while the kernel holds a full {@link DelayWindow} of its data. */
 
 import * as TIMERS from "../../flows/timers.ts";
 import { DelayWindow } from "./delay-window.ts";
@@ -9,7 +9,7 @@ export interface GateSample extends FlightSample {
   readonly isIdle: boolean;
 }
 
-/** TCP acknowledges every second segment at once, and delays the acknowledgement of a single one. */
+/** TCP acknowledges every second segment at once, and delays the acknowledgement of a lone segment. */
 const LEAST_WRITE_SEGMENTS = 2;
 /** A write leaves this much of its last segment to the headers of TLS and of the frames. */
 const HEADER_BYTES = 48;
@@ -27,7 +27,7 @@ export class FlightGate {
     this.#measure = measure;
   }
 
-  /** The most bytes that the next write may have. */
+  /** The maximum size of the next write. */
   get roomBytes(): number {
     return this.#roomBytes;
   }

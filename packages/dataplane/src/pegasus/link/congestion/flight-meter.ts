@@ -2,7 +2,7 @@
 
 /** The kernel's counters of a connection. */
 export interface FlightSample {
-  /** The smoothed round trip, and the least one. */
+  /** The smoothed and the minimum round-trip time. */
   readonly roundTripMs: number;
   readonly leastRoundTripMs: number;
   readonly segmentBytes: number;
@@ -11,19 +11,19 @@ export interface FlightSample {
   /** Positions in the stream. */
   readonly sentBytes: number;
   readonly acknowledgedBytes: number;
-  /** The segments that have arrived, also behind a lost one. The counter has 32 bits. */
+  /** The segments that have arrived, including segments after a lost segment. The counter has 32 bits. */
   readonly deliveredSegments: number;
 }
 
 export interface FlightReading {
   readonly roundTripMs: number;
-  /** Since the previous sample. */
+  /** The bytes delivered since the previous sample. */
   readonly deliveredBytes: number;
   /** The mean of the last few round trips. Undefined until the samples span that time. */
   readonly bytesPerMs: number | undefined;
-  /** The longest recent time by which the path paused for more than a round trip. It fades within seconds. */
+  /** The longest recent pause in delivery, beyond one round trip. It decays within seconds. */
   readonly stallMs: number;
-  /** How far the rate has lately been from its own mean, as a share of that mean. */
+  /** The rate's recent deviation from its mean, as a fraction of that mean. */
   readonly variation: number;
 }
 
@@ -40,7 +40,7 @@ interface Mark {
 }
 
 export class FlightMeter {
-  /** The positions that are not acknowledged yet, with the times at which they had been sent. */
+  /** The positions that are not acknowledged yet, with the times at which they were sent. */
   readonly #sent: Mark[] = [];
   /** The recent counts of delivered segments. */
   #delivered: Mark[] = [];
@@ -82,14 +82,14 @@ export class FlightMeter {
     };
   }
 
-  /** Leaves the past out of the rate, because the link has sent less than it could. */
+  /** Discards the rate's history, because the link has sent less than it could. */
   restartRate(): void {
     this.#delivered = [];
   }
 
   /**
-   * The kernel's smoothed round trip lags by seconds if few packets flow. The time until a position is acknowledged does not lag,
-   * but a lost packet lengthens it. So the lower of the two counts.
+   * Returns the lower of two estimates. The kernel's smoothed round trip lags by seconds if few packets flow. The time
+   * until a position is acknowledged does not lag, but a lost packet lengthens it.
    */
   #measureRoundTrip({ sentBytes, acknowledgedBytes, roundTripMs }: FlightSample, nowMs: number): number {
     while (this.#sent[0] !== undefined && this.#sent[0].value <= acknowledgedBytes) {

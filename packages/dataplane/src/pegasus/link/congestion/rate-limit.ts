@@ -1,13 +1,17 @@
 /**
- * Keeps a line's queue short. BBR sends at the highest rate that it has seen lately. Beside other traffic, such as a call, that
- * is a little too much, and the queue grows to a round trip. So a link sends a little less while its packets wait.
+ * Keeps an uplink's queue short. BBR sends at the highest rate that it has seen recently. Alongside other traffic, such
+ * as a call, that rate is slightly too high, and the queue grows to a round trip. So a link sends slightly slower while
+ * its packets are queued.
  */
 
 /** BBR's view of a path. */
 export interface PathModel {
   readonly bytesPerMs: number;
   readonly leastRoundTripMs: number;
-  /** BBR wants to send at this multiple of the rate: 2.89 at its start, 1.25 in its regular probes, and else 1 or less. */
+  /**
+   * BBR's pacing gain, a multiple of the rate: 2.89 during startup, 1.25 in its regular probes, and otherwise 1 or
+   * less.
+   */
   readonly gain: number;
 }
 
@@ -19,25 +23,25 @@ export interface PathSample {
   readonly lostShare: number;
 }
 
-/** A delay up to this one is noise. On a slow line, the packets of one burst also wait for each other. */
+/** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
 const NOISE_MS = 8;
 const BURST_BYTES = 3000;
-/** Low enough to drain a queue, and high enough to keep a share of one that a neighbour fills. */
+/** Low enough to drain a queue, and high enough to keep a share of a queue that a competing flow fills. */
 const DRAINING_SHARE = 0.92;
 const PROBING_SHARE = 1.25;
 /** A rate that changes by less than this factor has stopped growing. */
 const GROWTH = 1.03;
-/** A queue that loses more than this share overflows. Random loss is lower. */
+/** Loss above this fraction means that a queue overflows. Random loss is lower. */
 const OVERFLOW_SHARE = 0.1;
 /** BBR remembers its highest rate for this many round trips. */
 const MEMORY_ROUND_TRIPS = 10;
 
 export class RateLimit {
   #grown = { bytesPerMs: 0, atMs: 0 };
-  /** The highest rate since the queue has overflowed. The line may have become slower than BBR remembers. */
+  /** The highest rate since the queue overflowed. The uplink may have become slower than BBR remembers. */
   #overflow: { bytesPerMs: number; readonly untilMs: number } | undefined;
 
-  /** The most bytes to send in a millisecond. Undefined if BBR may choose. */
+  /** Returns the rate limit in bytes per millisecond. Undefined if BBR may choose the rate. */
   next(model: PathModel, sample: PathSample, nowMs: number): number | undefined {
     const { leastRoundTripMs, gain } = model;
     const { roundTripMs } = sample;
@@ -45,7 +49,8 @@ export class RateLimit {
     const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));
     if (!isQueued || bytesPerMs > GROWTH * this.#grown.bytesPerMs) this.#grown = { bytesPerMs, atMs: nowMs };
     if (!isQueued && bytesPerMs === model.bytesPerMs) return undefined;
-    // BBR's start ends three round trips after the line is full. Meanwhile it would overflow most queues.
+    // Cut BBR's startup short. It ends three round trips after the path is full, and would overflow most queues in that
+    // time.
     const isFull = gain > PROBING_SHARE && nowMs - this.#grown.atMs > roundTripMs / 2;
     return (gain > 1 && !isFull ? PROBING_SHARE : DRAINING_SHARE) * bytesPerMs;
   }
