@@ -23,7 +23,10 @@ export interface RateSplit {
   readonly tunnel: number;
 }
 
-/** Each side may use what the other leaves, and at least half. */
+/**
+ * Splits a limit between TCP and the tunnel. Each may use the bandwidth that the other leaves unused, and at least half
+ * of the limit.
+ */
 export function splitRate(limit: number, used: RateSplit): RateSplit {
   const half = limit / 2;
   return {
@@ -38,7 +41,7 @@ interface Allocation {
   classBytes: number | undefined;
   /** Moving average. */
   used: RateSplit;
-  /** The present rate of the HTB class. */
+  /** The current rate of the HTB class. */
   tunnelRate: number;
 }
 
@@ -60,7 +63,7 @@ export class BandwidthAllocator {
     this.#options = options;
   }
 
-  /** Takes the limits of a new plan. A new limit starts with its full rate on both sides. */
+  /** Applies the limits of a new plan. A new limit starts with its full rate for both TCP and the tunnel. */
   setLimits(limits: readonly BandwidthLimit[]): void {
     const before = this.#allocationByService;
     this.#allocationByService = new Map(
@@ -83,7 +86,7 @@ export class BandwidthAllocator {
     this.#timer = undefined;
   }
 
-  /** Reads what both sides used, and sets their new rates. */
+  /** Reads the usage of TCP and of the tunnel, and sets their new rates. */
   tick(): void {
     const now = this.#options.nowMs();
     const seconds = Math.max(0.001, (now - this.#tickedAt) / 1000);

@@ -1,4 +1,7 @@
-/** Tells Pegasus toward which peers its bulk data must yield. It gives {@link InteractivePeers} the clock and the tunnel's counters. */
+/**
+ * Tells Pegasus for which peers bulk data must yield to interactive traffic. Supplies {@link InteractivePeers} with the
+ * clock and the tunnel's counters.
+ */
 
 import type { LinkSample } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -7,7 +10,7 @@ import { vxlanName } from "../planning/names.ts";
 import { LinkReading } from "../uplinks/link-traffic.ts";
 import { InteractivePeers } from "./interactive-peers.ts";
 
-/** One read has the counters of all tunnels. It is cached for longer as their number grows. */
+/** A single read returns the counters of all tunnels. Cache the counters for longer as the number of tunnels grows. */
 const CACHE_MS = { least: 150, perInterface: 5 } as const;
 
 export class BulkYield {

@@ -1,19 +1,22 @@
 /**
- * Decides toward which peers bulk data yields: those to which this host also sends a call or an interactive flow. The workers cannot
- * decide that, because the tunnel carries calls, and another worker may carry the interactive flow. Pure.
+ * Decides for which peers bulk data yields: the peers to which this host also sends a call or an interactive flow. A
+ * worker cannot decide this alone, because the tunnel carries calls, and another worker may carry the interactive flow.
+ * Pure.
  */
 
 import type { LinkSample } from "../contract/loss-repair.ts";
 
 type Sample = Pick<LinkSample, "fingerprint" | "carriesSmallFlows" | "isBacklogged" | "isInteractive">;
 
-/** A peer is interactive if it has got this many packets or messages within this time. A ping or slow typing is enough. */
+/**
+ * A peer is interactive if it was sent this many packets or messages within this time. A ping or slow typing is enough.
+ */
 const ACTIVITY = { events: 3, withinMs: 5000 } as const;
 /** The workers forget a decision unless it is repeated. */
 const REPEAT_EVERY_MS = 1000;
 
 interface Activity {
-  /** The times of the latest events, at most as many as make the peer interactive. */
+  /** The times of the latest events, at most `ACTIVITY.events` of them. */
   eventsAtMs: number[];
   tunnel: { readonly packets: number; readonly atMs: number } | undefined;
   decidedAtMs: number;
@@ -28,7 +31,9 @@ export class InteractivePeers {
     this.#tunnelPacketsTo = tunnelPacketsTo;
   }
 
-  /** Takes a worker's latest samples. Returns the certificates' fingerprints of the peers toward which bulk links must yield. */
+  /**
+   * Records a worker's latest samples. Returns the certificate fingerprints of the peers whose bulk links must yield.
+   */
   noteLinks(samples: readonly Sample[], nowMs: number): string[] {
     const yielding: string[] = [];
     for (const { fingerprint, carriesSmallFlows, isBacklogged, isInteractive } of samples) {
@@ -60,7 +65,10 @@ export class InteractivePeers {
     return activity;
   }
 
-  /** The counter is read only during bulk transfers. Packets from before a pause between them say nothing about the present. */
+  /**
+   * Counts new tunnel packets as activity. The counter is read only during bulk transfers, so ignore the difference
+   * after a long pause: those packets may be old.
+   */
   #countTunnel(fingerprint: string, activity: Activity, nowMs: number): void {
     const packets = this.#tunnelPacketsTo(fingerprint);
     const before = activity.tunnel;

@@ -1,6 +1,6 @@
 /**
- * A token bucket that limits the duplicates on a path. Beside a download, duplicates take less than a tenth of the path's traffic.
- * Otherwise they may double the small flows, until queueing delay builds up. Pure.
+ * A token bucket that limits the duplicates on a path. During a download, duplicates take less than a tenth of the
+ * path's traffic. Otherwise they may double the small flows, until queueing delay builds up. Pure.
  */
 
 const SHARE_BESIDE_DOWNLOAD = 0.08;
@@ -21,7 +21,7 @@ export interface PathLoad {
 }
 
 export class DuplicateBudget {
-  /** The share of the packets' bytes that may be duplicated while no download runs. */
+  /** The fraction of the packets' bytes that may be duplicated while no download runs. */
   #share = 1;
   #downloadBytesPerMs = 0;
   #tokens = 0;
@@ -34,7 +34,7 @@ export class DuplicateBudget {
     this.#share = isFull ? Math.max(LEAST_SHARE, this.#share / 2) : Math.min(1, this.#share + SHARE_STEP);
   }
 
-  /** Takes the size of a packet that was sent. Returns whether the packet gets a duplicate. */
+  /** Accounts for a sent packet of this size. Returns whether to duplicate the packet. */
   admit(bytes: number, now: number): boolean {
     const download = this.#downloadBytesPerMs * SHARE_BESIDE_DOWNLOAD;
     const earned = download * (now - this.#filledAt) + bytes * (download > 0 ? SHARE_BESIDE_DOWNLOAD : this.#share);

@@ -4,7 +4,7 @@ import { openPacketLog, type PacketLog, receiveBatches } from "../linux/netlink/
 import { socketAddress } from "../pegasus/link/socket.ts";
 import { addressPairOf, DUPLICATE_MARK, DUPLICATE_PRIORITY, duplicatesOf } from "./duplicates.ts";
 
-/** Reads the packets that nftables logs, and sends their duplicates by raw sockets (raw(7)). */
+/** Reads the packets that nftables logs, and sends their duplicates through raw sockets (raw(7)). */
 
 export interface DuplicatedPath {
   /** The TCP payload of a full-size packet. */
@@ -16,7 +16,10 @@ export interface DuplicatedPath {
 }
 
 export interface DuplicatorOptions {
-  /** Returns undefined if such packets get no duplicates. The result is cached until {@link Duplicator.refresh}. */
+  /**
+   * Returns undefined if packets between these addresses are not duplicated. The result is cached until {@link
+   * Duplicator.refresh}.
+   */
   pathOf(source: IpAddress, destination: IpAddress): DuplicatedPath | undefined;
 }
 

@@ -13,7 +13,7 @@ import type { ProbeHistory, ProbeSpan } from "./probe-history.ts";
 /** The lengths to which a train's probes are padded. The large probes fit into the smallest MTU of IPv6. */
 export const TRAIN_BYTES: readonly number[] = [1_200, 1_200, 0];
 
-/** A train is due whenever repair has added this many bytes to the path, but not more often than this. */
+/** A train is due whenever repair has added this many bytes to the path, but at most once per interval. */
 const TRAIN_EVERY = { bytes: 20_000, ms: 250 } as const;
 /** A failed train is followed by this many more at once, so that the verdict takes few round trips. */
 const RETESTS = 3;
@@ -33,7 +33,7 @@ interface Train {
   readonly last: number;
   /** How many of the last two probes were answered. */
   answers: number;
-  /** Whether a probe was lost on the way out. Otherwise a missing answer was lost on the way back. */
+  /** Whether a probe was lost on the forward path. Otherwise a missing answer was lost on the return path. */
   hasLoss: boolean;
   isExcused: boolean;
 }
@@ -82,7 +82,7 @@ export class HeadroomTest {
     this.#retests = 1;
   }
 
-  /** Takes the bytes of duplicates or probes that were sent. */
+  /** Records the bytes of duplicates or probes that were sent. */
   noteAdded(bytes: number): void {
     this.#addedBytes += bytes;
   }
@@ -97,7 +97,7 @@ export class HeadroomTest {
   }
 
   /**
-   * Takes the answer to any probe, even a late answer.
+   * Records the answer to any probe, even a late answer.
    * @param isExcused whether the probe's train must not count, because a loss has another known cause.
    */
   noteAnswer(number: number, isExcused: boolean): void {

@@ -36,7 +36,7 @@ type Peer = NetworkPlan["peers"][number];
 interface Path {
   readonly repair: RepairedPath;
   peerId: string;
-  /** Where the probes go. */
+  /** The destination of the probes. */
   to: WireguardEndpoint;
   /** When a link or the tunnel last used this address. */
   usedAt: number;
@@ -86,7 +86,10 @@ export class LossRepair {
     else if (this.#timer === undefined) this.#tick();
   }
 
-  /** Takes the latest samples of the workers' links. A link proves that its peer is present, so it also wakes the tunnel. */
+  /**
+   * Records the latest samples of the workers' links. A link proves that its peer is present, so it also wakes the
+   * tunnel.
+   */
   noteLinks(samples: readonly LinkSample[]): void {
     const now = performance.now();
     for (const sample of samples) {
@@ -186,7 +189,7 @@ export class LossRepair {
     this.#updateRules();
   }
 
-  /** Lets nftables log the packets of the paths that need duplicates. */
+  /** Configures nftables to log the packets of the paths that need duplicates. */
   #updateRules(): void {
     const { lossRepair, host } = this.#options;
     const paths = lossRepair === false ? [] : [...this.#pathByAddress.values()];

@@ -43,7 +43,7 @@ interface Measuring {
 interface Lossy {
   readonly name: "lossy";
   readonly endsAt: number;
-  /** The path is clean after this many more calm probes without a loss. */
+  /** The path becomes clean after this many more calm probes without a loss. */
   probesUntilClean: number;
 }
 
@@ -51,7 +51,7 @@ interface Lossy {
 interface Unprobed {
   readonly name: "unprobed";
   readonly endsAt: number;
-  /** Duplicates that help keep the retransmissions below this rate. */
+  /** If duplication helps, the retransmissions stay below this rate. */
   readonly allowedResentPerByte: number;
   excessResent: number;
 }
@@ -82,9 +82,12 @@ const CEILING_HYSTERESIS = 0.8;
 /** Duplicates at most double the traffic. Below this share of the rate at an overload, both together stay below that rate. */
 const CEILING_SHARE = 0.5;
 const CEILING_SETTLES_MS = 3_000;
-/** A lossy path is clean after as many probes as should have had this many losses, within these bounds. */
+/**
+ * A lossy path becomes clean after a loss-free run of probes in which this many losses were expected. The length of the
+ * run stays within these bounds.
+ */
 const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
-/** The loss rate that stands in until the probes have measured it. */
+/** The loss rate to assume until the probes have measured it. */
 const TYPICAL_LOSS = 0.01;
 /** How long these phases last without new evidence of random loss. */
 const LIFETIME_MS = { lossy: 300_000, unprobed: 60_000 } as const;
@@ -93,7 +96,7 @@ const MOST_EXCESS_RESENT = 4;
 const BUSY_MS = 3_000;
 /** A download that fills a queue of this length overflows it at times, and yields to the duplicates. */
 const DOWNLOAD_QUEUE_MS = 10;
-/** A link's sample does not include the headers of its packets, of which there is at least one. */
+/** A link's sample excludes packet headers. Each sample covers at least one packet, so this much is added. */
 const TCP_HEADER_BYTES = 60;
 
 export class PathLoss {
@@ -130,7 +133,7 @@ export class PathLoss {
     return now - this.#seenAt.any < BUSY_MS;
   }
 
-  /** Takes the bytes that the tunnel has sent, with all headers. */
+  /** Records the bytes that the tunnel has sent, including all headers. */
   noteTunnel(bytes: number, now: number): void {
     this.#seenAt.tunnel = now;
     this.#noteTraffic(bytes, now);
@@ -156,7 +159,10 @@ export class PathLoss {
     }
   }
 
-  /** Takes the bytes of duplicates that were sent. Call {@link advance} next, so that a due test follows them directly. */
+  /**
+   * Records the bytes of duplicates that were sent. Call {@link advance} next, so that a due test follows them
+   * directly.
+   */
   noteDuplicates(bytes: number): void {
     this.#headroom.noteAdded(bytes);
   }

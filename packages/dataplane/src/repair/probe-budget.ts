@@ -17,7 +17,7 @@ export class ProbeBudget {
   #owedProbes = 0;
   #rate = { bytesPerMs: 0, at: 0 };
 
-  /** Takes the bytes that the users' traffic has put on the path. */
+  /** Credits the budget for bytes of user traffic on the path. */
   earn(bytes: number, now: number): void {
     const probes = bytes / PROBE_BYTES;
     this.#routineProbes = Math.min(MOST_ROUTINE_PROBES, this.#routineProbes + probes * SHARE.routine);
@@ -40,7 +40,7 @@ export class ProbeBudget {
     return probes < BURST_PROBES.fewest ? 0 : probes;
   }
 
-  /** Retests of the headroom may borrow as much again as a burst. */
+  /** Whether the budget allows a headroom retest. Retests may borrow as much again as a burst. */
   mayRetest(now: number): boolean {
     return this.#owedProbes < 2 * this.#advance(now);
   }
@@ -49,7 +49,7 @@ export class ProbeBudget {
     this.#routineProbes -= 1;
   }
 
-  /** Takes the cost of a burst's probe, or of a train of the headroom test. */
+  /** Charges the cost of a burst's probe, or of a train of the headroom test. */
   borrow(bytes: number): void {
     this.#owedProbes += bytes / PROBE_BYTES;
   }

@@ -34,7 +34,7 @@ const JITTER_MS = { besideDownload: 1.5, least: 3, most: 10 } as const;
 
 export class ProbeHistory {
   #latest: ProbeAnswer | undefined;
-  /** The oldest first. */
+  /** Ordered from oldest to newest. */
   readonly #window: ProbeSpan[] = [];
   #sent = 0;
   #lost = 0;

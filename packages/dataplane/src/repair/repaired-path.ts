@@ -4,7 +4,7 @@ import { type LinkTraffic, PathLoss } from "./path-loss.ts";
 
 /** The state of loss repair for one address of a peer: its traffic, its loss, and its duplicates. Pure. */
 
-/** What VXLAN, WireGuard and the outer headers add to a frame of the tunnel's interface. */
+/** The bytes that VXLAN, WireGuard and the outer headers add to a frame of the tunnel's interface. */
 const TUNNEL_HEADER_BYTES = 100;
 /** A duplicate follows within a tenth of the round trip. TCP waits a quarter of a round trip for a missing segment (RFC 8985). */
 const DELAY = { shareOfRoundTrip: 0.1, longestMs: 10 } as const;
@@ -68,12 +68,12 @@ export class RepairedPath {
     this.#sinceSurvey = { at: now, downloadBytes: 0, duplicateBytes: 0 };
   }
 
-  /** Takes the size of a small packet that was sent. Returns whether the packet gets a duplicate. */
+  /** Accounts for a small sent packet of this size. Returns whether to duplicate the packet. */
   admit(bytes: number, now: number): boolean {
     return this.loss.needsDuplicates && this.#budget.admit(bytes, now);
   }
 
-  /** Takes the bytes of duplicates that were sent. */
+  /** Records the bytes of duplicates that were sent. */
   noteDuplicates(bytes: number): void {
     this.#sinceSurvey.duplicateBytes += bytes;
     this.loss.noteDuplicates(bytes);

@@ -9,9 +9,12 @@ import type { Wireguard } from "./wireguard.ts";
 export const DEVICE_KEY_FILE = "device-key.json";
 export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
 
-/** How often the devices' endpoints and handshakes are saved, for a successor of a killed process. */
+/**
+ * How often the devices' endpoints and handshakes are saved, so that the next process has them if this process is
+ * killed.
+ */
 const SAVE_EVERY_MS = 5_000;
-/** The longest delay that a timer takes. */
+/** The longest delay that a timer accepts. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 const endpointSchema = z.string().regex(/^[\w.:%[\]-]+$/);
@@ -28,14 +31,14 @@ export interface DeviceTunnelOptions {
 }
 
 /**
- * The WireGuard interface that devices join. It exists only while the plan has devices. Its key comes from the agent and does not
- * rotate, because it stands in every device's file. Call one method at a time.
+ * The WireGuard interface that devices join. It exists only while the plan has devices. Its key comes from the agent
+ * and does not rotate, because every device's configuration file contains the public key. Call one method at a time.
  */
 export class DeviceTunnel {
   readonly #options: DeviceTunnelOptions;
   readonly #handshakes: HandshakeLog;
   #key: string | undefined;
-  /** Undefined at the start, when a former data plane may have left an interface. */
+  /** Undefined at startup, when a previous data plane may have left an interface. */
   #state: "up" | "down" | undefined;
   #hasPeers = false;
   #timer: NodeJS.Timeout | undefined;
@@ -72,12 +75,14 @@ export class DeviceTunnel {
       this.#key ??= await state.recall(DEVICE_KEY_FILE, z.string());
       if (this.#key === undefined) throw new Error("the agent has not sent the key for devices: upgrade arctic-agent");
       await wireguard.up();
-      // A device does not know that its session is lost. It would send into it for 15 seconds before its next handshake.
+      // Start a handshake with each device if the interface is new. A device does not notice that its session is lost,
+      // and would keep using the session for 15 seconds before its next handshake.
       const status = await wireguard.status();
       const isNew = status.size === 0;
       this.#handshakes.record(status);
       if (isNew && this.#hasPeers) this.#handshakes.markGap();
-      // A device that is called from this host's own address would stop dialling the address that the gateways share.
+      // Do not initiate with a shared key: a device contacted from this host's own address would stop dialling the
+      // address that the gateways share.
       const mayCall = isNew && devices.is_shared !== true;
       const last = mayCall
         ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema))
@@ -137,7 +142,7 @@ export class DeviceTunnel {
   }
 }
 
-/** WireGuard must admit a device's IPv6 packets, so that the host can refuse them. */
+/** Adds the device's IPv6 addresses. WireGuard must admit a device's IPv6 packets, so that the host can refuse them. */
 function withIpv6(cidrs: readonly string[]): string[] {
   const addresses = cidrs.flatMap((cidr) => (cidr.endsWith("/32") ? cidr.slice(0, -"/32".length) : []));
   return [...cidrs, ...addresses.map((address) => `${deviceIpv6Address(address)}/128`)];

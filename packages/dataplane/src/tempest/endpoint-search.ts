@@ -8,25 +8,25 @@ import {
 } from "./wireguard.ts";
 
 /**
- * Finds an endpoint at which a peer answers. WireGuard knows one endpoint for each peer, so they are tried in turn: the
- * peer's address, then the links between the two hosts, then its other addresses. Over the links, Pegasus looks for a
- * direct path, and WireGuard moves there by itself.
+ * Finds an endpoint at which a peer answers. WireGuard holds one endpoint per peer, so the search tries the endpoints
+ * in turn: the peer's address, then the links between the two hosts, then the peer's other addresses. While the links
+ * carry the tunnel, Pegasus looks for a direct path, and WireGuard roams to that path by itself.
  *
- * If many peers do not answer, they take turns. A peer that waits for its turn is absent: WireGuard accepts its handshake, and sends
- * it nothing but traffic. A handshake, traffic or a link gives it a turn at once. A silent peer on a metered path is also absent
- * for a minute between its turns.
+ * If many peers do not answer, their searches take turns. A peer that waits for its turn is called absent: WireGuard
+ * accepts its handshakes, but sends it only user traffic. A handshake, traffic or a link gives the peer a turn at once.
+ * A silent peer on a metered path is also absent for a minute between its turns.
  */
 
 interface Search {
   /** The endpoints to try, in order. */
   readonly endpoints: readonly WireguardEndpoint[];
   at: number;
-  /** When the present endpoint was chosen. */
+  /** When the current endpoint was chosen. */
   chosenAt: number;
-  /** When the search began. After some time it pauses. */
+  /** When the search began. The search pauses after `SEARCH_MS`. */
   begunAt: number;
   isSettled: boolean;
-  /** Whether this search may try all endpoints, although many peers do not answer. */
+  /** Whether this search may try all endpoints, even if many peers do not answer. */
   hasTurn: boolean;
   activity: Activity | undefined;
   isMetered: boolean;
@@ -44,7 +44,7 @@ interface Activity {
   readonly bytesOut: number;
 }
 
-/** The number of searches that run all the time. */
+/** The maximum number of searches that run continuously. */
 export const MAX_SEARCHES = 16;
 /**
  * The time for a handshake at a direct endpoint, by the number of failed rounds. A loaded mobile path has round trips of seconds.
@@ -52,7 +52,7 @@ export const MAX_SEARCHES = 16;
  */
 const DIRECT_MS = [1_000, 2_500, 5_000] as const;
 const METERED_REST_MS = 60_000;
-/** The links may still have to be dialled. */
+/** The time allowed for a handshake over the links, which may still have to be dialled. */
 const OVER_LINKS_MS = 6_000;
 const SEARCH_MS = 25_000;
 const SEARCHING_POLL_MS = 200;
@@ -66,7 +66,7 @@ export class EndpointSearch {
   /** The peers that wait for their turn, in the order in which they began to wait. */
   readonly #absent = new Set<string>();
 
-  /** Follows a change of the plan. Searches that have paused begin again. */
+  /** Applies a new plan, and restarts the searches that have paused. */
   setPeers(peers: readonly DesiredTunnelPeer[], now: number): void {
     const planned = new Set(peers.map(({ peerId }) => peerId));
     for (const peerId of [...this.#searchByPeer.keys()]) {
@@ -110,9 +110,9 @@ export class EndpointSearch {
   }
 
   /**
-   * Evaluates the present endpoints by the peers' status. Returns the peers whose next endpoint is due. WireGuard must forget
-   * them first, or it repeats the handshake only after 5 s.
-   * @param narrow peers whose present path drops large packets. The links carry those, too.
+   * Evaluates the current endpoints by the peers' status. Returns the peers that are due to change their endpoint. The
+   * caller must first remove these peers from WireGuard, which would otherwise retry the handshake only after 5 s.
+   * @param narrow peers whose current path drops large packets. The links carry their packets, too.
    */
   advance(
     statusOf: (peerId: string) => WireguardPeerStatus | undefined,
@@ -151,7 +151,9 @@ export class EndpointSearch {
   }
 }
 
-/** Whether the search stays at its endpoint, starts there `again`, or needs the `next` one. */
+/**
+ * Returns whether the search should `stay` at its endpoint, start `again` at that endpoint, or try the `next` endpoint.
+ */
 function evaluate(
   search: Search,
   status: WireguardPeerStatus | undefined,
@@ -174,11 +176,15 @@ function evaluate(
   const endpoint = chosen && endpointText(chosen);
   if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : directMs(search, status))) return "stay";
   Object.assign(search, { chosenAt: now, activity: undefined });
-  // If WireGuard has left the chosen endpoint for another, the other endpoint is the silent one.
+  // If WireGuard has roamed away from the chosen endpoint, only the other endpoint has failed. Retry the chosen
+  // endpoint.
   return wasSettled && status?.endpoint !== endpoint ? "again" : "next";
 }
 
-/** If the peer has sent a handshake message, the path works and is only slow. */
+/**
+ * Returns the time allowed for a direct handshake. If the peer has sent a handshake message, the path works but is
+ * slow, so allow the maximum.
+ */
 function directMs({ failedRounds }: Search, status: WireguardPeerStatus | undefined): number {
   const isShakingHands = status !== undefined && status.handshakeAt === undefined && status.bytesIn > 0;
   return (isShakingHands ? undefined : DIRECT_MS[failedRounds]) ?? Math.max(...DIRECT_MS);
@@ -205,13 +211,16 @@ function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Sear
 const isSame = (a: WireguardEndpoint) => (b: WireguardEndpoint) => endpointText(a) === endpointText(b);
 const textOf = (endpoints: readonly WireguardEndpoint[]): string => endpoints.map(endpointText).join();
 
-/** The links come second: they work wherever any address does, and the tunnel should start within seconds. */
+/**
+ * Orders the endpoints to try. The links come second, because they work wherever any address does, and the tunnel
+ * should start within seconds.
+ */
 function inOrder({ endpoint, alternatives = [] }: DesiredTunnelPeer): WireguardEndpoint[] {
   const overLinks = alternatives.filter((one) => isOverLinks(endpointText(one)));
   return [endpoint, ...overLinks, ...alternatives.filter((one) => !overLinks.includes(one))];
 }
 
-/** Whether a session exists and data that was sent over it is answered. */
+/** Whether a session exists and the peer answers the data sent over it. */
 function isAnswering(search: Search, status: WireguardPeerStatus | undefined, now: number): boolean {
   if (status?.handshakeAt === undefined) return false;
   // WireGuard renews a session only when it has something to send, which is rare on an idle metered path.

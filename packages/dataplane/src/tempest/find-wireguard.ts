@@ -3,7 +3,7 @@ import { kernelWireguard } from "./kernel-wireguard.ts";
 import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
 import type { Wireguard } from "./wireguard.ts";
 
-/** The WireGuard that this host can use, or what to install. */
+/** The WireGuard implementation that this host can use, or the package to install. */
 export type FoundWireguard =
   | { readonly backend: "kernel" | "userspace"; readonly missing?: undefined }
   | { readonly backend: "none"; readonly missing: string };
@@ -25,7 +25,9 @@ export function openWireguard({ backend }: FoundWireguard, options: UserspaceOpt
   return backend === "kernel" ? kernelWireguard(options) : new UserspaceWireguard(options);
 }
 
-/** Creates an interface and deletes it again, because a built-in module appears in no list. */
+/**
+ * Tests for kernel support by creating and deleting an interface, because module lists do not show a built-in module.
+ */
 async function hasKernelWireguard(runner: Runner): Promise<boolean> {
   const probe = `arctic-wg${process.pid % 100_000}`;
   const { code } = await runner.run(["ip", "link", "add", "name", probe, "type", "wireguard"]);

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { hasTunnelKey, loadTunnelKey, type TunnelKey } from "./tunnel-key.ts";
 
 /**
- * The tunnel's current key and, during a rotation, the next one. The next key is announced at once and used after the overlap.
- * Until then peers use the current key.
+ * The tunnel's current key and, during a rotation, its next key. The next key is announced at once and used after the
+ * overlap. Until then, peers use the current key.
  */
 
 export interface KeyRotationOptions {
@@ -24,7 +24,7 @@ export class KeyRotation {
   #current: TunnelKey;
   #next: TunnelKey | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** The rotation that is starting now. */
+  /** Pending while a rotation is starting. */
   #beginning: Promise<void> | undefined;
 
   private constructor(options: KeyRotationOptions, current: TunnelKey, next: TunnelKey | undefined) {
@@ -33,7 +33,7 @@ export class KeyRotation {
     this.#next = next;
   }
 
-  /** Reads the keys, or creates the first one. If there is a next key, its overlap starts again. */
+  /** Reads the keys, or creates the first key. If a next key exists, its overlap starts again. */
   static async open(options: KeyRotationOptions): Promise<KeyRotation> {
     const current = await loadTunnelKey(pathOf(options, "current"));
     const isChanging = await hasTunnelKey(pathOf(options, "next"));
@@ -56,7 +56,7 @@ export class KeyRotation {
     return (this.#next ?? this.#current).publicKey;
   }
 
-  /** Creates and announces the next key, unless there is one already. */
+  /** Creates and announces the next key, unless a next key already exists. */
   begin(): Promise<void> {
     this.#beginning ??= this.#begin().finally(() => {
       this.#beginning = undefined;

@@ -2,9 +2,9 @@ import { INNER_MTUS } from "../planning/tunnel.ts";
 import type { WireguardPeerStatus } from "./wireguard.ts";
 
 /**
- * Finds the largest packet that passes the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer returns each probe.
- * A small probe shows whether the path works at all. The large ones cost ten times as much, so they follow the traffic that needs
- * them. Pure: the caller sends the probes and tells the time.
+ * Discovers the path MTU of the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer echoes each probe. A
+ * small probe shows whether the path works at all. Large probes cost ten times as much, so their frequency depends on
+ * whether there is traffic that needs them. Pure: the caller sends the probes and supplies the time.
  */
 
 /** The intervals between the probes of a path without traffic, in milliseconds. */
@@ -14,7 +14,7 @@ export interface IdlePace {
 }
 
 const ANSWER_MS = 1_000;
-/** While traffic flows. */
+/** The interval between probes while traffic flows. */
 const PROBE_EVERY_MS = 15_000;
 const HOUR_MS = 3_600_000;
 
@@ -26,9 +26,12 @@ export const IDLE_PACES = {
   meteredOverLinks: { smallMs: 900_000, largeMs: 12 * HOUR_MS },
 } as const satisfies Record<string, IdlePace>;
 
-/** Less traffic than this cannot contain a packet that the MTU decides about. */
+/** Less traffic than this cannot contain a packet that is large enough for the MTU to matter. */
 const LARGE_BYTES = Math.min(...INNER_MTUS);
-/** After this many rounds without any answer, the rounds have large probes. The endpoint search counts the unanswered bytes. */
+/**
+ * After this many rounds without any answer, rounds include large probes, because the endpoint search detects a dead
+ * path by counting unanswered bytes.
+ */
 const LARGE_AFTER_SILENCES = 2;
 /** After this many rounds in which only smaller probes came back, the MTU is lowered. */
 const MAX_LOSSES = 3;
@@ -51,14 +54,14 @@ export class PathMtu {
   dueAt = 0;
   #pace: IdlePace = IDLE_PACES.usual;
   #answeredAt: number | undefined;
-  /** What the round in progress tests. */
+  /** The purpose of the round in progress. */
   #testing: "nothing" | "liveness" | "mtu" = "nothing";
   /** When a round last had an answer, and when a test of the MTU last ended. */
   #checkedAt = Number.NEGATIVE_INFINITY;
   #measuredAt = Number.NEGATIVE_INFINITY;
-  /** When the next test of the MTU is due. It begins with a round. */
+  /** When the next MTU test is due. The test starts with the first round after that time. */
   #measureAt = 0;
-  /** The largest probe of this round that has come back, and the largest since the first loss. */
+  /** The largest probe answered in this round, and the largest probe answered since the first loss. */
   #back: number | undefined;
   #bestBack = SMALL;
   #losses = 0;
@@ -69,7 +72,7 @@ export class PathMtu {
     return this.#silences < MAX_SILENCES ? this.#answeredAt : undefined;
   }
 
-  /** Takes an answer. A larger MTU applies at once. */
+  /** Records an answer. A larger MTU applies at once. */
   receive(size: number, now: number): void {
     this.#answeredAt = now;
     this.#silences = 0;
@@ -77,20 +80,20 @@ export class PathMtu {
     if (INNER_MTUS.some((mtu) => mtu === size)) this.mtu = Math.max(this.mtu, size);
   }
 
-  /** Makes a test of the MTU due at once, and leaves the present round unevaluated. */
+  /** Makes an MTU test due at once, and discards the current round. */
   restart(): void {
     this.#testing = "nothing";
     this.#measureAt = 0;
     this.dueAt = 0;
   }
 
-  /** A faster pace applies at once, a slower one after the next round. */
+  /** Sets the idle intervals. Shorter intervals apply at once, and longer intervals after the next round. */
   setPace(pace: IdlePace): void {
     this.#pace = pace;
     this.#probeBy(this.#checkedAt + pace.smallMs);
   }
 
-  /** Takes the number of bytes that users have sent through the tunnel within the last few seconds. */
+  /** Records the number of bytes that users have sent through the tunnel within the last few seconds. */
   noteTraffic(bytes: number): void {
     if (bytes > 0) this.#probeBy(this.#checkedAt + PROBE_EVERY_MS);
     if (bytes < LARGE_BYTES) return;
@@ -98,7 +101,7 @@ export class PathMtu {
     this.#probeBy(this.#measureAt);
   }
 
-  /** Evaluates the last round, and begins the next one if it is due. */
+  /** Evaluates the last round, and starts the next round if it is due. */
   advance(now: number): Round {
     if (now < this.dueAt) return { sizes: [], isNarrow: false };
     const isNarrow = this.#testing !== "nothing" && this.#evaluate(now);
@@ -124,7 +127,7 @@ export class PathMtu {
       this.#silences += 1;
       if (this.#silences < MAX_SILENCES) return false;
       this.dueAt = now + SILENT_EVERY_MS;
-      // The path that returns may be another one.
+      // Measure the MTU again, because connectivity may return over a different path.
       this.#measureAt = now;
       return false;
     }
@@ -150,13 +153,13 @@ export class PathMtu {
 
 /** WireGuard pads a packet to a multiple of 16 bytes, and adds 32. */
 const wireBytes = (packetBytes: number): number => Math.ceil(packetBytes / 16) * 16 + 32;
-/** A persistent keepalive, and the one that confirms a handshake or answers data. */
+/** Two keepalives: a persistent keepalive, and a keepalive that confirms a handshake or answers data. */
 const KEEPALIVES_BYTES = 2 * wireBytes(0);
 const HANDSHAKE_BYTES = 148;
 
 type Counted = Pick<WireguardPeerStatus, "bytesOut" | "handshakeAt">;
 
-/** Tells the users' bytes from the tunnel's own in WireGuard's counter for one peer. */
+/** Separates user traffic from the tunnel's own overhead in WireGuard's byte counter for one peer. */
 export class UserTraffic {
   #last: Counted | undefined;
   #ownBytes = 0;

@@ -9,7 +9,8 @@ import { IDLE_PACES, type IdlePace, PathMtu, SMALL, UserTraffic } from "./path-m
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
- * Sends probes through the tunnel to each peer, and returns theirs. A probe or an answer that arrives in fragments counts as lost.
+ * Sends probes through the tunnel to each peer, and echoes the peers' probes. A probe or an answer that arrives in
+ * fragments counts as lost.
  */
 
 /** Returns the peer's UDP endpoint, or undefined if it has none. */
@@ -31,7 +32,9 @@ export class PathProbes {
   #pathByPeer = new Map<string, PathMtu>();
   #peerIdByAddress = new Map<string, string>();
   #trafficByAddress = new Map<string, UserTraffic>();
-  /** The peers with a session. WireGuard would queue the probes to the others, in 64 kB each. */
+  /**
+   * The peers with a session. Other peers are not probed, because WireGuard would queue their probes, using 64 kB each.
+   */
   #reachable: ReadonlySet<string> = new Set();
   /** The peers whose packets the links carried at the last call of `advance`. */
   readonly #overLinks = new Set<string>();
@@ -43,7 +46,7 @@ export class PathProbes {
     this.#within = within;
   }
 
-  /** By peer id. */
+  /** The paths by peer id. */
   get paths(): ReadonlyMap<string, Pick<PathMtu, "mtu" | "answeredAt">> {
     return this.#pathByPeer;
   }
@@ -54,7 +57,7 @@ export class PathProbes {
     return Math.max(Math.min(now + LONGEST_DELAY_MS, ...dueAt) - now, 0);
   }
 
-  /** Follows the plan. */
+  /** Applies the plan's list of peers. */
   setPeers({ peers }: DesiredTunnel): void {
     this.#pathByPeer = new Map(peers.map(({ peerId }) => [peerId, this.#pathByPeer.get(peerId) ?? new PathMtu()]));
     this.#peerIdByAddress = new Map(peers.map(({ overlayAddress, peerId }) => [overlayAddress, peerId]));
@@ -115,11 +118,14 @@ export class PathProbes {
     path?.noteTraffic(this.#trafficByAddress.get(peer.overlayAddress)?.take(status) ?? 0);
   }
 
-  /** Fails while the tunnel's interface has no address yet. The next call of `advance` tries again. */
+  /**
+   * Opens the socket. Binding fails until the tunnel's interface has an address, and the next call of `advance` then
+   * retries.
+   */
   #open(ownAddress: string): Socket {
     const socket = createSocket({
       type: "udp6",
-      // Node creates the socket when this has answered.
+      // Node creates the socket in the lookup's callback, so run the callback in the tunnel's namespace.
       lookup: (address, _options, done) => process.nextTick(() => this.#within(() => done(null, address, 6))),
     });
     socket.on("message", (packet, { address }) => this.#receive(packet, address));
@@ -139,7 +145,10 @@ export class PathProbes {
     else this.#pathByPeer.get(peerId)?.receive(size, performance.now());
   }
 
-  /** Asks the sets that gateway/ruleset/tunnel-port.ts fills. */
+  /**
+   * Whether a packet of this size from the peer arrived in fragments. Reads the nftables sets that
+   * gateway/ruleset/tunnel-port.ts fills.
+   */
   #wasFragmented(peerId: string, size: number): boolean {
     const endpoint = this.#endpointOf(peerId);
     if (endpoint === undefined || !UNFRAGMENTED_MTUS.includes(size)) return false;

@@ -3,9 +3,9 @@ import type { DesiredTunnelPeer } from "../planning/desired.ts";
 import { HANDSHAKE_FRESH_MS, type WireguardPeer, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
- * Decides which key of a peer carries its traffic. A peer announces its next key some minutes before it uses it. During that
- * time WireGuard accepts handshakes with both keys, but only one can have the overlay address.
- * The announced key gets it with its first handshake, because a peer does not return to its previous key.
+ * Decides which key of a peer carries its traffic. A peer announces its next key some minutes before it uses it. During
+ * that time WireGuard accepts handshakes with both keys, but only one key can have the overlay address. The announced
+ * key gets the address with its first handshake, because a peer does not return to its previous key.
  */
 
 /** The keys in use by peer id, so that a restart during a rotation continues with them. */
@@ -15,7 +15,7 @@ export type StoredPeerKeys = z.infer<typeof peerKeysSchema>;
 interface PeerKey {
   /** The key in the plan. */
   readonly announced: string;
-  /** The previous key, until the peer uses the announced one. */
+  /** The previous key, until the peer uses the announced key. */
   readonly previous: string | undefined;
   /** The key in use. */
   readonly carrying: string;
@@ -25,9 +25,9 @@ interface PeerKey {
   readonly tries: number;
 }
 
-/** If neither key has a session, they alternate. The interval doubles each time. */
+/** If neither key has a session, the keys are tried alternately. The interval doubles each time. */
 const TRY_MS = { first: 250, most: 60_000 } as const;
-/** Two handshakes that cross both fail. So of two hosts that try at once, the one with the higher key waits longer. */
+/** Two handshakes that cross both fail. To avoid that, the host with the higher key waits longer by this factor. */
 const YIELDING_FACTOR = 2;
 
 /** A peer at the endpoint that the search has chosen. */
@@ -47,7 +47,7 @@ export class PeerKeys {
       this.#keysByPeer.set(peerId, { announced: key, previous: undefined, carrying: key, chosenAt: 0, tries: 0 });
   }
 
-  /** Whether a peer has two keys. Then watch its handshakes. */
+  /** Whether any peer has two keys. If so, the caller should watch the handshakes. */
   get isWatching(): boolean {
     return [...this.#keysByPeer.values()].some(({ previous }) => previous !== undefined);
   }
@@ -71,7 +71,7 @@ export class PeerKeys {
     return carrying?.handshakeAt === undefined && other?.handshakeAt !== undefined ? other : carrying;
   }
 
-  /** Returns the peers of a plan for WireGuard. Forgets all others. */
+  /** Returns the WireGuard peers for the peers of a plan, and forgets all other peers. */
   wireguardPeers(peers: readonly LocatedPeer[], now: number, absent?: ReadonlySet<string>): WireguardPeer[] {
     const named = new Set(peers.map(({ peerId }) => peerId));
     for (const peerId of [...this.#keysByPeer.keys()]) if (!named.has(peerId)) this.#keysByPeer.delete(peerId);
@@ -93,8 +93,8 @@ export class PeerKeys {
   }
 
   /**
-   * Selects keys by their handshakes. Returns the ids of the peers whose keys have changed: `trying` has those whose selected
-   * key has no session yet.
+   * Selects keys by their handshakes. Returns the ids of the peers whose keys have changed in `changed`. `trying` lists
+   * the changed peers whose selected key has no session yet.
    */
   follow(statusByKey: ReadonlyMap<string, WireguardPeerStatus>, now: number, own: OwnKey) {
     const changed: string[] = [];
@@ -110,7 +110,7 @@ export class PeerKeys {
   }
 }
 
-/** Compares the plan's key with the known ones. The old key stays in use until the new one has had a handshake. */
+/** Compares the plan's key with the known keys. The old key stays in use until the new key has had a handshake. */
 function keyOf(announced: string, known: PeerKey | undefined, now: number): PeerKey {
   if (known === undefined) return { announced, previous: undefined, carrying: announced, chosenAt: now, tries: 0 };
   if (known.announced === announced) return known;
@@ -118,7 +118,7 @@ function keyOf(announced: string, known: PeerKey | undefined, now: number): Peer
   return { announced, previous: known.carrying, carrying: known.carrying, chosenAt: now, tries: 0 };
 }
 
-/** Returns the same object if nothing changes. */
+/** Selects a peer's key by its handshakes. Returns the same object if nothing changes. */
 function followed(
   key: PeerKey,
   statusByKey: ReadonlyMap<string, WireguardPeerStatus>,
@@ -136,13 +136,13 @@ function followed(
   return now < dueAt ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
 }
 
-/** A session ends with age, and when this host changes its own key. */
+/** Whether the key has a live session. A session ends when it expires, or when this host changes its own key. */
 function hasSession(status: WireguardPeerStatus | undefined, now: number, own: OwnKey): boolean {
   const { handshakeAt, precisionMs = 1 } = status ?? {};
   return handshakeAt !== undefined && handshakeAt + precisionMs > own.at && now - handshakeAt < HANDSHAKE_FRESH_MS;
 }
 
-/** Once the announced key is in use, the previous one is forgotten. */
+/** Selects the key in use. If that is the announced key, forgets the previous key. */
 function chosen(key: PeerKey, carrying: string, now: number): PeerKey {
   const previous = carrying === key.announced ? undefined : key.previous;
   return { ...key, previous, carrying, chosenAt: now, tries: 0 };

@@ -1,8 +1,9 @@
 import type { WireguardPeerStatus } from "./wireguard.ts";
 
 /**
- * The time of day, without its jumps. WireGuard dates its handshakes by the time of day, and the tunnel's timers compare with
- * them. If the host's clock is set back, those timers must not wait until it has caught up.
+ * A wall clock with its jumps removed. WireGuard timestamps handshakes by the wall clock, and the tunnel's timers
+ * compare against those timestamps. If the host's clock is set back, the timers must not wait until the clock has
+ * caught up.
  */
 
 /** A smaller difference between the two clocks is drift. */
@@ -12,11 +13,11 @@ type Statuses = ReadonlyMap<string, WireguardPeerStatus>;
 
 export class SteadyClock {
   readonly #read: () => { readonly wallMs: number; readonly elapsedMs: number };
-  /** The time of day less the running time, at the last reading. */
+  /** The wall-clock time minus the monotonic time, at the last reading. */
   #bootedAt: number | undefined;
   /** The sum of all jumps. */
   #jumpedMs = 0;
-  /** Each key's latest handshake, by the time of day and by this clock. */
+  /** The time of each key's latest handshake, by the wall clock and by this clock. */
   #handshakeByKey = new Map<string, { readonly wallMs: number; readonly at: number }>();
 
   constructor(read = () => ({ wallMs: Date.now(), elapsedMs: performance.now() })) {
@@ -31,7 +32,10 @@ export class SteadyClock {
     return wallMs - this.#jumpedMs;
   }
 
-  /** The same statuses, with their handshakes dated by this clock. A handshake keeps the date that it got first. */
+  /**
+   * Returns the statuses with their handshake times converted to this clock. A handshake keeps the time of its first
+   * conversion.
+   */
   date(statuses: Statuses): Statuses {
     const now = this.now();
     const known = this.#handshakeByKey;

@@ -19,7 +19,7 @@ import {
 } from "./wireguard.ts";
 
 export interface TunnelControllerOptions {
-  /** Undefined when the host has no WireGuard. */
+  /** Undefined if the host has no WireGuard. */
   readonly wireguard: Wireguard | undefined;
   /** The tunnel's current key. */
   readonly tunnelKey: () => TunnelKey;
@@ -29,15 +29,17 @@ export interface TunnelControllerOptions {
 }
 
 export interface TunnelPeerStatus extends WireguardPeerStatus {
-  /** How long ago a probe came back through the tunnel. Undefined if none has, or if the later ones were lost. */
+  /** How long ago a probe came back through the tunnel. Undefined if none has, or if the later probes were lost. */
   readonly probeAgeMs: number | undefined;
   readonly mtu: number | undefined;
 }
 
 const WATCH_EVERY_MS = 200;
-/** WireGuard reports only on all peers at once. So the least time between polls grows with their number. */
+/**
+ * WireGuard reports only on all peers at once, so the minimum interval between polls grows with the number of peers.
+ */
 const POLL_MS_PER_PEER = 2;
-/** A peer roams with the first packet that arrives, and one may be lost. */
+/** Send several greetings: a peer roams with the first packet that arrives, but a packet may be lost. */
 const GREET_AFTER_MS = [0, 50, 150];
 const NONE: ReadonlySet<string> = new Set();
 const PEER_KEYS_FILE = "peer-keys.json";
@@ -55,7 +57,7 @@ export class TunnelController {
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
   #ownKey: OwnKey | undefined;
-  /** The peers that are absent in WireGuard's present configuration. */
+  /** The peers that are absent in WireGuard's current configuration. */
   #absent: ReadonlySet<string> = NONE;
   /** The metered peers that have a session over the links. No NAT has a UDP mapping for them, so they need no keepalives. */
   #withoutKeepalive: ReadonlySet<string> = NONE;
@@ -79,23 +81,29 @@ export class TunnelController {
     return Math.max(dueInMs, this.#tunnel.peers.length * POLL_MS_PER_PEER);
   }
 
-  /** The largest packets that pass whole, by peer id. */
+  /** The size of the largest packet that passes unfragmented, by peer id. */
   get pathMtus(): ReadonlyMap<string, number> {
     return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
   }
 
-  /** WireGuard's UDP endpoints at the last poll, by peer id, without absent peers. The object stays the same until one changes. */
+  /**
+   * WireGuard's UDP endpoints at the last poll, by peer id, without absent peers. The object stays the same until an
+   * endpoint changes.
+   */
   get endpoints(): ReadonlyMap<string, WireguardEndpoint> {
     return this.#directEndpoints;
   }
 
-  /** Sends packets to all peers, so that they learn this host's present address. May be called at any time. */
+  /** Sends packets to all peers, so that they learn this host's current address. May be called at any time. */
   greetPeers(): void {
     const present = this.#tunnel?.peers.filter(({ peerId }) => !this.#endpoints.absent.has(peerId)) ?? [];
     for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(present), delayMs).unref();
   }
 
-  /** Looks for an absent peer from the next poll on, because it has shown a sign of life. May be called at any time. */
+  /**
+   * Resumes the endpoint search for an absent peer at the next poll, because the peer has shown a sign of life. May be
+   * called at any time.
+   */
   wake(peerId: string): void {
     this.#endpoints.wake(peerId, this.#clock.now());
   }
@@ -118,7 +126,7 @@ export class TunnelController {
     }
   }
 
-  /** Removes the tunnel if none is desired. Returns true if there was one. */
+  /** Removes the tunnel if none is desired. Returns true if a tunnel was removed. */
   async stopIfUnwanted(tunnel: DesiredTunnel | undefined): Promise<boolean> {
     if (tunnel !== undefined || this.#state === "down") return false;
     await this.stop();
@@ -163,7 +171,8 @@ export class TunnelController {
     const hasRotated = this.#ownKey?.publicKey !== this.#options.tunnelKey().publicKey;
     if (changed.length + moved.size > 0 || hasResumed || hasRotated || haveKeepalivesChanged)
       await this.#configure(wireguard, tunnel, lastEndpoints);
-    // A peer follows the new key only after a handshake, and no keepalive would start one with these peers.
+    // Greet the peers without keepalives. A peer switches to the new key only after a handshake, and nothing else would
+    // start that handshake.
     if (hasRotated) this.#probes.greet(tunnel.peers.filter(({ peerId }) => this.#withoutKeepalive.has(peerId)));
   }
 
@@ -181,7 +190,7 @@ export class TunnelController {
     );
   }
 
-  /** Returns whether the choice has changed. */
+  /** Chooses the peers that need no keepalives. Returns whether the choice has changed. */
   #chooseKeepalives(
     { peers }: DesiredTunnel,
     statusOf: (peerId: string) => WireguardPeerStatus | undefined,
@@ -238,13 +247,14 @@ export class TunnelController {
         lastEndpoints?.has(peer.publicKey) ? { ...peer, lastEndpoint: lastEndpoints.get(peer.publicKey) } : peer,
       );
     await wireguard.configure({ privateKey, listenPort: tunnel.listenPort, peers });
-    // Sessions end with our old key. After a restart, those of the existing device are still valid.
+    // Changing this host's key ends its sessions. After a restart, the sessions of the existing interface are still
+    // valid.
     if (this.#ownKey?.publicKey !== publicKey) this.#ownKey = { publicKey, at: this.#ownKey === undefined ? 0 : now };
     await state.save(PEER_KEYS_FILE, JSON.stringify(this.#peerKeys.stored));
   }
 }
 
-/** Throws if another program has the port. `wireguard-go` would neither report that nor try again. */
+/** Throws if another program has the port. `wireguard-go` would neither report that nor retry. */
 async function requirePort(wireguard: Wireguard, port: number): Promise<void> {
   // The kernel's interface outlives a data plane, with its peers and its port.
   if (!(await isPortTaken(port)) || (await wireguard.status()).size > 0) return;

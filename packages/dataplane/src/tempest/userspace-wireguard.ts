@@ -17,22 +17,26 @@ import { plannedEndpoints, type WireguardDevice, wireguardChanges } from "./wire
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
 const STOP_LIMIT_MS = 2_000;
-/** wireguard-go looks once a second whether an interface in another namespace is up. */
+/** wireguard-go checks once a second whether an interface in another namespace is up. */
 const NOTICE_MS = 1_000;
-/** It also distinguishes our processes from those that other programs start. */
+/**
+ * The environment of wireguard-go. It also distinguishes Arctic's processes from processes that other programs start.
+ */
 const ENVIRONMENT = { PATH: SYSTEM_PATH, LOG_LEVEL: "error", WG_PROCESS_FOREGROUND: "1" };
 
 export interface UserspaceOptions extends WireguardPlace {
-  /** Called when `wireguard-go` ended by itself. */
+  /** Called when `wireguard-go` exits unexpectedly. */
   readonly onLost: (reason: string) => void;
 }
 
-/** Runs `wireguard-go` in the foreground. It ends with this process, even if that is killed. */
+/** Runs `wireguard-go` in the foreground. The child exits with this process, even if this process is killed. */
 export class UserspaceWireguard implements Wireguard {
   readonly #options: UserspaceOptions;
   readonly #socketPath: string;
   #child: ChildProcess | undefined;
-  /** Whether processes of a predecessor were searched for. Later processes are our own. */
+  /**
+   * Whether the search for a previous data plane's wireguard-go has run. Any later process belongs to this data plane.
+   */
   #hasSearched = false;
   /** Each peer's endpoint in the last plan, by public key. */
   #plannedEndpoints = new Map<string, string>();
@@ -53,7 +57,7 @@ export class UserspaceWireguard implements Wireguard {
       stdio: ["ignore", "pipe", "pipe"],
     });
     let errorOutput = "";
-    // It logs its errors to standard output.
+    // wireguard-go logs its errors to standard output.
     for (const output of [child.stdout, child.stderr])
       output?.setEncoding("utf8").on("data", (chunk: string) => {
         errorOutput = (errorOutput + chunk).slice(-2_000);
@@ -131,7 +135,10 @@ export class UserspaceWireguard implements Wireguard {
     return false;
   }
 
-  /** A predecessor's process keeps the interface. When the process is gone, only the socket file remains. */
+  /**
+   * Kills a previous data plane's wireguard-go, which would keep the interface. Then removes the socket file that the
+   * process leaves.
+   */
   async #removeLeftover(): Promise<void> {
     const { name, inner, runner: onHost } = this.#options;
     const runner = inner?.runner ?? onHost;
@@ -147,7 +154,10 @@ export class UserspaceWireguard implements Wireguard {
   }
 }
 
-/** Each call says whether the last request has ended, and then sends the next one, which changes nothing. */
+/**
+ * Returns a liveness check. Each call returns whether the previous request has finished, and if so sends another no-op
+ * request.
+ */
 function answersAt(socketPath: string): () => boolean {
   let isWaiting = false;
   const ended = (): void => {

@@ -14,7 +14,7 @@ import {
  * forgets that address when the peer's endpoint or the interface's firewall mark is written. `wg syncconf` always writes the mark.
  */
 
-/** The present state of an interface. */
+/** The current state of an interface. */
 export interface WireguardDevice {
   readonly listenPort: number;
   /** Hex. Empty if the interface has no key. */
@@ -47,8 +47,10 @@ export interface PeerChange {
 }
 
 /**
- * Returns undefined if nothing differs. A peer that has roamed keeps its endpoint until the configuration names another one.
- * @param planned the result of {@link plannedEndpoints} for the last configuration. Undefined if another process wrote that one.
+ * Returns undefined if nothing differs. A peer that has roamed keeps its endpoint until the configuration names another
+ * endpoint.
+ * @param planned the result of {@link plannedEndpoints} for the last configuration. Undefined if another process wrote
+ * that configuration.
  */
 export function wireguardChanges(
   device: WireguardDevice,
@@ -81,7 +83,10 @@ export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string
   );
 }
 
-/** The kernel's interface outlives a killed data plane. Its peers with a session stay where they are. */
+/**
+ * Treats the endpoints of peers with a session as already set, so that these peers do not move. The kernel's interface
+ * outlives a killed data plane.
+ */
 function inheritedEndpoints(config: WireguardConfig, foundByKey: ReadonlyMap<string, DevicePeer>): Map<string, string> {
   return new Map([...plannedEndpoints(config)].filter(([key]) => foundByKey.get(key)?.handshakeAt !== undefined));
 }
@@ -103,7 +108,7 @@ function peerChange(
   return isSame ? undefined : { publicKey: peer.publicKey, ...changed };
 }
 
-/** The endpoint to set. Undefined if the peer keeps its present one. */
+/** The endpoint to set. Undefined if the peer keeps its current endpoint. */
 function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string | undefined {
   if (peer.type !== "carrying") return peer.type === "roaming" ? peer.lastEndpoint : undefined;
   return planned === endpointText(peer.endpoint) ? undefined : (peer.lastEndpoint ?? endpointText(peer.endpoint));
@@ -115,12 +120,12 @@ function keepaliveOf(peer: WireguardPeer): number {
   return peer.type === "roaming" && peer.lastEndpoint !== undefined ? KEEPALIVE_S : 0;
 }
 
-/** The addresses that a peer may use. Without any, it gets no traffic. */
+/** The addresses that a peer may use. A peer without addresses gets no traffic. */
 function allowedIpsOf(peer: WireguardPeer): readonly string[] {
   return peer.type === "carrying" ? [`${peer.overlayAddress}/128`] : peer.type === "roaming" ? peer.allowedIps : [];
 }
 
-/** WireGuard lists each network once, in its own order and spelling. */
+/** Normalises a list of CIDRs for comparison. WireGuard lists each network once, in its own order and notation. */
 function canonical(cidrs: readonly string[]): string {
   const networks = cidrs.flatMap((text) => networkOf(text) ?? []).map(formatCidr);
   return [...new Set(networks)].sort().join();

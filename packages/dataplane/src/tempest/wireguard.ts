@@ -7,20 +7,20 @@ export interface WireguardEndpoint {
   readonly port: number;
 }
 
-/** Where the interface is. Its UDP socket always stays in the host's namespace. */
+/** The location of the interface. Its UDP socket always stays in the host's namespace. */
 export interface WireguardPlace {
   readonly name: string;
   /** Runs programs in the host's namespace. */
   readonly runner: Runner;
-  /** The namespace of the interface. Undefined if that is the host's. */
+  /** The namespace of the interface. Undefined for the host's namespace. */
   readonly inner: { readonly runner: Runner; readonly path: string } | undefined;
 }
 
 /** A WireGuard interface, of the kernel or of `wireguard-go`. The reconciler sets its address, MTU, alias and state. */
 export interface Wireguard {
-  /** Creates the interface, or uses the existing one. Idempotent. Returns the milliseconds until it can send. */
+  /** Creates the interface, or uses the existing interface. Idempotent. Returns the milliseconds until it can send. */
   up(): Promise<number>;
-  /** Sets the key, port and peers, as far as they differ. Sessions of unchanged peers continue. Needs `up`. */
+  /** Sets the key, port and peers, if they differ. Sessions of unchanged peers continue. Needs `up`. */
   configure(config: WireguardConfig): Promise<void>;
   /** The status by public key, base64url. Empty while the interface is down. */
   status(): Promise<ReadonlyMap<string, WireguardPeerStatus>>;
@@ -49,12 +49,15 @@ export type WireguardPeer =
       /** The interval between keepalives, or 0 for none. Default: {@link KEEPALIVE_S}. */
       readonly keepaliveS?: number;
     }
-  /** A device. It dials in from wherever it is. */
+  /** A device, which connects from any address. */
   | {
       readonly type: "roaming";
       readonly publicKey: string;
       readonly allowedIps: readonly string[];
-      /** `address:port`. WireGuard starts a handshake towards it, by a keepalive that the next configuration turns off. */
+      /**
+       * `address:port`. WireGuard starts a handshake with this endpoint, triggered by a keepalive that the next
+       * configuration turns off.
+       */
       readonly lastEndpoint?: string | undefined;
     }
   /** A peer's other key. WireGuard accepts its handshakes but sends nothing to it. */
@@ -65,7 +68,7 @@ export interface WireguardPeerStatus {
   readonly endpoint?: string | undefined;
   /** Milliseconds since the epoch. Undefined before the first handshake. */
   readonly handshakeAt: number | undefined;
-  /** Set if `handshakeAt` is rounded down to a multiple of so many milliseconds. */
+  /** Set if `handshakeAt` is rounded down to a multiple of this many milliseconds. */
   readonly precisionMs?: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
@@ -75,13 +78,14 @@ export interface WireguardPeerStatus {
 export const KEEPALIVE_S = 25;
 
 /**
- * A received packet restarts WireGuard's keepalive timer, so the end with the shorter interval sends all keepalives. That has to be
- * the metered site, because some NATs keep a mapping only for outgoing packets (RFC 4787, section 4.3). The peer may
- * answer data ten seconds late, and the sum has to stay below the 30 s for which NATs keep a mapping.
+ * A received packet restarts WireGuard's keepalive timer, so the end with the shorter interval sends all keepalives.
+ * That end has to be the metered site, because some NATs keep a mapping only for outgoing packets (RFC 4787, section
+ * 4.3). The peer may answer data ten seconds late, and the sum has to stay below the 30 s for which NATs keep a
+ * mapping.
  */
 export const METERED_KEEPALIVE_S = 18;
 
-/** WireGuard renews handshakes every two minutes. An older one means that the peer is unreachable. */
+/** WireGuard renews handshakes every two minutes. A handshake older than this means that the peer is unreachable. */
 export const HANDSHAKE_FRESH_MS = 180_000;
 
 export function endpointText({ address, port }: WireguardEndpoint): string {
@@ -100,7 +104,8 @@ export function directEndpoint(text: string | undefined): WireguardEndpoint | un
 /** Returns undefined if the namespace has no such interface. Throws if `ip` fails. */
 export async function findLink(runner: Runner, name: string): Promise<HostLink | undefined> {
   const { code, stdout } = await runner.run(["ip", "-j", "address", "show", "dev", name]);
-  // ip fails with the same code for a missing interface as for other reasons. A listing of all interfaces tells them apart.
+  // ip exits with the same code for a missing interface as for other errors. List all interfaces to tell the two cases
+  // apart.
   const listing = code === 0 ? stdout : await runOrThrow(runner, ["ip", "-j", "address", "show"]);
   return linksFromIp(listing).find((link) => link.name === name);
 }

@@ -1,14 +1,16 @@
 import * as z from "zod";
 
 /**
- * The requests and answers of the control socket's methods `top` and `flows`. Times are Unix milliseconds. Bytes are those of whole
- * IP packets between the user's machine and this gateway. Addresses are those that this gateway's site uses: its own machines have
- * their real addresses, and the machines of a mapped network at another site have their mapped addresses.
+ * The requests and answers of the control socket's methods `top` and `flows`. Times are Unix milliseconds. Byte counts
+ * cover whole IP packets between the user's machine and this gateway. Addresses appear as this gateway's site uses
+ * them: its own machines have their real addresses, and the machines of a mapped network at another site have their
+ * mapped addresses.
  */
 
 /**
- * A gateway's part in a flow. It is `both` entry and exit for a device and its own site, and `transit` on a hub that passes the flow
- * from one service into another. Each flow has one gateway with `entry` or `both`, so a view of the cluster adds up only those.
+ * A gateway's role in a flow. The gateway is `both` entry and exit for a device and its own site, and `transit` on a
+ * hub that passes the flow from one service into another. Each flow has one gateway with `entry` or `both`, so a view
+ * of the cluster adds up only those two sides.
  */
 export const FLOW_SIDES = ["entry", "exit", "both", "transit"] as const;
 const sideSchema = z.enum(FLOW_SIDES);
@@ -21,7 +23,7 @@ const portNumber = z.int().min(0).max(65_535);
 export const topRequestSchema = z.strictObject({
   /** How long to measure. */
   window_ms: z.int().min(100).max(10_000),
-  /** The most rows in each list, for each side. */
+  /** The maximum number of rows in each list, for each side. */
   limit: z.int().min(1).max(100),
 });
 export type TopRequest = z.infer<typeof topRequestSchema>;
@@ -75,10 +77,10 @@ export const flowQuerySchema = z.strictObject({
     .max(256)
     .optional(),
   sides: z.array(sideSchema).min(1).optional(),
-  /** The flow was open at some time between `since` and `until`. */
+  /** Matches flows that were open at some time between `since` and `until`. */
   since: count.optional(),
   until: count.optional(),
-  /** An answer takes at most 400 bytes for each flow. */
+  /** The maximum number of flows. An answer takes at most 400 bytes for each flow. */
   limit: z.int().min(1).max(1_000),
 });
 export type FlowQuery = z.infer<typeof flowQuerySchema>;
@@ -117,15 +119,15 @@ export const flowSearchSchema = z.object({
   state: z.enum(["on", "off", "failing"]),
   /** Why the log is failing, and what to do. */
   problem: z.string().optional(),
-  /** The flow that began last comes first. */
+  /** Ordered by start time, newest first. */
   flows: z.array(flowRecordSchema),
   /** Whether more flows match than the limit allows. */
   has_more: z.boolean(),
   /** From this time on, the log has every flow except in its gaps. Absent if nothing was ever recorded. */
   complete_since: count.optional(),
-  /** The latest 100 gaps in the requested time, the oldest first. */
+  /** The latest 100 gaps in the requested period, oldest first. */
   gaps: z.array(flowGapSchema),
-  /** The records that all gaps in the requested time are known to have lost. */
+  /** The number of records known to be lost in all gaps of the requested period. */
   dropped: count,
   size_bytes: count,
   size_limit_bytes: count,

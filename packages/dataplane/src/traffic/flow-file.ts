@@ -15,7 +15,7 @@ const SQLITE_CORRUPT = 11;
 const SQLITE_NOTADB = 26;
 
 export class FlowFile {
-  /** Why the file has last failed, and what to do. Undefined after a successful write. */
+  /** Why the file last failed, and what to do. Undefined after a successful write. */
   problem: string | undefined;
   readonly #path: string;
   readonly #limitBytes: number;
@@ -32,7 +32,7 @@ export class FlowFile {
     this.#log = log;
   }
 
-  /** Reads what the last run has recorded, and notes that the log was off from then until now. */
+  /** Reads the last run's checkpoint, and records that the log was off from then until now. */
   resume(now: number): Checkpoint {
     this.#scannedAt = now;
     try {
@@ -65,11 +65,11 @@ export class FlowFile {
   }
 
   /**
-   * Answers with the part that can be read. If the log is not recording, its open flows end at its last scan.
+   * Searches as much of the log as can be read. If the log is not recording, its open flows end at its last scan.
    * @throws Error if the query has an invalid address.
    */
   async search(query: FlowQuery, isOn: boolean, now: number): Promise<FlowSearch> {
-    // An invalid query is not a failure of the file.
+    // Validate the query first, so that an invalid query does not count as a failure of the file.
     conditionOf(query, now);
     const found = await this.#read(query, isOn, now).catch((error: unknown) => this.#fail(error));
     const { since = 0, until = Number.MAX_SAFE_INTEGER } = query;

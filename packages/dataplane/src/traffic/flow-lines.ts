@@ -9,12 +9,15 @@ import { formatEndpoint } from "../pegasus/flows/request.ts";
 import type { StoredFlow } from "./flow-tracker.ts";
 
 /**
- * Writes the log event `flow` once for each flow that enters at this gateway. Pegasus reports the connections that it carries, with
- * their payload and the reason of a reset. Conntrack reports all flows, and cannot tell which of them Pegasus carries. So the first
- * report of a TCP connection is logged, and cancels the second.
+ * Writes the log event `flow` once for each flow that enters at this gateway. Pegasus reports the connections that it
+ * carries, with their payload and the reason of a reset. Conntrack reports all flows, and cannot tell which flows
+ * Pegasus carries. So the first report of a TCP connection is logged, and the second report is suppressed.
  */
 
-/** A report waits at least this long for the second one. Conntrack keeps an unanswered SYN for two minutes. */
+/**
+ * A report is kept at least this long, to match the connection's second report. Conntrack keeps an unanswered SYN for
+ * two minutes.
+ */
 const REMEMBER_MS = 3 * 60_000;
 const ANY_HOST = hostFactsOf();
 
@@ -63,7 +66,7 @@ export class FlowLines {
     });
   }
 
-  /** Forgets the reports whose second one has not come. Call it regularly, with a clock that does not jump. */
+  /** Forgets the reports that no second report has matched. Call it regularly, with a monotonic clock. */
   forgetOld(nowMs: number): void {
     if (nowMs - this.#agedAt < REMEMBER_MS) return;
     this.#agedAt = nowMs;

@@ -15,7 +15,7 @@ export interface RecorderOptions extends FlowSource {
 
 /** The counters of open flows are written this often, and before each search. A crash of the host loses their later growth. */
 const COUNTERS_EVERY_MS = 5 * 60_000;
-/** Pegasus reports a connection within this time, and its line has more fields. */
+/** Wait this long before logging, so that Pegasus can report a connection first. Its log line has more fields. */
 const PROXY_REPORT_MS = 1_000;
 const LINES_PER_TURN = 500;
 
@@ -49,7 +49,7 @@ export class FlowRecorder {
     this.#tracker.endScan();
     const areCountersDue = withCounters || performance.now() - this.#countersWrittenAt > COUNTERS_EVERY_MS;
     if (areCountersDue) this.#countersWrittenAt = performance.now();
-    // After a failure, the file's open flows may be outdated or gone.
+    // After a failure, rewrite all open flows, because the stored rows may be outdated or gone.
     const hasAllOpen = file.problem !== undefined;
     const regular = areCountersDue ? "changed" : "new";
     const changes = this.#tracker.takeChanges(hasAllOpen ? "all" : regular);

@@ -5,16 +5,18 @@ import { conditionOf, FLOW_COLUMNS, type FlowRow, recordOf, storedFlowOf, values
 import type { Checkpoint, FlowChanges } from "./flow-tracker.ts";
 
 /**
- * The flow log's SQLite file. Ended flows are appended, and the oldest are deleted when the file is full. Open flows have a table of
- * their own, so they stay however old they are. There is no index: an insert must be cheap, and a search is rare.
+ * The flow log's SQLite file. Ended flows are appended, and the oldest are deleted when the file is full. Open flows
+ * have a table of their own, so they are kept regardless of their age. There is no index: an insert must be cheap, and
+ * a search is rare.
  *
- * SQLite blocks the thread, so long operations yield to the event loop between chunks. The caller runs one operation at a time.
+ * SQLite blocks the thread, so long operations yield to the event loop between chunks. The caller runs one operation at
+ * a time.
  */
 
 /** The result of one scan. The store writes it completely or not at all. */
 export interface FlowBatch extends Omit<FlowChanges, "dropped"> {
   readonly scannedAt: number;
-  /** Whether `open` has all open flows, and replaces the stored ones. */
+  /** Whether `open` has all open flows, and replaces the stored open flows. */
   readonly hasAllOpen: boolean;
   readonly gaps: readonly FlowGap[];
 }
@@ -25,7 +27,7 @@ export interface FoundFlows {
 }
 
 export interface Coverage {
-  /** From this time on, no flow was deleted. Undefined if nothing was ever recorded. */
+  /** No flow from this time onward has been deleted. Undefined if nothing was ever recorded. */
   readonly completeSince: number | undefined;
   readonly recordedUntil: number | undefined;
 }
@@ -50,7 +52,7 @@ export class FlowStore {
   readonly #database: DatabaseSync;
   readonly #maxPages: number;
 
-  /** Opens or creates the file. Like all methods, it throws SQLite's errors. Close the store after one. */
+  /** Opens or creates the file. Like all methods, it throws SQLite's errors. Close the store after an error. */
   constructor(path: string, limitBytes: number) {
     // Loaded here, because most hosts have no flow log.
     const sqlite = process.getBuiltinModule("node:sqlite");
@@ -120,7 +122,7 @@ export class FlowStore {
     return { flows: newest.slice(0, query.limit).map(recordOf), hasMore: newest.length === wanted };
   }
 
-  /** All stored gaps, the oldest first. */
+  /** All stored gaps, oldest first. */
   gaps(): FlowGap[] {
     return this.#database
       .prepare("SELECT * FROM gaps ORDER BY rowid")
@@ -154,7 +156,7 @@ export class FlowStore {
     return Number(this.#database.prepare(`PRAGMA ${name}`).get()?.[name]);
   }
 
-  /** Extends the last gap if the new one continues it. */
+  /** Extends the last gap if the new gap continues it. */
   #addGap({ from, to, reason, dropped }: FlowGap): void {
     const { changes } = this.#database
       .prepare(

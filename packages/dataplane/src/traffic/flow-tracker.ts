@@ -4,8 +4,9 @@ import type { FlowSide } from "./contract.ts";
 import type { UserFlow } from "./user-flow.ts";
 
 /**
- * Turns scans and destructions into the changes of the flow log, so that each flow ends exactly once. A TCP connection ends when it
- * is closed, although conntrack keeps it for two more minutes. Any other flow ends when conntrack forgets it. Pure.
+ * Turns conntrack scans and destroy events into changes to the flow log, so that each flow ends exactly once. A TCP
+ * connection ends when it is closed, although conntrack keeps its entry for two more minutes. Any other flow ends when
+ * conntrack removes its entry. Pure.
  */
 
 /** A flow as the log stores it. Times are Unix milliseconds. */
@@ -27,9 +28,9 @@ export interface StoredFlow {
   readonly translated?: { readonly source: PackedAddress; readonly port: number };
 }
 
-/** What an earlier run of the data plane has recorded. */
+/** The state that an earlier run of the data plane recorded. */
 export interface Checkpoint {
-  /** The start of its last scan. Undefined if there was none. */
+  /** The start of that run's last scan. Undefined if there was no scan. */
   readonly recordedUntil: number | undefined;
   readonly open: readonly StoredFlow[];
 }
@@ -53,7 +54,7 @@ export interface ClosedTimeouts {
 interface Tracked {
   /** The latest state. Undefined once the flow has ended. */
   open: StoredFlow | undefined;
-  /** The state that the last changes have reported. */
+  /** The state that `takeChanges` last reported. */
   reported: StoredFlow | undefined;
   lastScan: number;
 }
@@ -91,11 +92,12 @@ export class FlowTracker {
     this.#scan = { number: this.#scan.number + 1, startedAt: now, isRunning: true };
   }
 
-  /** Takes a flow of the running scan. */
+  /** Records a flow that the running scan has listed. */
   seen(flow: UserFlow, now: number): void {
     const { startedAt } = flow.entry;
     const known = this.#byKey.get(flow.key);
-    // The next scan takes a flow that is younger than this scan. A start in the future means that the clock was set back.
+    // Leave a flow that started after this scan to the next scan. A start in the future means that the clock was set
+    // back.
     if (known === undefined && startedAt >= this.#scan.startedAt && startedAt <= now) return;
     const closedAt = this.#closedAt(flow.entry, now);
     if (known !== undefined) known.lastScan = this.#scan.number;
@@ -121,12 +123,12 @@ export class FlowTracker {
     const stoppedAt = flow.entry.stoppedAt || now;
     if (known === undefined || known.open !== undefined)
       this.#end(known, flow, this.#closedAt(flow.entry, stoppedAt) ?? stoppedAt);
-    // A running scan may still list the flow, and must find that it has ended.
+    // Keep a marker during a scan. The scan may still list the flow, and must see that the flow has ended.
     if (this.#scan.isRunning) this.#track(flow.key);
     else this.#byKey.delete(flow.key);
   }
 
-  /** @param open which open flows to report: those that are `new`, also those whose counters have `changed`, or `all`. */
+  /** @param open which open flows to report: only `new` flows, also flows whose counters have `changed`, or `all`. */
   takeChanges(open: "new" | "changed" | "all"): FlowChanges {
     const changed: StoredFlow[] = [];
     for (const tracked of this.#byKey.values()) {
@@ -153,7 +155,10 @@ export class FlowTracker {
     return this.#scan.number === 1 && startedAt < this.#recordedUntil;
   }
 
-  /** When the TCP connection was closed, to the second. Its timeout began then. Undefined if it is not closed. */
+  /**
+   * Returns when the TCP connection was closed, to the second, which is when its conntrack timeout started. Undefined
+   * if it is not closed.
+   */
   #closedAt({ protocol, tcpState, remainingS }: AccountedEntry, now: number): number | undefined {
     if (protocol !== PROTOCOLS.tcp) return undefined;
     if (tcpState !== TCP_CONNTRACK_TIME_WAIT && tcpState !== TCP_CONNTRACK_CLOSE) return undefined;

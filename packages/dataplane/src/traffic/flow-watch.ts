@@ -3,10 +3,11 @@ import type { AccountedEntry, Accounting, ConntrackEvents } from "../linux/netli
 import { hasUserLabels, type UserFlow, userFlowOf } from "./user-flow.ts";
 
 /**
- * Observes users' flows: a scan lists those that exist, and the kernel's events report those that it destroys in between.
- * The event of a destruction has no labels, so the watch remembers them from the entry's creation or from a scan.
+ * Observes users' flows. A scan lists the existing flows, and kernel events report the flows that are destroyed between
+ * scans. A destroy event has no labels, so the watch remembers the labels from the entry's creation or from a scan.
  *
- * With the kernel's default `nf_conntrack_events=2`, an entry has no events if nobody listened when it was created. Only scans see it.
+ * With the kernel's default `nf_conntrack_events=2`, an entry has no events if there was no listener when it was
+ * created. Only scans see such an entry.
  */
 
 export interface FlowSource {
@@ -16,7 +17,7 @@ export interface FlowSource {
 }
 
 const READ_EVERY_MS = 200;
-/** Each batch has a thousand events. Beyond this number the event loop gets its turn. */
+/** Each batch has a thousand events. After this many batches, yield to the event loop. */
 const BATCHES_PER_TURN = 4;
 
 export class FlowWatch {
@@ -25,7 +26,7 @@ export class FlowWatch {
   readonly #events: ConntrackEvents;
   /** The labels that were seen since the last scan began. */
   #labels = new Map<number, number>();
-  /** During a scan: the labels that were seen before it. The scan confirms those that are still needed. */
+  /** During a scan, the labels that were seen before the scan. The scan confirms the labels that are still needed. */
   #formerLabels = new Map<number, number>();
   #timer: NodeJS.Timeout;
 
@@ -42,7 +43,10 @@ export class FlowWatch {
     return this.#events.lost();
   }
 
-  /** Passes on each existing flow, and the destructions up to the scan's end. A flow may come twice, or after its destruction. */
+  /**
+   * Reports each existing flow, and the flows destroyed before the scan ends. A flow may be reported twice, or after
+   * its destruction.
+   */
   async scan(take: (flow: UserFlow) => void): Promise<void> {
     this.#formerLabels = this.#labels;
     this.#labels = new Map();
@@ -89,5 +93,5 @@ export class FlowWatch {
   };
 }
 
-/** The event of a creation has no timestamp, so this key cannot be the flow's own. */
+/** Labels have their own key, because a creation event lacks the timestamp that the flow's key needs. */
 const labelKey = ({ id, sourcePort }: AccountedEntry): number => id * 65_536 + sourcePort;

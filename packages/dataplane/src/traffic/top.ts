@@ -12,7 +12,7 @@ export interface Measurement {
   /** The times at which the two scans began. */
   readonly from: number;
   readonly to: number;
-  /** The time between the scans, by a clock that does not jump. */
+  /** The time between the scans, by a monotonic clock. */
   readonly durationMs: number;
   /** The flows of the first scan, by key. */
   readonly before: ReadonlyMap<number, UserFlow>;
@@ -21,7 +21,7 @@ export interface Measurement {
   readonly isComplete: boolean;
 }
 
-/** Takes `windowMs` and the time of one scan. Nothing runs afterwards. */
+/** Runs for `windowMs` plus the duration of one scan, and leaves nothing running. */
 export async function measure(source: FlowSource, windowMs: number): Promise<Measurement> {
   const before = new Map<number, UserFlow>();
   const after = new Map<number, UserFlow>();
@@ -52,7 +52,8 @@ export function topReport(measurement: Measurement, limit: number): TopReport {
     if (!entry.hasCounters) uncounted += 1;
     const isNew = entry.startedAt >= from;
     const earlier = isNew ? undefined : before.get(key)?.entry;
-    // An old flow that the first scan lacks would add the bytes of its whole life. Without timestamps, such a flow counts as new.
+    // Skip an old flow that the first scan missed, because it would add the bytes of its whole lifetime. Without
+    // timestamps, such a flow counts as new.
     if (entry.startedAt >= to || (!isNew && earlier === undefined && entry.startedAt !== 0)) continue;
     // Another program may have reset the counters.
     const sent = Math.max(0, entry.bytesSent - (earlier?.bytesSent ?? 0));

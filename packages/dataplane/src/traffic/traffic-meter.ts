@@ -15,7 +15,7 @@ import { type Measurement, measure, topReport } from "./top.ts";
 export interface TrafficMeterOptions extends FlowSource {
   readonly sysctls: Sysctls;
   readonly log: Log;
-  /** Takes the event `flow`. */
+  /** Receives the log event `flow`. */
   readonly flowEventLog: Log;
   readonly stateDir: string;
   readonly flowLog: boolean;
@@ -30,12 +30,12 @@ export class TrafficMeter {
   readonly #options: TrafficMeterOptions;
   readonly #file: FlowFile;
   readonly #lines: FlowLines;
-  /** The running measurements by their window. Callers with the same window share one. */
+  /** The running measurements by their window. Callers with the same window share a measurement. */
   readonly #measurements = new Map<number, Promise<Measurement>>();
   #recorder: FlowRecorder | undefined;
   /** Why the last round could not read the kernel's flows. */
   #kernelProblem: string | undefined;
-  /** Rounds and searches run one at a time. This is the last of them. */
+  /** Rounds and searches run one at a time. This is the operation that was queued last. */
   #lastOperation: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -47,12 +47,12 @@ export class TrafficMeter {
     this.#lines = new FlowLines((fields) => options.flowEventLog.info(fields, "flow"));
   }
 
-  /** Begins to record, if the flow log is on. */
+  /** Starts recording, if the flow log is on. */
   start(): void {
     if (this.#options.flowLog) void this.#recordRegularly();
   }
 
-  /** Takes a connection that has ended in Pegasus. */
+  /** Logs a connection that has ended in Pegasus. */
   logProxied(flow: EndedConnection): void {
     this.#lines.addProxied(flow);
   }
@@ -67,7 +67,7 @@ export class TrafficMeter {
     return { ...report, is_complete: report.is_complete && hasEvents };
   }
 
-  /** Records first, so that the answer has the flows of this moment. */
+  /** Searches the flow log. Records a round first, so that the answer is up to date. */
   flows(query: FlowQuery): Promise<FlowSearch> {
     return this.#inTurn(async () => {
       const { flowLog } = this.#options;
@@ -78,7 +78,7 @@ export class TrafficMeter {
     });
   }
 
-  /** Records a last time. */
+  /** Records a final round, and closes the file. */
   stop(): Promise<void> {
     this.#isStopped = true;
     clearTimeout(this.#timer);
@@ -104,7 +104,7 @@ export class TrafficMeter {
     } catch (error) {
       if (this.#kernelProblem === undefined) this.#options.log.error({ reason: messageOf(error) }, "flow_log_failed");
       this.#kernelProblem = messageOf(error);
-      // Without scans, nothing else would bound the reports of Pegasus.
+      // Expire Pegasus's reports here. Without scans, they would grow without bound.
       this.#lines.forgetOld(performance.now());
     }
   }

@@ -9,10 +9,13 @@ import {
 import { LABEL } from "../planning/mark.ts";
 import type { FlowSide } from "./contract.ts";
 
-/** Decides which conntrack entries of the host's namespace are users' flows, and which part this gateway has in each. Pure. */
+/**
+ * Decides which conntrack entries of the host's namespace are users' flows, and which role this gateway has in each.
+ * Pure.
+ */
 
 export interface UserFlow {
-  /** Identifies the flow for as long as it exists, also across a restart of the data plane. */
+  /** Identifies the flow for as long as it exists, even across a restart of the data plane. */
   readonly key: number;
   readonly side: FlowSide;
   /** The server's address after all translations of this gateway that the entry or the plan shows. */
@@ -34,8 +37,8 @@ export const hasUserLabels = (highLabels: number): boolean =>
   (highLabels & (CAPTURED | FROM_VETH | DEVICE)) !== 0 && (highLabels & TRACED) === 0;
 
 /**
- * Returns undefined for an entry that must not count. A device's flow to a mapped address of its own site has two entries, one into
- * the veth and one out of it. Only the first counts.
+ * Returns undefined for an entry that must not count. A device's flow to a mapped address of its own site has two
+ * entries, one into the veth and one out of it. Only the first entry counts.
  */
 export function userFlowOf(entry: AccountedEntry, table: RouteTable | undefined): UserFlow | undefined {
   if (!hasUserLabels(entry.highLabels)) return undefined;

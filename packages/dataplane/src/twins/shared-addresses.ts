@@ -5,15 +5,16 @@ import type { NetworkPlan } from "../contract/plan.ts";
 const REMEMBER_MS = 60_000;
 
 /**
- * A shared address that leaves this gateway has probably moved to its twin. So it counts as the twin's until the twin can have
- * reported it. Otherwise this gateway would open it meanwhile. Pure.
+ * Remembers the shared addresses that this gateway has had. An address that leaves this gateway has probably moved to
+ * its twin, so it counts as the twin's until the twin has had time to report it. Otherwise this gateway would allow
+ * traffic to the address in the meantime. Pure.
  */
 export class SharedAddresses {
-  /** The time to forget each address. Infinite while the host has it. */
+  /** When to forget each address. Infinite while the host has the address. */
   readonly #untilByAddress = new Map<string, { readonly address: IpAddress; until: number }>();
   #last: { readonly plan: NetworkPlan; readonly amended: NetworkPlan } | undefined;
 
-  /** Takes the host's present addresses. */
+  /** Records the host's current addresses. */
   note(addresses: readonly IpAddress[], now: number): void {
     const before = [...this.#untilByAddress.keys()].join();
     for (const known of this.#untilByAddress.values()) known.until = Math.min(known.until, now + REMEMBER_MS);
@@ -23,7 +24,10 @@ export class SharedAddresses {
     if (before !== [...this.#untilByAddress.keys()].join()) this.#last = undefined;
   }
 
-  /** Adds the host's present and recent addresses to those of its twins. The present ones stay its own. */
+  /**
+   * Adds the host's current and recent addresses to the addresses of its twins. The current addresses still count as
+   * the host's own.
+   */
   amend(plan: NetworkPlan): NetworkPlan {
     if (plan.access?.networks.some(({ twin_addresses }) => twin_addresses !== undefined) !== true) return plan;
     if (this.#last?.plan === plan) return this.#last.amended;

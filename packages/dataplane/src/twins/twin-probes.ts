@@ -7,9 +7,10 @@ import type { HostInfo } from "../planning/host-info.ts";
 import { addressesOn, linkInNetworkOf } from "../planning/host-links.ts";
 
 /**
- * Finds out whether this gateway still reaches a LAN that it shares with others, its twins. Each gateway has the kernel probe some
- * of its neighbours, and those that its twins name (RFC 4861, 7.3). Silence alone proves nothing, because machines get switched
- * off. So a gateway gives way only to a twin that reaches the machines that it misses. Pure.
+ * Detects whether this gateway still reaches a LAN that it shares with other gateways, its twins. Each gateway has the
+ * kernel probe some of its neighbours, and the neighbours that its twins report (RFC 4861, 7.3). Silence alone proves
+ * nothing, because machines get switched off. So a gateway yields a network only if a twin reaches the machines that
+ * this gateway cannot reach. Pure.
  */
 
 /** A row of the kernel's neighbour table. */
@@ -22,15 +23,18 @@ export interface Neighbour {
 
 export const PROBE_EVERY_MS = 2000;
 
-/** For each network: this many machines that answer, and as many that do not. */
+/** For each network, probe this many machines that answer, and as many that do not answer. */
 const SAMPLE = 4;
-/** A machine that has just stopped still counts as reached by a twin, until its probes and its report have followed. */
+/**
+ * Wait this many rounds before yielding. A machine that has just stopped still counts as reached by a twin, until the
+ * twin's probes and report catch up.
+ */
 const ROUNDS_TO_YIELD = 4;
 
 type Host = Pick<HostInfo, "links" | "routes">;
 
 export class TwinProbes {
-  /** The latest probes of the twins. */
+  /** The twins' latest probe results. */
   twins: readonly ProbedMachines[] = [];
   probed: ProbedMachines = { reached: [], missed: [] };
   /** The networks that this gateway leaves to its twins. */
@@ -38,7 +42,7 @@ export class TwinProbes {
   #asked: ReadonlySet<string> = new Set();
   #roundsByNetwork = new Map<string, number>();
 
-  /** Takes the outcome of the last round. Returns the probes of the next one. */
+  /** Evaluates the last round. Returns the probes of the next round. */
   round(networks: readonly OwnNetwork[], host: Host, neighbours: readonly Neighbour[]): NeighbourProbe[] {
     const linkOf = (address: string) => linkInNetworkOf(host.links, address)?.name;
     const rows = neighbours.filter(({ address, link }) => link === linkOf(address));
@@ -89,7 +93,10 @@ export class TwinProbes {
   }
 }
 
-/** The machines of a network that are the host's neighbours, and the routers that lead to the others. */
+/**
+ * Returns a test that accepts the network's machines, and the routers that lead to those of its machines that are not
+ * the host's neighbours.
+ */
 function machinesOf(real: Cidr, { routes }: Host, twins: readonly string[]): (address: string) => boolean {
   const ways = routes.filter(({ network }) => network.prefix > 0 && overlaps(network, real));
   const routers = ways.flatMap(({ gateways = {} }) => Object.values(gateways));

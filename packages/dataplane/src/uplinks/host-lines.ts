@@ -5,15 +5,15 @@ import { addressesOf, isBehindUplinks, ownerOf, routesBy } from "../gateway/upli
 import type { HostInfo } from "../planning/host-info.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
-/** Finds the uplinks among the host's links, and the targets of their probes in the plan. Pure. */
+/** Finds the uplinks among the host's interfaces, and the targets of their probes in the plan. Pure. */
 
 type Host = Pick<HostInfo, "links" | "routes">;
 
 export interface HostLine {
   readonly name: string;
-  /** The one that the kernel would send from comes first. */
+  /** The address that the kernel would use as the source comes first. */
   readonly addresses: readonly string[];
-  /** Why it cannot be used, and what to do. */
+  /** Why the uplink cannot be used, and what to do. */
   readonly fault: string | undefined;
 }
 
@@ -36,7 +36,10 @@ export function hostLine(name: string, uplinks: readonly string[], host: Host): 
   return { name, addresses, fault: faults.find(([applies]) => applies)?.[1] };
 }
 
-/** The kernel takes the source that the widest route names, or else an address in the network of that route's next hop. */
+/**
+ * Sorts an interface's addresses by the kernel's source selection: first the source that the widest route names, then
+ * an address in the network of that route's next hop.
+ */
 function byPreference(name: string, host: Host): string[] {
   const routes = routesBy(name, host).toSorted((a, b) => a.network.prefix - b.network.prefix);
   const widest = [4, 6].flatMap((family) => routes.find(({ network }) => network.family === family) ?? []);
@@ -52,18 +55,19 @@ function byPreference(name: string, host: Host): string[] {
   return addressesOf(name, host).toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** The line's address for packets to another address. */
+/** Returns the uplink's source address for packets to `other`. */
 export const sourceFor = (line: HostLine | undefined, other: string): string | undefined =>
   sourceAmong(line?.addresses ?? [], other);
 
 export interface Target {
   readonly peerId: string;
-  /** The tunnel's present endpoint first. A line probes the first one of a family that it has. */
+  /** The tunnel's current endpoint comes first. An uplink probes the first endpoint whose address family it has. */
   readonly endpoints: readonly WireguardEndpoint[];
 }
 
 /**
- * The tunnel ports of the plan's peers. A peer that has moved gets a new key, because the new way to it is unproven.
+ * Returns the tunnel ports of the plan's peers. A peer that has moved gets a new map key, because the new path to it is
+ * untested.
  * @param present the endpoints that WireGuard sends to, by peer id.
  */
 export function udpTargets(

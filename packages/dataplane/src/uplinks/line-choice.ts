@@ -1,27 +1,33 @@
 import type { UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 
 /**
- * Chooses the best uplink. It leaves a dead or suddenly lossy line at once. Any other change waits until the better line has stayed
- * better for a while, and longer each time that line was left (flap damping, RFC 2439). Pure: the caller tells the time.
+ * Chooses the best uplink. Switches away from a dead or suddenly lossy uplink at once. Any other switch waits until the
+ * better uplink has stayed better for a while. That wait grows each time the uplink is abandoned (flap damping, RFC
+ * 2439). Pure: the caller supplies the time.
  */
 
 export interface MeasuredLine extends UplinkSetting {
   readonly state: UplinkState;
   readonly rttMs: number | undefined;
-  /** Shares of lost probes, from 0 to 1. */
+  /** Fractions of lost probes, from 0 to 1. */
   readonly loss: number | undefined;
   readonly recentLoss: number;
 }
 
-/** In ITU-T G.107, a call suffers about as much from 1 % of loss as from 70 ms more of a long round trip. */
+/** In ITU-T G.107, 1 % of loss degrades a call about as much as adding 70 ms to a long round trip. */
 const MS_PER_LOSS = 7_000;
 const HARMLESS_LOSS = 0.005;
 const SUDDEN_LOSS = 0.03;
-/** A better line costs at most this share of the present one, less these milliseconds. */
+/**
+ * An uplink counts as better if its cost is below this fraction of the current uplink's cost, minus these milliseconds.
+ */
 const MARGIN = { share: 0.8, ms: 5 } as const;
 const PATIENCE_MS = { first: 5_000, longest: 160_000 } as const;
 const FORGET_MS = 600_000;
-/** A line that was left for its loss may only have been lucky since. For this long it counts with up to this loss. */
+/**
+ * An uplink that was abandoned because of loss may look clean by chance. For this long, its earlier loss still counts,
+ * up to this rate.
+ */
 const SUSPICION = { ms: 120_000, loss: 0.025 } as const;
 
 interface Departure {
@@ -36,8 +42,8 @@ export class LineChoice {
   readonly #leftByName = new Map<string, Departure>();
 
   /**
-   * @param lines in the order of the setting.
-   * @returns the lines that may be used, the best one first. If all are down, it is the last best one alone.
+   * @param lines in the configured order.
+   * @returns the uplinks that may be used, best first. If all are down, returns only the uplink that was last the best.
    */
   update(lines: readonly MeasuredLine[], now: number): MeasuredLine[] {
     const present = lines.find(({ name }) => name === this.#best);
@@ -81,17 +87,17 @@ export class LineChoice {
 
 const isDead = ({ state }: MeasuredLine): boolean => state === "down" || state === "missing";
 
-/** A line of a lower tier is better, whatever was measured. */
+/** An uplink in a lower tier is better, regardless of the measurements. */
 function tierOf(line: MeasuredLine): number {
   if (isDead(line)) return line.state === "down" ? 4 : 5;
   return (line.isBackup ? 2 : 0) + (line.state === "up" ? 0 : 1);
 }
 
-/** In milliseconds of round trip. */
+/** The cost of an uplink, in milliseconds of round-trip time. */
 const costOf = ({ rttMs = 0, loss: measured = 0 }: MeasuredLine, loss: number = measured): number =>
   rttMs + MS_PER_LOSS * Math.max(0, loss - HARMLESS_LOSS);
 
-/** A candidate's loss counts twice, because chance alone makes the figures of equal lines differ. */
+/** A candidate's loss counts twice, because the measurements of equal uplinks differ by chance. */
 const doubledLoss = ({ loss = 0, recentLoss }: MeasuredLine): number => 2 * Math.max(loss, recentLoss);
 
 function isBetter(line: MeasuredLine, present: MeasuredLine): boolean {

@@ -1,12 +1,12 @@
 /**
- * Judges one uplink by its probes. Silence alone proves nothing, because the peer may be dead or either host may be busy. A line
- * is down only if peers have answered on another line what they were asked on this one at the same moment. Pure: the caller tells
- * the time.
+ * Judges one uplink by its probes. Silence alone proves nothing, because the peer may be dead or either host may be
+ * busy. An uplink is down only if peers answered the probes that were sent on another uplink at the same moment. Pure:
+ * the caller supplies the time.
  */
 
-/** The probes that went to one target at the same moment, one on each line. */
+/** The probes that went to one target at the same moment, one on each uplink. */
 export interface Round {
-  /** When the first of them was answered. */
+  /** When the round's first answer arrived. */
   answeredAt?: number;
 }
 
@@ -16,22 +16,25 @@ export interface Probe {
   readonly round: Round;
   readonly sentAt: number;
   readonly timeoutMs: number;
-  /** Whether the target was answering on this line when the probe was sent. */
+  /** Whether the target was answering on this uplink when the probe was sent. */
   readonly isExpected: boolean;
   isAnswered: boolean;
 }
 
-/** From one line to one target. */
+/** The path from one uplink to one target. */
 interface Path {
   /** Smoothed as in RFC 6298. Undefined before the first answer. */
   rtt: { readonly meanMs: number; readonly deviationMs: number } | undefined;
-  /** The probes that were sent after the last answered one. */
+  /** The probes that were sent after the last answered probe. */
   unanswered: Probe[];
 }
 
 const FIRST_TIMEOUT_MS = 1_500;
 const MIN_SLACK_MS = 60;
-/** So many probes in a row are overdue on a dead line, and so many of them were answered on another line. */
+/**
+ * An uplink is down if `overdue` consecutive probes are overdue, and `witnessed` of their rounds were answered on
+ * another uplink.
+ */
 const DOWN_AFTER = { overdue: 6, witnessed: 2 } as const;
 const UP_AFTER_ANSWERS = 3;
 const UNKNOWN_AFTER_MS = 5_000;
@@ -39,21 +42,24 @@ const UNKNOWN_AFTER_MS = 5_000;
 const MAX_LOST_IN_A_ROW = 4;
 const MAX_UNANSWERED = 128;
 const LOSS_PROBES = 500;
-/** Recent loss counts if it is spread over so many blocks of probes. One overflow of a queue falls into one or two. */
+/**
+ * Recent loss counts only if it is spread over `lossyBlocks` blocks of probes. A single queue overflow affects one or
+ * two blocks.
+ */
 const RECENT = { blocks: 13, probesPerBlock: 10, lossyBlocks: 5 } as const;
 
 export class LineHealth {
   state: "unknown" | "up" | "down" = "unknown";
-  /** When the line went down last. */
+  /** When the uplink last went down. */
   downAt = Number.NEGATIVE_INFINITY;
   answeredAt = Number.NEGATIVE_INFINITY;
-  /** Since when an answer is overdue, and how many are. Undefined while the line answers. */
+  /** Since when answers have been overdue, and how many. Undefined while the uplink's probes are answered. */
   alarm: { readonly since: number; readonly overdue: number } | undefined;
   readonly #name: string;
   readonly #pathByTarget = new Map<string, Path>();
-  /** The probes to all targets that were sent after the last answered one. */
+  /** The probes to all targets that were sent after the last answered probe. */
   #unanswered: Probe[] = [];
-  /** The number of probes whose fate is known, and the lost ones among the last of them. */
+  /** The number of probes whose outcome is known, and the lost probes among the latest `LOSS_PROBES`. */
   #settled = 0;
   #lost: { readonly probe: Probe; readonly number: number }[] = [];
   #answersInARow = 0;
@@ -62,12 +68,12 @@ export class LineHealth {
     this.#name = name;
   }
 
-  /** The share of the last probes that were lost. Undefined before the first answer. */
+  /** The fraction of the latest probes that were lost. Undefined before the first answer. */
   get loss(): number | undefined {
     return this.#settled === 0 ? undefined : this.#lost.length / Math.min(this.#settled, LOSS_PROBES);
   }
 
-  /** The same for a quarter of those probes, and 0 if the losses came in one burst. */
+  /** The loss rate over the latest quarter of the probes that `loss` covers. Zero if the losses came in one burst. */
   get recentLoss(): number {
     const { blocks, probesPerBlock, lossyBlocks } = RECENT;
     const recent = this.#lost.filter(({ number }) => this.#settled - number < blocks * probesPerBlock);
@@ -75,19 +81,19 @@ export class LineHealth {
     return lossy.size < lossyBlocks ? 0 : recent.length / (blocks * probesPerBlock);
   }
 
-  /** Undefined if the target has never answered on this line. */
+  /** Undefined if the target has never answered on this uplink. */
   rttMsTo(target: string): number | undefined {
     return this.#pathByTarget.get(target)?.rtt?.meanMs;
   }
 
-  /** Whether the target answers on this line. */
+  /** Whether the target answers on this uplink. */
   reaches(target: string, now: number): boolean {
     const path = this.#pathByTarget.get(target);
     const last = path?.unanswered[MAX_LOST_IN_A_ROW];
     return path?.rtt !== undefined && (last === undefined || !isOverdue(last, now));
   }
 
-  /** Whether the target answers on another line, but not on this one. */
+  /** Whether the target answers on another uplink, but not on this uplink. */
   misses(target: string, now: number): boolean {
     const unanswered = this.#pathByTarget.get(target)?.unanswered ?? [];
     return !this.reaches(target, now) && witnessedAmong(unanswered, now) >= DOWN_AFTER.witnessed;
@@ -105,7 +111,7 @@ export class LineHealth {
     return probe;
   }
 
-  /** Takes the answer to a probe, also a late one. */
+  /** Records the answer to a probe, even if the answer is late. */
   receive(probe: Probe, now: number): void {
     const path = this.#pathByTarget.get(probe.target);
     if (path === undefined || probe.isAnswered) return;
@@ -126,7 +132,7 @@ export class LineHealth {
 
   /**
    * Updates the state. All answers that arrived before `now` must have been received.
-   * @param silenceMs how long answers must have been overdue on a dead line.
+   * @param silenceMs how long answers must have been overdue before the uplink counts as down.
    */
   judge(now: number, silenceMs: number): void {
     const overdue = this.#unanswered.filter((one) => (one.isExpected ? isOverdue(one, now) : isWitnessed(one, now)));
@@ -141,7 +147,7 @@ export class LineHealth {
     } else if (silentMs >= UNKNOWN_AFTER_MS) this.state = "unknown";
   }
 
-  /** Forgets all other targets. */
+  /** Forgets all targets except these. */
   keep(targets: ReadonlySet<string>): void {
     for (const target of this.#pathByTarget.keys()) if (!targets.has(target)) this.#pathByTarget.delete(target);
     this.#unanswered = this.#unanswered.filter(({ target }) => targets.has(target));
@@ -151,7 +157,10 @@ export class LineHealth {
 
 const isOverdue = ({ sentAt, timeoutMs }: Probe, now: number): boolean => now >= sentAt + timeoutMs;
 
-/** The target has answered the same round on another line, so long ago that this answer would have arrived, too. */
+/**
+ * Whether the target answered the same round on another uplink, so long ago that this probe's answer should also have
+ * arrived.
+ */
 const isWitnessed = ({ round, timeoutMs }: Probe, now: number): boolean =>
   round.answeredAt !== undefined && now >= round.answeredAt + timeoutMs;
 

@@ -1,21 +1,22 @@
 import { LineHealth, type Probe, type Round } from "./line-health.ts";
 
 /**
- * Decides which probes to send on which uplink. A few targets that answer measure the lines. All others are tried now and then,
- * to learn which lines reach them. A resting target, which is metered and has no traffic, measures the lines only if no other target
- * can, and then slowly. Pure: the caller sends the probes and tells the time.
+ * Decides which probes to send on which uplink. A few responsive targets are used to measure the uplinks. All other
+ * targets are probed occasionally, to learn which uplinks reach them. A resting target, which is metered and has no
+ * traffic, is used for measuring only if no other target answers, and then at a low rate. Pure: the caller sends the
+ * probes and supplies the time.
  */
 
-/** The intervals between the probes on one line, in milliseconds. */
+/** The intervals between the probes on one uplink, in milliseconds. */
 export interface Pace {
   /** While the host carries traffic, and when an answer is overdue. */
   readonly fastMs: number;
   readonly idleMs: number;
-  /** On a backup that is not in use. */
+  /** On a backup uplink that is not in use. */
   readonly standbyMs: number;
   /** How often each target is tried. */
   readonly exploreMs: number;
-  /** While only resting targets answer. A resting target is also tried this much less often. */
+  /** While only resting targets answer. This time is also added to `exploreMs` for a resting target. */
   readonly restingMs: number;
 }
 
@@ -30,7 +31,7 @@ export const TCP_PACE: Pace = {
 
 export interface MonitoredLine {
   readonly name: string;
-  /** Whether it is a backup that is not in use. */
+  /** Whether the uplink is a backup that is not in use. */
   readonly isStandby: boolean;
 }
 
@@ -38,18 +39,24 @@ interface Line {
   readonly health: LineHealth;
   isStandby: boolean;
   probedAt: number;
-  /** A token bucket for the probes that a standby line gets beyond its pace. */
+  /** A token bucket for the extra probes that a standby uplink may send beyond its pace. */
   tokens: number;
 }
 
 const TARGETS_PER_LINE = 2;
-/** How long answers are overdue before a line is down. Without traffic there is no hurry, and the round trips are older. */
+/**
+ * How long answers must be overdue before an uplink is down. An idle host waits longer, because there is no hurry and
+ * its round-trip estimates are older.
+ */
 const SILENCE_MS = { busy: 100, idle: 1_000 } as const;
-/** A standby line is asked when so many answers in a row are overdue on another. A lossy one must not use up its tokens. */
+/**
+ * A standby uplink is probed when this many consecutive answers are overdue on another uplink. The threshold is higher
+ * if few tokens are left, so that a lossy uplink does not use them up.
+ */
 const WAKE_AFTER_OVERDUE = { rich: 3, poor: 10 } as const;
-/** A standby line may get a quarter more probes than its pace allows, and may save up this many. */
+/** A standby uplink may send a quarter more probes than its pace allows, and may save up this many tokens. */
 const EXTRA = { share: 0.25, maxTokens: 2_000 } as const;
-/** During an alarm, the interval between probes is this share of its age. */
+/** During an alarm, the interval between probes is this fraction of the alarm's age. */
 const BACKOFF = 0.25;
 
 export class LineMonitor {
@@ -57,9 +64,9 @@ export class LineMonitor {
   dueAt = 0;
   readonly #pace: Pace;
   #lineByName = new Map<string, Line>();
-  /** When each target was probed last. */
+  /** When each target was last probed. */
   #probedAtByTarget = new Map<string, number>();
-  /** The targets that measure the lines, and when they were chosen. */
+  /** The targets that are used to measure the uplinks, and when they were chosen. */
   #chosen: { readonly targets: readonly string[]; readonly at: number } | undefined;
   #resting: ReadonlySet<string> = new Set();
   #exploredAt = Number.NEGATIVE_INFINITY;
@@ -69,7 +76,7 @@ export class LineMonitor {
     this.#pace = pace;
   }
 
-  /** A line that is left out loses its history. */
+  /** Sets the uplinks to monitor. An omitted uplink loses its history. */
   setLines(lines: readonly MonitoredLine[]): void {
     const lineOf = ({ name, isStandby }: MonitoredLine): Line => {
       const fresh = { health: new LineHealth(name), probedAt: Number.NEGATIVE_INFINITY, tokens: EXTRA.maxTokens };
@@ -95,7 +102,7 @@ export class LineMonitor {
     return this.#lineByName.get(name)?.health;
   }
 
-  /** The mean round trip to the targets that measure the lines. */
+  /** The mean round-trip time to the targets that are used to measure the uplinks. */
   rttMsOf(name: string): number | undefined {
     const all = (this.#chosen?.targets ?? []).flatMap((target) => this.healthOf(name)?.rttMsTo(target) ?? []);
     return all.length === 0 ? undefined : all.reduce((sum, one) => sum + one) / all.length;
@@ -106,7 +113,8 @@ export class LineMonitor {
   }
 
   /**
-   * Judges the lines, and returns the probes to send now. All answers that arrived before `now` must have been received.
+   * Judges the uplinks, and returns the probes to send now. All answers that arrived before `now` must have been
+   * received.
    * @param isBusy whether the host carries traffic.
    */
   advance(now: number, isBusy: boolean): Probe[] {
@@ -119,7 +127,7 @@ export class LineMonitor {
     const interval = (line: Line): number =>
       this.#intervalMs(line, lines, now, rests ? "resting" : isFast ? "busy" : "idle");
     const isDue = (line: Line): boolean => now - line.probedAt >= interval(line) - fastMs / 2;
-    // Each line is judged by the others, so those in use take part in each round.
+    // Each uplink is judged by comparison with the others, so all uplinks in use take part in each round.
     const due = lines.some(isDue) ? lines.filter((line) => !line.isStandby || isDue(line)) : [];
     const probes = due.length === 0 ? [] : this.#round(this.#nextTarget(now), due, now);
     for (const line of due) this.#charge(line, now);
@@ -158,14 +166,14 @@ export class LineMonitor {
     return lines.map(({ health }) => health.send(target, round, now));
   }
 
-  /** Whether only resting targets can measure the lines. */
+  /** Whether only resting targets are available to measure the uplinks. */
   #rests(now: number): boolean {
     if (this.#resting.size === 0) return false;
     const chosen = this.#chosenTargets(now);
     return (chosen.length > 0 ? chosen : [...this.#probedAtByTarget.keys()]).every((one) => this.#resting.has(one));
   }
 
-  /** Takes turns among the targets that answer, or among all if none does. */
+  /** Rotates among the targets that answer, or among all targets if none answers. */
   #nextTarget(now: number): string | undefined {
     const targets = this.#chosenTargets(now);
     this.#rounds += 1;
@@ -185,12 +193,15 @@ export class LineMonitor {
     return this.#chosen.targets;
   }
 
-  /** Some for each line. Those that most lines reach come first, so that the lines are compared on the same ways. */
+  /**
+   * Chooses a few responsive targets for each uplink. Prefers the targets that most uplinks reach, so that the uplinks
+   * are compared on the same destinations.
+   */
   #answeringAmong(targets: readonly string[], now: number): string[] {
     const lines = [...this.#lineByName.values()];
     const ranked = targets
       .map((target) => ({ target, by: lines.filter(({ health }) => health.reaches(target, now)) }))
-      // A standby line learns late that a target has died.
+      // A standby uplink notices late that a target has died, so ignore its view while it has overdue answers.
       .filter(({ by }) => by.some(({ isStandby, health }) => !isStandby || health.alarm === undefined))
       .sort((a, b) => b.by.length - a.by.length);
     const chosen = lines.flatMap((line) => ranked.filter(({ by }) => by.includes(line)).slice(0, TARGETS_PER_LINE));
@@ -204,7 +215,7 @@ export class LineMonitor {
     return now >= dueAt ? target : undefined;
   }
 
-  /** The target whose turn to be tried comes first. */
+  /** Returns the target that is due to be probed first. */
   #mostOverdueTarget(): readonly [target: string, dueAt: number] | undefined {
     const { exploreMs, restingMs } = this.#pace;
     let first: readonly [string, number] | undefined;

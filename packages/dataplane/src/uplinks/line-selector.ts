@@ -4,15 +4,16 @@ import type { LineHealth, Probe } from "./line-health.ts";
 import { LineMonitor, TCP_PACE, UDP_PACE } from "./line-monitor.ts";
 
 /**
- * Measures the uplinks and chooses among them. UDP probes decide. While a line has no answers to them, slower TCP probes tell a
- * dead line from one that blocks UDP, and from peers that do not answer. Pure: the caller sends the probes and tells the time.
+ * Measures the uplinks and chooses among them, primarily by UDP probes. While an uplink's UDP probes go unanswered,
+ * slower TCP probes distinguish a dead uplink from an uplink that blocks UDP, and from peers that do not answer. Pure:
+ * the caller sends the probes and supplies the time.
  */
 export class LineSelector {
   readonly udp = new LineMonitor(UDP_PACE);
   readonly tcp = new LineMonitor(TCP_PACE);
-  /** All lines, in the order of the setting. */
+  /** All uplinks, in the configured order. */
   lines: readonly MeasuredLine[] = [];
-  /** The lines that may be used, the best one first. */
+  /** The uplinks that may be used, best first. */
   usable: readonly MeasuredLine[] = [];
   readonly #settings: readonly UplinkSetting[];
   readonly #choice = new LineChoice();
@@ -23,7 +24,7 @@ export class LineSelector {
 
   /**
    * Updates `lines` and `usable`, and returns the probes to send now. Call it again at `udp.dueAt`.
-   * @param present the lines that the host has, with a carrier, an address and a route.
+   * @param present the uplinks that the host has, with a carrier, an address and a route.
    * @param isBusy whether the host carries traffic.
    */
   advance(present: ReadonlySet<string>, isBusy: boolean, now: number): Record<"udp" | "tcp", readonly Probe[]> {
@@ -40,7 +41,10 @@ export class LineSelector {
     return { udp, tcp };
   }
 
-  /** The best line that is proven to reach the target by UDP. Undefined if the first line that might is unproven. */
+  /**
+   * Returns the best uplink that is known to reach the target over UDP. Undefined if the best uplink that might reach
+   * the target has had no answer from it yet.
+   */
   lineTo(target: string, now: number): string | undefined {
     const first = this.usable.find(({ name }) => this.udp.healthOf(name)?.misses(target, now) === false);
     return first !== undefined && this.udp.healthOf(first.name)?.rttMsTo(target) !== undefined ? first.name : undefined;

@@ -22,7 +22,7 @@ interface Sample {
 
 const RATE_WINDOW_MS = 2_000;
 const BUSY_FOR_MS = 10_000;
-/** The fast probes cost a twentieth of this. */
+/** An uplink above this rate counts as busy. The fast probes cost a twentieth of this rate. */
 const BUSY_BPS = 1_000_000;
 const NONE: Traffic = { bytesIn: 0, bytesOut: 0 };
 
@@ -39,7 +39,7 @@ export class LinkTraffic {
     this.#within = within;
   }
 
-  /** Whether services have lately sent anything through the tunnel, or an uplink has been loaded. */
+  /** Whether services have recently sent anything through the tunnel, or an uplink has been loaded. */
   isBusy(now: number): boolean {
     return now - this.#busyAt < BUSY_FOR_MS;
   }
@@ -75,7 +75,10 @@ export class LinkTraffic {
   }
 }
 
-/** The counters of this thread's links. A hub has hundreds, so each line is parsed when it is asked for. */
+/**
+ * The counters of the interfaces in this thread's network namespace. A hub has hundreds of interfaces, so each line of
+ * the file is parsed on demand.
+ */
 export class LinkReading {
   /** After two lines of headings, each line has a name, a colon, eight counters for receiving and eight for sending. */
   readonly #lines = readFileSync("/proc/thread-self/net/dev", "utf8").trim().split("\n").slice(2);

@@ -9,7 +9,7 @@ export interface QuickTableAccess {
   readonly log: Log;
 }
 
-/** Removes a table of the family `inet`, also one that a killed data plane left. */
+/** Removes a table of the family `inet`, even if a killed data plane left it. */
 export async function removeTable({ runner, generation, log }: QuickTableAccess, name: string): Promise<void> {
   if (generation.hasTable(name) !== true) return;
   const { code, stderr } = await runner.run(["nft", `delete table inet ${name}`]);
@@ -32,7 +32,10 @@ export class QuickTable {
     this.#hook = hook;
   }
 
-  /** Calls `written` when the kernel has the rules, unless it had them already. Of several waiting changes, the last one counts. */
+  /**
+   * Sets the rules. Calls `written` when the kernel has them, unless they are unchanged. If several changes are
+   * waiting, only the last is written.
+   */
   set(rules: readonly string[], written = (): void => {}): void {
     const table = `inet ${this.#name}`;
     const chain = `inet ${this.#name} sent`;

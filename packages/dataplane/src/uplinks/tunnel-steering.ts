@@ -4,20 +4,24 @@ import { STUN_PORT } from "../planning/allocation.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
 
 /**
- * Moves the tunnel between uplinks. WireGuard sends from the address at which it received last, and cannot be told another one. So
- * nftables rewrites the source, the routing rules follow it, and the peer roams there.
+ * Moves the tunnel between uplinks. WireGuard sends from the address at which it last received, and has no setting for
+ * the source address. So nftables rewrites the source, the routing rules select the uplink by that source, and the peer
+ * roams to the new address.
  */
 
 export interface Steering {
   readonly tunnelPort: number;
   readonly uplinks: readonly string[];
-  /** The source for each peer that is proven to answer there. */
+  /** The source address to use for each peer that is known to answer probes from that address. */
   readonly sources: readonly { readonly to: WireguardEndpoint; readonly from: string }[];
-  /** The other peers keep their source, since their NAT may drop another one. They lose it only if it is in this list. */
+  /**
+   * Other peers keep their source address, because their NAT may drop packets from a new address. The source is
+   * replaced only if it is in this list.
+   */
   readonly evictions: readonly { readonly address: string; readonly to: string }[];
 }
 
-/** Pure. */
+/** Returns the nftables rules that rewrite the tunnel's source address. Pure. */
 export function steeringRules({ tunnelPort, uplinks, sources, evictions }: Steering): string[] {
   const tunnel = `oifname { ${uplinks.map((name) => `"${name}"`).join(", ")} } udp sport { ${tunnelPort}, ${STUN_PORT} }`;
   const rule = (source: string, match: string): string => {

@@ -8,17 +8,20 @@ import { LINE_PROBE_PREFIX } from "../planning/names.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
 /**
- * Sends the probes of uplinks, and answers those of peers. A probe is a STUN binding request (RFC 8489) to the peer's tunnel port.
- * Its transaction id has four bytes each of a prefix, of a hash of the receiver's peer id, and of chance. A host answers only
- * probes with its own hash, so a port scan gets no answer.
+ * Sends the probes of uplinks, and answers the probes of peers. A probe is a STUN binding request (RFC 8489) to the
+ * peer's tunnel port. Its transaction id has three parts of four bytes each: a prefix, a hash of the receiver's peer
+ * id, and random bytes. A host answers only probes with its own hash, so a port scan gets no answer.
  */
 
 export interface UdpProbe {
-  /** One of this host's addresses. If absent, it is the address at which the peer's own probes arrive, or else the routes choose. */
+  /**
+   * One of this host's addresses. Defaults to the address at which the peer's own probes arrive. If that is unknown,
+   * routing chooses the source.
+   */
   readonly from?: string;
   readonly to: WireguardEndpoint;
   readonly peerId: string;
-  /** Whether the peer counts it, and answers with its counts. */
+  /** Whether the peer counts the probe, and includes its counts in the answer. */
   readonly isCounted?: boolean;
   /** The request is padded to this length. The response has no padding. */
   readonly paddedBytes?: number;
@@ -30,13 +33,13 @@ export interface Answering {
   countsFor(from: WireguardEndpoint): Omit<ProbeCounts, "probes">;
 }
 
-/** Gets the address that the peer sees. */
+/** Called with this host's address as the peer sees it. */
 type Answered = (seen: string, counts: ProbeCounts | undefined) => void;
 
 /** A peer's endpoint that has sent counted probes. */
 interface Sender {
   readonly probes: number;
-  /** The address of this host that it sends to. The tunnel uses the same one. */
+  /** The address of this host to which the peer sends. The tunnel uses the same address. */
   readonly at: IpAddress;
 }
 
@@ -48,7 +51,7 @@ export class UdpProbes {
   readonly #answering: Answering;
   readonly #senderByEndpoint = new Map<string, Sender>();
   #port: WildcardUdpPort | undefined;
-  /** The oldest first. */
+  /** Ordered from oldest to newest. */
   readonly #waitingById = new Map<string, { readonly sentAt: number; readonly answered: Answered }>();
   #plan: NetworkPlan | undefined;
   #ownPrefix = "";
@@ -65,7 +68,7 @@ export class UdpProbes {
     else this.#port ??= new WildcardUdpPort(LINE_PROBE_PORT, (datagram) => this.#receive(datagram));
   }
 
-  /** Calls `answered` if the peer answers. */
+  /** Sends a probe, and calls `answered` if the peer answers. */
   ask(probe: UdpProbe, answered: Answered): void {
     const sentAt = performance.now();
     for (const [id, waiting] of this.#waitingById) {
@@ -92,7 +95,7 @@ export class UdpProbes {
       paddedBytes,
     );
     if (from !== undefined) this.#send(request, to, parseAddress(from));
-    // The host may have lost the address at which the peer's probes arrived.
+    // Retry without a source, because the host may have lost the address at which the peer's probes arrived.
     else if (!this.#send(request, to, this.#senderByEndpoint.get(endpointText(to))?.at)) this.#send(request, to);
     return id;
   }
@@ -126,7 +129,7 @@ export class UdpProbes {
     return { probes, ...this.#answering.countsFor(from) };
   }
 
-  /** The tunnel's port at the named address, if one peer has announced both addresses. */
+  /** Returns the tunnel's port at `address`, if the same peer has announced both `sender` and `address`. */
   #invited(sender: string, address: string): WireguardEndpoint | undefined {
     const peer = this.#plan?.peers.find(({ addresses }) => addresses.includes(sender) && addresses.includes(address));
     return peer?.tunnel && { address, port: peer.tunnel.port };

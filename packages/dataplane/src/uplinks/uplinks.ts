@@ -34,7 +34,7 @@ export interface UplinksUser {
 
 const SURVEY_EVERY_MS = 250;
 const INVITE_EVERY_MS = 5_000;
-/** A line that loses this much also gives up the peers that answer no probes. */
+/** Above this loss rate, even peers that answer no probes are moved off an uplink, unless it is the best uplink. */
 const POOR_LOSS = 0.03;
 
 const REASONS: Readonly<Partial<Record<UplinkState, string>>> = {
@@ -43,7 +43,10 @@ const REASONS: Readonly<Partial<Record<UplinkState, string>>> = {
   down: "peers answer on another uplink, but not on this one: check the line, and its default route",
 };
 
-/** Runs the probes of this host's uplinks, and keeps the tunnel on the best one. A host without uplinks only answers probes. */
+/**
+ * Runs the probes of this host's uplinks, and keeps the tunnel on the best uplink. A host without uplinks only answers
+ * probes.
+ */
 export class Uplinks {
   readonly #options: UplinksOptions;
   readonly #names: readonly string[];
@@ -56,9 +59,9 @@ export class Uplinks {
   #lineByName: ReadonlyMap<string, HostLine> = new Map();
   #udpTargets: ReadonlyMap<string, Target> = new Map();
   #tcpTargets: ReadonlyMap<string, WireguardEndpoint> = new Map();
-  /** The tunnel's endpoints that the targets were made from. */
+  /** The tunnel's endpoints from which the targets were derived. */
   #endpoints: ReadonlyMap<string, WireguardEndpoint> | undefined;
-  /** By this host's own address: the address that peers see. */
+  /** Maps each address of this host to the address that peers see. */
   readonly #publicByAddress = new Map<string, string>();
   readonly #stateByName = new Map<string, UplinkState>();
   #usableText = "";
@@ -74,22 +77,23 @@ export class Uplinks {
     this.#options = options;
     this.#names = options.uplinkSettings.map(({ name }) => name);
     this.#selector = new LineSelector(options.uplinkSettings);
-    // Peers must not keep an idle backup busy.
+    // Do not answer probes on a standby uplink, so that peers do not keep it busy.
     this.#probes = new UdpProbes({
       answersAt: (address) => !this.#standby.some(({ addresses }) => addresses.includes(address)),
-      // An older peer knows nothing of metered sites, but sends no duplicates to a backup.
+      // Report a metered site as a backup. An older peer does not know about metered sites, but sends no duplicates to
+      // a backup.
       countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() || this.#isMetered }),
     });
     this.#table = new QuickTable(options, UPLINKS_TABLE, STEERING_HOOK);
     this.#traffic = new LinkTraffic(this.#names, options.within);
   }
 
-  /** The names of all uplinks, the best one first. Empty after the stop. */
+  /** The names of all uplinks, best first. Empty after `stop`. */
   get ranking(): readonly string[] {
     return this.#isStopped ? [] : [...new Set([...this.#selector.usable.map(({ name }) => name), ...this.#names])];
   }
 
-  /** The lines that TCP may use now, the best one first. */
+  /** The uplinks that TCP may use now, best first. */
   get usable(): readonly HostLine[] {
     return this.#selector.usable.flatMap(({ name, state }) =>
       state === "missing" ? [] : (this.#lineByName.get(name) ?? []),
@@ -101,7 +105,7 @@ export class Uplinks {
     if (this.#names.length === 0) await this.#table.remove();
   }
 
-  /** To be called when the kernel has the routes for this plan and this state of the host. */
+  /** Call this once the kernel has the routes for this plan and this state of the host. */
   follow(plan: NetworkPlan, hostInfo: HostInfo): void {
     if (this.#isStopped) return;
     this.#probes.follow(plan);
@@ -116,20 +120,24 @@ export class Uplinks {
     this.#schedule(0);
   }
 
-  /** Takes the ids of the peers on metered paths without traffic. */
+  /** Sets the resting peers: the peers on metered paths without traffic. */
   setResting(peerIds: ReadonlySet<string>): void {
     this.#restingIds = peerIds;
     this.#markResting();
   }
 
-  /** Whether the address is one of a backup. Without an address: whether a backup carries the traffic. */
+  /**
+   * Whether the address belongs to a backup uplink. Without an address, returns whether a backup carries the traffic.
+   */
   isBackup(address?: IpAddress): boolean {
     if (address === undefined) return this.#selector.usable[0]?.isBackup === true;
     const hasAddress = (name: string) => this.#lineByName.get(name)?.addresses.includes(formatAddress(address));
     return this.#options.uplinkSettings.some(({ name, isBackup }) => isBackup && hasAddress(name));
   }
 
-  /** Sends a probe by the best line, unless that is a backup. The peer answers with what it has counted, if it is newer than 0.3. */
+  /**
+   * Sends a probe on the best uplink, unless that uplink is a backup. A peer newer than 0.3 answers with its counts.
+   */
   measure(request: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
     const from = sourceFor(this.usable[0], request.to.address);
     if (this.isBackup() || (from === undefined && this.#names.length > 0)) return;
@@ -142,7 +150,7 @@ export class Uplinks {
     this.#countTunnel = count;
   }
 
-  /** Undefined without the setting. */
+  /** Returns the state of each uplink, or undefined if no uplinks are configured. */
   observe(): UplinkObservation[] | undefined {
     if (this.#names.length === 0) return undefined;
     const { lines, usable } = this.#selector;
@@ -187,7 +195,7 @@ export class Uplinks {
     this.#timer = setTimeout(
       () => {
         const now = performance.now();
-        // The event loop reads the sockets in between. So a busy host does not take waiting answers for lost ones.
+        // Let the event loop read the sockets first, so that a busy host does not count queued answers as lost.
         setImmediate(() => {
           if (this.#isStopped) return;
           try {
@@ -220,7 +228,7 @@ export class Uplinks {
     this.#user?.onChange();
   }
 
-  /** The work that can wait a moment. */
+  /** Does the periodic work that is not urgent. */
   #survey(now: number): void {
     this.#surveyedAt = now;
     const endpoints = this.#user?.tunnel.endpoints;
@@ -241,13 +249,16 @@ export class Uplinks {
       peers.flatMap(({ peer_id, addresses }) => addresses.map((one) => [one, this.#restingIds.has(peer_id)] as const)),
     );
     const udp = [...this.#udpTargets].filter(([, { peerId }]) => this.#restingIds.has(peerId));
-    // The other members of the cluster never have traffic with this host.
+    // Cluster members outside the plan never exchange traffic with this host, so they rest if this host is metered.
     const tcp = [...this.#tcpTargets].filter(([, { address }]) => restsByAddress.get(address) ?? this.#isMetered);
     this.#selector.udp.setResting(new Set(udp.map(([key]) => key)));
     this.#selector.tcp.setResting(new Set(tcp.map(([key]) => key)));
   }
 
-  /** Undefined if the line has no route there. The probe would then leave by another line. */
+  /**
+   * Returns the source address for a probe. Undefined if the uplink has no route to the target, because the probe would
+   * leave by another uplink.
+   */
   #probeSource(name: string, to: string): string | undefined {
     const route = this.#known && routeTo(to, routesBy(name, this.#known.hostInfo));
     return route && sourceFor(this.#lineByName.get(name), to);
@@ -277,7 +288,10 @@ export class Uplinks {
       askByTcp(from, to, () => this.#selector.tcp.receive(probe, performance.now()));
   }
 
-  /** A peer behind NAT gets nothing from a line until it has sent something there. */
+  /**
+   * Asks peers to send to the uplinks that do not reach them. A peer behind NAT receives nothing from an uplink until
+   * it has sent a packet to that uplink.
+   */
   #invite(now: number): void {
     this.#invitedAt = now;
     const standby = this.#standby;

@@ -1,4 +1,7 @@
-/** Remembers the last handshake of each device key. WireGuard forgets it with the interface, and when the key is removed. */
+/**
+ * Remembers the last handshake of each device key. WireGuard forgets the handshake when the interface or the key is
+ * removed.
+ */
 import * as z from "zod";
 import type { HandshakeHistory } from "../../contract/plan.ts";
 import type { StateDir } from "../../linux/state-dir.ts";
