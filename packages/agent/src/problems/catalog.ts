@@ -25,7 +25,8 @@ const entry =
 const failing = entry("failing");
 const warning = entry("warning");
 const note = entry("note");
-const [STOPS_HOST, OF_CLUSTER] = [{ stopsHost: true }, { isOfCluster: true }] as const;
+const STOPS_HOST = { stopsHost: true } as const;
+const OF_CLUSTER = { isOfCluster: true } as const;
 
 const found = ({ name, detail, others }: Facts) => `${name}: ${detail}${others ? ` (and ${others} more)` : ""}`;
 const atHost = (text: (facts: Facts) => string) => (facts: Facts) => found({ ...facts, detail: text(facts) });

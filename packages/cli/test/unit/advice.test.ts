@@ -71,7 +71,7 @@ async function problemsInProse(text: string): Promise<string[]> {
   const problems: string[] = [];
   for (const match of text.matchAll(/(?<![\w@/.-])arctic (?=(.*))/g)) {
     const clause =
-      (match[1] ?? "").replace(/(['"])VALUE\1/g, INSERTED).split(/[.,;:?](?:\s|$)|["')]| [(<>|]| {2}/)[0] ?? "";
+      (match[1] ?? "").replace(/(['"])VALUE\1/g, INSERTED).split(/[.,;:?](?:\s|$)|["'`)]| [(<>|]| {2}/)[0] ?? "";
     const words = clause.trim().split(" ");
     const found = await commandAt(words);
     if (found === undefined) {
@@ -168,7 +168,7 @@ function literalsOf(values: object): Values {
 
 /** Calls the parsers that commands apply after oclif, because they combine several flags. */
 function readCombinedValues(id: string, flags: Values, args: Values): void {
-  if (id.startsWith("access:")) ruleFieldsFrom(flags);
+  if (id.startsWith("access:") && id !== "access:matrix") ruleFieldsFrom(flags);
   if (id.startsWith("devices:")) deviceFieldsFrom({ ...flags, peer: undefined }, []);
   if (id.startsWith("credentials:")) scopesFrom(flags);
   if (id.startsWith("license:") && flags.expires !== undefined) expiryFrom(flags.expires, Date.now());

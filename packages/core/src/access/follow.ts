@@ -168,7 +168,8 @@ function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topol
     const far = hopAt(exit).decide({ ...flow, source: near.source }, leg.serviceId);
     if (far.type !== "carried") return ended("refused", far.reason);
     if (!isByService || to === undefined || to.isInternet || to.peer_ids.includes(exit)) return ended("carried");
-    [entry, flow] = [exit, { ...flow, source: far.source, destination: far.destination }];
+    entry = exit;
+    flow = { ...flow, source: far.source, destination: far.destination };
   }
   return ended("refused", "the services form a loop: see arctic services list");
 }

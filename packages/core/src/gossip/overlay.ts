@@ -86,8 +86,14 @@ function nextTo(own: number, members: readonly PeerId[], places: Uint32Array, sa
     if (index === own) continue;
     // Members with the same position are ordered by id.
     const ahead = (mix((places[index] ?? 0) ^ salt) - ownPlace) >>> 0 || ((members[index] ?? "") > self ? 0.5 : LAST);
-    if (ahead < afterBy) [after, afterBy] = [index, ahead];
-    if (2 ** 32 - ahead < beforeBy) [before, beforeBy] = [index, 2 ** 32 - ahead];
+    if (ahead < afterBy) {
+      after = index;
+      afterBy = ahead;
+    }
+    if (2 ** 32 - ahead < beforeBy) {
+      before = index;
+      beforeBy = 2 ** 32 - ahead;
+    }
   }
   return { before: members[before], after: members[after] };
 }

@@ -28,7 +28,7 @@ export default class LicenseKeygen extends BaseCommand {
     "any-customer": Flags.boolean({ summary: "Allow the root to sign for all customers." }),
     "key-id": Flags.string({
       helpValue: "NAME",
-      summary: "Name of the root in licenses. Default: root- and eight random digits.",
+      summary: "Name of the root in licenses. Default: root- and eight random hex digits.",
     }),
   };
 

@@ -165,8 +165,11 @@ export function valueAt(bytes: Buffer, ...path: readonly number[]): Buffer {
   for (let depth = 0; depth < path.length; ) {
     const length = at + 4 <= end ? bytes.readUInt16LE(at) : 0;
     if (length < 4 || at + length > end) return Buffer.alloc(0);
-    if ((bytes.readUInt16LE(at + 2) & TYPE_MASK) === path[depth]) [at, end, depth] = [at + 4, at + length, depth + 1];
-    else at += aligned(length);
+    if ((bytes.readUInt16LE(at + 2) & TYPE_MASK) === path[depth]) {
+      end = at + length;
+      at += 4;
+      depth += 1;
+    } else at += aligned(length);
   }
   return bytes.subarray(at, end);
 }

@@ -301,7 +301,10 @@ export function segmentReader(
       }
       header[filled++] = chunk[at++] ?? 0;
       if (filled < SEGMENT_HEADER_BYTES) continue;
-      [filled, channel, offset, missing] = [0, header[0] ?? 0, header.readUIntBE(1, 6), header.readUIntBE(7, 3)];
+      filled = 0;
+      channel = header[0] ?? 0;
+      offset = header.readUIntBE(1, 6);
+      missing = header.readUIntBE(7, 3);
       if (missing === 0) throw new ProtocolError("a segment is empty");
     }
   };
