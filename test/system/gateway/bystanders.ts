@@ -89,7 +89,7 @@ export async function bystandersIn(sites: Sites): Promise<Outcomes> {
 }
 
 const SETTINGS = `nft list tables; ip -br address | sed 's/@[^ ]*//'; ip route show table all; ip -6 route show table all
-  cd /proc/sys/net; grep -r . ipv[46]/conf ipv4/tcp_mtu_probing netfilter/nf_conntrack_udp_timeout 2>/dev/null || true`;
+  cd /proc/sys/net; grep -r . ipv[46]/conf ipv4/tcp_mtu_probing ipv4/ip_local_reserved_ports netfilter/nf_conntrack_udp_timeout 2>/dev/null || true`;
 
 /**
  * The links, addresses, routes, rules, tables and sysctls of both hosts. Each line is a key.

@@ -16,16 +16,18 @@ import {
   ALIAS_PREFIX,
   CONNTRACK_ACCOUNTING,
   CONNTRACK_EVENTS,
+  RESERVED_PORTS,
   TCP_MIGRATION,
   TCP_MTU_PROBING,
   UDP_TIMEOUT,
 } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
-import { capturesFrom } from "./routing/captures.ts";
+import { type Captures, capturesFrom } from "./routing/captures.ts";
 import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
 import { forwardingFrom } from "./routing/forwarding.ts";
 import { hostRouting } from "./routing/host-routing.ts";
+import { withReservedPorts } from "./routing/reserved-ports.ts";
 import { hostTable, keptTable, needsReturnPath, relayTable } from "./ruleset/host-table.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
@@ -103,7 +105,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     hasDevices ? deviceObjects(routes, hostInfo) : {},
     uplinks,
     kernel.interfaces,
-    { sysctls: [...sysctls, ...hostSysctls(plan, hostInfo, config)] },
+    { sysctls: [...sysctls, ...hostSysctls(plan, captures, hostInfo, config)] },
   );
   const table = hostTable({
     table: routes,
@@ -185,16 +187,26 @@ function hostEnd(
 }
 
 /** The host-wide sysctls. */
-function hostSysctls({ services }: NetworkPlan, hostInfo: HostInfo, config: HostConfig): DesiredSysctl[] {
+function hostSysctls(
+  { services }: NetworkPlan,
+  { ownPorts }: Captures,
+  hostInfo: HostInfo,
+  config: HostConfig,
+): DesiredSysctl[] {
   // Links find the path MTU by probing (RFC 4821), because many networks filter the ICMP messages that would report it.
   const switches = [TCP_MTU_PROBING, CONNTRACK_EVENTS, ...(config.hasInnerNamespace ? [] : [TCP_MIGRATION])].filter(
     (path) => hostInfo.baseSysctl(path) === "0",
   );
   const hasExits = services.some(({ role }) => role === "exit");
   const isShort = replacedUdpTimeout(hasExits, hostInfo, config) !== undefined;
+  const reservedPorts = withReservedPorts(
+    hostInfo.baseSysctl(RESERVED_PORTS) ?? "",
+    ownPorts.map(({ port }) => port),
+  );
   const settings = [
     ...[...switches, ...CONNTRACK_ACCOUNTING].map((path) => ({ path, value: "1" })),
     ...(isShort ? [{ path: UDP_TIMEOUT, value: UDP_TIMEOUT_S }] : []),
+    { path: RESERVED_PORTS, value: reservedPorts },
   ];
   return settings.map((setting) => ({ ...setting, isForeign: true, owner: "host" }));
 }

@@ -99,6 +99,9 @@ export const WORKER_UID = 60961;
 /** Whether TCP probes for the path MTU: 0 never, 1 when packets get lost, 2 always. */
 export const TCP_MTU_PROBING = "net/ipv4/tcp_mtu_probing";
 
+/** The ports that the kernel never chooses as ephemeral ports, in TCP and UDP of both families. */
+export const RESERVED_PORTS = "net/ipv4/ip_local_reserved_ports";
+
 /** Whether new conntrack entries count their bytes, and whether they record their start time. */
 export const CONNTRACK_ACCOUNTING = ["net/netfilter/nf_conntrack_acct", "net/netfilter/nf_conntrack_timestamp"];
 

@@ -5,7 +5,7 @@ import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.t
 import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
-import { CONNTRACK_EVENTS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
+import { CONNTRACK_EVENTS, RESERVED_PORTS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import type { KernelAccess } from "./namespace-writer.ts";
 import type { ObservedKernel } from "./observed.ts";
 
@@ -80,6 +80,7 @@ function basePaths(links: readonly HostLink[]): string[] {
   return [
     ...switches,
     CONNTRACK_EVENTS,
+    RESERVED_PORTS,
     TCP_MIGRATION,
     TCP_MTU_PROBING,
     UDP_TIMEOUT,
