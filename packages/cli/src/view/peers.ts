@@ -9,7 +9,7 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
   return table(
     [
       { head: "name", cell: (peer) => (peer.is_local ? `${peer.name} *` : peer.name) },
-      { head: "state", cell: (peer) => (peer.is_local ? "answering" : peer.state), color: colorOfState },
+      { head: "state", cell: stateText, color: colorOfState },
       { head: "address", cell: (peer) => peer.address ?? peer.addresses[0] ?? "-" },
       { head: "seen", cell: (peer) => (peer.is_local ? "now" : agoText(peer.last_seen_at, now)) },
       { head: "traffic", cell: (peer) => trafficText(peer, peers) },
@@ -21,6 +21,12 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
     peers,
     paint,
   );
+}
+
+/** A peer that no member reaches is `down`, as in `arctic status`. An `unreachable` peer lacks only a path from here. */
+function stateText({ is_local, is_down, state }: Peer): string {
+  if (is_local) return "answering";
+  return is_down === true ? "down" : state;
 }
 
 /**

@@ -50,6 +50,15 @@ test("the list of peers says how traffic reaches each of them", () => {
   expect(rows.map((row) => row.split(/ {2,}/)[4])).toEqual(["direct", "via alpha, UDP over TCP", "no data plane"]);
 });
 
+test("the list of peers calls a peer down only if no member reaches it, as the status does", () => {
+  const peers = [
+    samplePeer("beta", { state: "unreachable", is_down: true }),
+    samplePeer("gamma", { state: "unreachable" }),
+  ];
+  const rows = peersTable(peers, 0).split("\n").slice(1);
+  expect(rows.map((row) => row.split(/ {2,}/)[1])).toEqual(["down", "unreachable"]);
+});
+
 test("ages and sizes are short", () => {
   const now = Date.parse("2026-01-02T00:00:00Z");
   expect(agoText("2026-01-01T23:59:48Z", now)).toBe("12s ago");
