@@ -27,8 +27,8 @@ const PATHS: Readonly<Record<Step["type"], string>> = {
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
 export async function rollbackTo(entry: HistoryEntry, history: History, state: State): Promise<Question> {
   // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
-  const [{ peers }, access, revokedKeys, { failovers }] = await Promise.all([
-    request<{ peers: Peer[] }>("GET", "/v1/peers"),
+  const [peers, access, revokedKeys, { failovers }] = await Promise.all([
+    readPages<Peer>("/v1/peers", "peers"),
     request<AccessStatus>("GET", "/v1/access"),
     readPages<RevokedKey>("/v1/access/revoked-keys", "revoked_keys"),
     request<{ failovers: Failover[] }>("GET", "/v1/failovers"),

@@ -169,8 +169,7 @@ async function readOverview(): Promise<void> {
 }
 
 async function readPeers(): Promise<void> {
-  const { peers } = await request<{ peers: Peer[] }>("GET", "/v1/peers");
-  setPeers(peers);
+  setPeers(await readPages<Peer>("/v1/peers", "peers"));
 }
 
 /**

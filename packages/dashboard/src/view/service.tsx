@@ -93,6 +93,7 @@ function useTraffic({ id, source_peer_id }: Service) {
   const before = useRef<{ readonly at: number; readonly bytes: readonly [number, number] }>(undefined);
   useEffect(() => {
     const read = async () => {
+      if (document.hidden) return;
       const service = await request<Service>("GET", `/v1/services/${id}`, { peer: source_peer_id }).catch(
         () => undefined,
       );
