@@ -21,6 +21,7 @@ import { STAGES } from "../../packages/dataplane/src/gateway/ruleset/stages.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
+import { expectMonitoringBesideRelease } from "./monitoring.ts";
 import { Networks } from "./networks.ts";
 import { formCluster, licenseRootsOf, waitUntilSettled } from "./released-cluster.ts";
 
@@ -38,7 +39,7 @@ const KERNEL_STATE = `nft -s -t list ruleset | awk '/^table / { table = $3; chai
 nsenter --net="$1" nft list chains | sed -n 's/^\\tchain /inner chain /p'
 ip xfrm policy; ip -brief link | cut -d' ' -f1 | cut -d@ -f1
 for family in -4 -6; do ip $family rule; ip $family route show table all | grep -v fe80::.*proto.kernel; done
-cd /proc/sys/net; grep -rs . ipv4/conf ipv6/conf ipv4/tcp_migrate_req ipv4/tcp_mtu_probing; true`;
+cd /proc/sys/net; grep -rs . ipv4/conf ipv6/conf ipv4/tcp_migrate_req ipv4/tcp_mtu_probing ipv4/ip_local_reserved_ports; true`;
 
 type Program = "dataplane" | "agent";
 const BOTH: readonly Program[] = ["dataplane", "agent"];
@@ -97,8 +98,12 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     const upgraded = specs.findLast((spec) => !withOldAgent.has(spec));
     if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
     const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("agent");
-    if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded)
+    if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded) {
       await changeDevices(cluster, checks, old, step.spec);
+      await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, logs, () =>
+        expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
+      );
+    }
   }
   await phone?.disconnect();
 

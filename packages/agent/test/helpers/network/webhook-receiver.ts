@@ -1,7 +1,9 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import type { TlsIdentity } from "@arctic/dataplane";
 import { onTestFinished } from "vitest";
 import type { Message } from "../../../src/notifications/message.ts";
 
@@ -16,15 +18,16 @@ export interface Receiver {
   close(): void;
 }
 
-/** Starts a receiver that ends with the running test. */
-export async function startReceiver(): Promise<Receiver> {
-  const server = createServer(async (request, response) => {
+/** Starts a receiver that ends with the running test. With an identity, it serves HTTPS. */
+export async function startReceiver(identity?: TlsIdentity): Promise<Receiver> {
+  const server = identity ? createTlsServer({ key: identity.privateKey, cert: identity.certificate }) : createServer();
+  server.on("request", async (request, response) => {
     receiver.messages.push((await json(request)) as Message);
     receiver.answer(response, request);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const receiver: Receiver = {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${WEBHOOK_SECRET}`,
+    url: `${identity ? "https" : "http"}://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${WEBHOOK_SECRET}`,
     messages: [],
     answer: (response) => response.end("ok"),
     close: () => server.close().closeAllConnections(),

@@ -1,6 +1,8 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { expect, it } from "vitest";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
+import { createTlsIdentity } from "@arctic/dataplane";
+import { expect, it, onTestFinished } from "vitest";
 import { postJson } from "../../../src/notifications/webhook.ts";
 import { until } from "../../helpers/agents.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
@@ -23,6 +25,26 @@ it("posts JSON with its length, and with the credentials of the URL", async () =
     "content-length": "16",
     authorization: `Basic ${btoa("me:p@ss")}`,
   });
+});
+
+it("posts over HTTPS only to a receiver whose certificate is trusted and names its host", async () => {
+  const trusted = createTlsIdentity(["127.0.0.1"]);
+  const misnamed = createTlsIdentity(["127.0.0.9"]);
+  const unknown = createTlsIdentity(["127.0.0.1"]);
+  const usual = getCACertificates();
+  onTestFinished(() => setDefaultCACertificates(usual));
+  for (const [identity, authority] of [
+    [misnamed, misnamed],
+    [unknown, trusted],
+  ]) {
+    setDefaultCACertificates([authority.certificate]);
+    const impostor = await startReceiver(identity);
+    expect((await post(impostor.url)).failure?.reason).toContain("the receiver's certificate is not trusted");
+    expect(impostor.messages).toEqual([]);
+  }
+  const receiver = await startReceiver(trusted);
+  expect(await post(receiver.url)).toEqual({ answer: { status: 200, text: "ok" } });
+  expect(receiver.messages).toEqual([{ text: "Köln" }]);
 });
 
 it.each([
