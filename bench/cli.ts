@@ -7,17 +7,20 @@ import { limited, mediansOf, type Row, report } from "./support/report.ts";
 
 const ARCTIC = join(import.meta.dirname, "../packages/cli/bin/arctic.js");
 const ROUNDS = 25;
-/** The first runs fill the cache of compiled code, as an operator's first command does. */
+/** The first runs fill the compile cache, as an operator's first command does. */
 const WARM_UP_ROUNDS = 3;
 
-/** Measures how long a person waits for the built command: a signed request to a local agent over TLS, and a completion. */
+/**
+ * Measures the response time of the built CLI for a signed request to a local agent over TLS, and for shell
+ * completion.
+ */
 async function starts(directory: string): Promise<Row[]> {
   const env = {
     PATH: process.env.PATH,
     ARCTIC_CONFIG: join(directory, "config.yaml"),
     XDG_CACHE_HOME: join(directory, "cache"),
   };
-  /** Returns the duration in ms. Throws if the command fails, because a fast failure is not a start. */
+  /** Returns the duration in ms. Throws if the command fails, so that a quick failure does not count as a fast run. */
   const timeOf = (program: string, args: readonly string[]): number => {
     const startedAt = performance.now();
     const { status, stderr } = spawnSync(program, args, { env });

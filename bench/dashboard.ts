@@ -4,7 +4,10 @@ import { clientOf, started, stopped } from "./agent/built.ts";
 import { filledAgent } from "./agent/filled.ts";
 import { limited, median, type Row, report } from "./support/report.ts";
 
-/** How long a person waits for the dashboard of a local agent with 100 peers and 1,000 services, and for a change. */
+/**
+ * Measures how long the dashboard takes to load and to show a change, on a local agent with 100 peers and 1,000
+ * services.
+ */
 const ROUNDS = 7;
 
 async function measured(): Promise<Row[]> {

@@ -5,7 +5,10 @@ import { PEER_A, PEER_B, planOf, planPeer, service } from "../packages/dataplane
 import { BUILT } from "./dataplane/testbeds.ts";
 import { limited, median, report, row } from "./support/report.ts";
 
-/** Applies a plan of 1,000 services to a real kernel, then changes one. The baseline is four handwritten rules per service. */
+/**
+ * Applies a plan of 1,000 services to a real kernel, then changes one service. The baseline is four handwritten rules
+ * per service.
+ */
 
 const SERVICES = 1_000;
 const ROUNDS = 5;

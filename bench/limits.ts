@@ -5,7 +5,10 @@ import { routed } from "../packages/dataplane/test/system/support/plans.ts";
 import { BUILT, NODE } from "./dataplane/testbeds.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 
-/** Measures how exactly TCP, UDP and both together keep a service's limit over ten seconds, in each direction. */
+/**
+ * Measures how closely TCP, UDP and both together follow a service's bandwidth limit over ten seconds, in each
+ * direction.
+ */
 
 const { values } = parseArgs({
   options: {
@@ -19,7 +22,7 @@ const STREAM = fileURLToPath(new URL("../packages/dataplane/test/system/support/
 const SERVER = "10.71.3.2";
 /** Percent of the limit. */
 const OFF_AT_MOST = 3;
-/** The rate of a userspace tunnel limits the rates that the UDP test can ask for. */
+/** The throughput of a userspace tunnel caps the limits that the UDP test can use. */
 const UDP_UP_TO_MBPS = 100;
 const FLOWS = 2;
 

@@ -3,8 +3,8 @@
  *
  *     npm run bench -- link-history [--peers 500] [--days 30]
  *
- * The store gets one batch for each step of the finest tier that will still have it, which leaves the same rows as a batch for
- * each minute. The last 20 minutes go through the whole recorder, on virtual time.
+ * The benchmark writes one batch per step of the finest tier that still retains that step, which produces the same
+ * rows as one batch per minute. The last 20 minutes go through the whole recorder, on virtual time.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -77,7 +77,7 @@ function fill(): void {
   }
 }
 
-/** Every link is busy and lossy, so that its numbers are long, and it has four outages a day. */
+/** Every link is busy and lossy, so that its values take many digits. Each link has four outages a day. */
 function batchOf(start: number, end: number): Batch {
   const seconds = (end - start) / 1000;
   const totals = {

@@ -8,7 +8,10 @@ import { makeMemoryGroup } from "./dataplane/memory-group.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
 import { limited, type Row, report } from "./support/report.ts";
 
-/** Measures two hosts of 512 MB under many connections and stalled downloads, and their workers before and after. */
+/**
+ * Measures the memory of two 512 MB hosts under many connections and stalled downloads, and that of their workers
+ * before and after the load.
+ */
 
 const { values } = parseArgs({
   options: {
@@ -33,7 +36,7 @@ const hosts = (["a", "b"] as const).map((host) => ({
   group: makeMemoryGroup(`arctic-bench-${process.pid}-${host}`, HOST_MB),
 }));
 const joins = hosts.map(({ host, group }) => `*-${host}) echo $$ >${group.processesFile};;`);
-/** Starts a program in the group of the host in whose namespace it runs. */
+/** Starts a program in the cgroup of the host whose namespace it runs in. */
 const IN_GROUP = ["sh", "-ec", `case $(ip netns identify) in ${joins.join(" ")} esac; exec "$@"`, "sh"];
 
 try {
@@ -48,7 +51,7 @@ async function measure(pair: Pair): Promise<Row[]> {
   const workersMb = () =>
     hosts.map(({ host }) => residentMb(pidsOf(namespaceNamed(world.name(host)), /pegasus-worker/)));
   for (const { host } of hosts) {
-    // The agent only takes its memory. The plans come from this program.
+    // The agent runs only to occupy its memory. This program supplies the plans.
     const settings = [`ARCTIC_STATE_DIR=${world.folder}/${host}-agent`, `ARCTIC_DATAPLANE_SOCKET=${world.folder}/none`];
     world.start(host, ...IN_GROUP, "env", ...settings, process.execPath, AGENT);
   }

@@ -13,15 +13,15 @@ import { download, mbitOf, serveDownloads } from "./dataplane/traffic.ts";
 import { type Row, report, row } from "./support/report.ts";
 
 /**
- * TCP between two sites behind NAT, over a relay, beside what each of the two hops carries alone. A process emulates the line
- * of each site.
+ * Compares TCP through a relay between two sites behind NAT with the throughput of each hop alone. A process emulates
+ * each site's uplink.
  */
 
 const { values } = parseArgs({
   options: {
-    /** Round trip of each line, in ms. */
+    /** The round trip of each uplink, in ms. */
     distance: { type: "string", multiple: true, default: ["2", "40"] },
-    /** Each line's rate, in Mbit/s. A busy machine carries less than it should. */
+    /** The rate of each uplink, in Mbit/s. A busy machine does not reach the configured rate. */
     rate: { type: "string", default: "150" },
     seconds: { type: "string", default: "6" },
     json: { type: "boolean" },
@@ -53,7 +53,7 @@ async function main(): Promise<void> {
   });
 }
 
-/** Puts an emulated line between a site and the internet. */
+/** Puts an emulated uplink between a site and the internet. */
 async function insertLongPath({ world }: NatWorld, site: Site) {
   const near = uplinkOf(site);
   const far = `${uplinkOf(site)}far`;

@@ -16,14 +16,17 @@ import { numberFlag } from "./support/flags.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
-/** Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, with idle flows, and on the paths of `wan`. */
+/**
+ * Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, with idle flows, and on the
+ * paths of `wan`.
+ */
 
 const PARTS = { lan, idle, wan } as const;
 const { values } = parseArgs({
   options: {
     part: { type: "string", multiple: true, default: Object.keys(PARTS) },
     rounds: { type: "string", default: "5" },
-    /** How many idle flows, and for how long their CPU time counts. Pegasus probes each flow once a minute. */
+    /** The number of idle flows, and how long their CPU time is measured. Pegasus probes each flow once a minute. */
     flows: { type: "string", default: "10000" },
     seconds: { type: "string", default: "60" },
     json: { type: "boolean" },
@@ -62,7 +65,7 @@ async function lan(open: Open): Promise<Row[]> {
   ];
 }
 
-/** Runs one version after the other, so that the machine's CPU time belongs to one of them. */
+/** Runs the versions one after the other, so that the machine's CPU time can be attributed to each version. */
 async function idle(): Promise<Row[]> {
   const flows = numberFlag("flows", values.flows, 1);
   const seconds = numberFlag("seconds", values.seconds, 1);

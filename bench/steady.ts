@@ -5,16 +5,22 @@ import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
 import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { limited, median, type Row, report } from "./support/report.ts";
 
-/** Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and UDP. */
+/**
+ * Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and
+ * UDP.
+ */
 
 const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
 const STREAM = fileURLToPath(new URL("../packages/dataplane/test/system/support/stream.ts", import.meta.url));
 const EVERY_MS = 5_000;
-/** Ratio of the median in the last third to that in the third before. A heap varies by this much without a leak. */
+/**
+ * The allowed ratio of the median in the last third of the run to the median in the second third. A heap varies by
+ * this much without a leak.
+ */
 const GROWTH_AT_MOST = 1.05;
 
-/** Memory by type of process. A page that several processes share counts for each. */
+/** Memory by type of process. A page that several processes share counts once for each process. */
 const PROCESSES = {
   "Pegasus workers": /pegasus-worker/,
   "data planes": /dataplane\/dist\/main/,

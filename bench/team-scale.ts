@@ -10,8 +10,8 @@ import { median, type Row, report, row } from "./support/report.ts";
 import { fill, joinInChromium } from "./support/team-join.ts";
 
 /**
- * Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow. Then compares a
- * join in Chromium with a join in Node. `--chromium-only` leaves out the first part.
+ * Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow.
+ * Then compares a join in Chromium with a join in Node. `--chromium-only` leaves out the first part.
  */
 
 const { values } = parseArgs({
@@ -41,7 +41,7 @@ async function costOf(work: () => Promise<void>): Promise<Cost> {
   return { ms: performance.now() - startedAt, cpuMs: (user + system) / 1_000 };
 }
 
-/** A device opens its store and lists all items. Then a newcomer joins, and gets them. */
+/** A device opens its store and lists all items. Then a new device joins and receives them. */
 async function measure(checkout: string, records: number, folder: string): Promise<Costs> {
   const library: { openTeam: typeof openTeam } = await import(join(checkout, "packages/team/dist/index.js"));
   const collections = { items: { schema: z.object({ count: z.number() }), maxItems: records } };

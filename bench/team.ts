@@ -38,7 +38,9 @@ async function msUntil(team: Team, id: string): Promise<number> {
 const putAll = (team: Team, word: string) =>
   Promise.all(Array.from({ length: CHANGES }, (_, count) => team.items.put(`${word} ${count}`, { count })));
 
-/** Two devices that meet for the first time: how long the second one takes to open, and then the first item. */
+/**
+ * Measures the first contact of two devices: how long the second device takes to open, and then to get the first item.
+ */
 async function meeting(round: number) {
   const anna = await open({ name: `anna-${round}`, listen });
   const startedAt = performance.now();
@@ -49,7 +51,10 @@ async function meeting(round: number) {
   return { joined, received };
 }
 
-/** One of two devices is closed, and the clock goes on by a day. How long until both have what the other one wrote. */
+/**
+ * Closes one of two devices and advances the clock by a day. Measures how long it then takes until each device has the
+ * other's changes.
+ */
 async function reunion(away: "dialling" | "listening") {
   const port = 20_000 + (process.pid % 10_000);
   const anna = { name: `anna-${away}`, listen: { ...listen, port } };
@@ -75,8 +80,8 @@ async function reunion(away: "dialling" | "listening") {
 }
 
 /**
- * A page joins a team and gets all items. Returns the longest time in which it cannot answer its user, and apart from that
- * the time in which noble computes the curve's tables.
+ * A page joins a team and receives all items. Returns the longest time for which the page is unresponsive and,
+ * separately, the time that noble takes to precompute its curve tables.
  */
 async function pagePauses(): Promise<{ tablesMs: number; longestMs: number }> {
   const server = createServer((_, response) => response.end("<!doctype html>")).listen(0, "127.0.0.1");
@@ -106,7 +111,7 @@ async function pagePauses(): Promise<{ tablesMs: number; longestMs: number }> {
   }
 }
 
-/** A message that a page sends to itself arrives when the page has time for its user. */
+/** A message that a page posts to itself arrives only when the page's event loop is free to handle input. */
 const joining = `
   import { nobleCrypto } from "@arctic/core";
   import { openTeam } from "@arctic/team";

@@ -47,7 +47,9 @@ async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise
   ];
 }
 
-/** TCP inside a VXLAN of the client, because plain TCP never takes the tunnel. Checks the kernel's counters. */
+/**
+ * Runs TCP inside a VXLAN from the client, because plain TCP does not use the tunnel. Checks the kernel's counters.
+ */
 function contender(testbed: Testbed): Contender<Measured> {
   return {
     name: testbed.name,

@@ -12,8 +12,9 @@ import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
 import { limited, median, type Row, row } from "../support/report.ts";
 
 /**
- * One real host with the plan for many sites and rules, beside the same host with two sites and one rule. Only one other site exists.
- * A `branch` has rules to a few sites. A `hub` has rules to and from all of them, and so a tunnel to each.
+ * Compares one real host that has a plan for many sites and rules with the same host that has two sites and one rule.
+ * Only one other site exists. A `branch` has rules to a few sites. A `hub` has rules to and from all sites, and
+ * therefore a tunnel to each.
  */
 
 export interface Size {
@@ -23,9 +24,9 @@ export interface Size {
 }
 
 const ROUNDS = 5;
-/** The data plane looks for its peers for 25 s, and then returns its memory. */
+/** The data plane searches for its peers for 25 s, and then releases memory. */
 const SETTLE_MS = 40_000;
-/** One period of the data plane's comparison with the kernel. */
+/** The interval at which the data plane reconciles the kernel with its plan. */
 const IDLE_MS = 30_000;
 const POLL_MS = 5000;
 const TARGETS = {
@@ -55,7 +56,7 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
     }
     await sleep(SETTLE_MS);
     const before = processorSeconds(large.pids());
-    // An agent polls a plan of this size at the same pace.
+    // An agent with a plan of this size polls at the same interval.
     for (let waitedMs = 0; waitedMs < IDLE_MS; waitedMs += POLL_MS)
       await Promise.all([large.pair.client("a").observe(), sleep(POLL_MS)]);
     const idlePercent = ((processorSeconds(large.pids()) - before) * 100_000) / IDLE_MS;
@@ -106,7 +107,7 @@ function growthRow(what: string, unit: string, whole: number, tenth: number, { s
 
 type Host = Awaited<ReturnType<typeof startHost>>;
 
-/** A host that carries traffic to its one real peer, by one rule. */
+/** A host that carries traffic to its only real peer, under a single rule. */
 async function startHost(others: readonly PlanPeer[]) {
   const pair = await startPair(["--workers", "1"], BUILT);
   const { world } = pair;
@@ -125,7 +126,7 @@ async function startHost(others: readonly PlanPeer[]) {
   };
 }
 
-/** Returns the milliseconds from networks and rules to the data plane's answer. */
+/** Returns the milliseconds from computing the plan for these networks and rules until the data plane answers. */
 async function apply(
   client: DataplaneClient,
   self: PeerId,
@@ -147,7 +148,10 @@ async function apply(
   return performance.now() - startedAt;
 }
 
-/** Sites in 20 groups. A quarter of the rules begin at a group, and every tenth concerns the hub. */
+/**
+ * The sites form 20 groups. A quarter of the rules have a group as their source, and every tenth rule involves the
+ * hub.
+ */
 function company(role: "branch" | "hub", size: Size) {
   const numbers = Array.from({ length: size.sites - REAL.length }, (_, at) => at);
   const idOf = (at: number): PeerId => `peer_01FX5ZZKBKACTAV9${String(at).padStart(10, "0")}`;

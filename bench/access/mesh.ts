@@ -6,7 +6,9 @@ import { probe, serve } from "../../test/system/access/gateways.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { limited, median, type Row } from "../support/report.ts";
 
-/** Real sites, each with an agent, a data plane and a machine in its LAN. One compose file meshes them. */
+/**
+ * Runs real sites, each with an agent, a data plane and a machine in its LAN. One compose file joins them in a mesh.
+ */
 
 const AGENT = fileURLToPath(new URL("../../packages/agent/dist/main.js", import.meta.url));
 const ARCTIC = fileURLToPath(new URL("../../packages/cli/bin/arctic.js", import.meta.url));
@@ -101,7 +103,7 @@ function composeLines(numbers: readonly number[]): string[] {
   ];
 }
 
-/** The directions in which TCP or UDP does not reach the open port, or reaches another one. */
+/** Finds the directions in which TCP or UDP fails to reach the allowed port, or reaches a different port. */
 async function wrongDirections(world: World<string>, numbers: readonly number[], open: number): Promise<number> {
   let wrong = 0;
   for (const from of numbers) {

@@ -13,9 +13,9 @@ export interface Started {
   readonly fingerprint: string;
 }
 
-/** Resolves when the peer has read its records and has opened gossip and API. */
+/** Resolves when the peer has read its records and listens for gossip and API requests. */
 export async function started(stateDir: string, rootsPath: string): Promise<Started> {
-  // The options of the unit file and of the program's first line.
+  // Use the same options as the unit file and the program's shebang line.
   const child = spawn(process.execPath, [...programOptions(), MAIN], {
     env: { ...process.env, ...programEnvironment(), ...loopbackEnvironment(stateDir, rootsPath) },
     stdio: ["ignore", "ignore", "pipe"],
@@ -48,7 +48,7 @@ export function rssOf(child: ChildProcess): number {
   return (Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) * 1024) / 1e6;
 }
 
-/** A client of the started agent, with the secret from its bootstrap. */
+/** Returns a client for the running agent, using the secret from its bootstrap. */
 export function clientOf({ url, fingerprint }: Started, made: Bootstrapped): Client {
   return createClient({
     endpoints: [url],

@@ -6,7 +6,7 @@ import { bootstrapped, startTestAgent, type TestAgent } from "../../packages/age
 /** The data that a thread starts with. */
 export interface Part {
   readonly size: number;
-  /** Number of this thread's first agent among all agents. */
+  /** The index of this thread's first agent among all agents. */
   readonly firstNumber: number;
   readonly rootsPath: string;
   readonly license: License;
@@ -26,11 +26,13 @@ export type Command =
 export interface Progress {
   /** True if each agent of this thread has enough links and records. */
   readonly isComplete: boolean;
-  /** When agents stored the services that arrived since the last call, in milliseconds since the epoch. */
+  /**
+   * The times at which agents stored the services that arrived since the last call, in milliseconds since the epoch.
+   */
   readonly servicesAt: readonly number[];
 }
 
-/** One agent and the facts from its notices. */
+/** One agent, and the state collected from its notices. */
 interface Member {
   peerId: string;
   readonly links: Set<string>;

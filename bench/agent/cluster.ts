@@ -9,8 +9,9 @@ const ADDS_AT_ONCE = 24;
 const POLL_EVERY_MS = 20;
 
 /**
- * Real agents on several threads of this process, with SQLite, TLS, WebSocket and API on loopback. They are bootstrapped
- * and not yet connected. All others are added at the first agent, so it has its own thread if there are several.
+ * Runs real agents on several threads of this process, with SQLite, TLS, WebSocket and the API on loopback. The agents
+ * start bootstrapped but unconnected. The first agent adds all the others, so it gets its own thread if there are
+ * several threads.
  */
 export class AgentCluster {
   readonly size: number;
@@ -42,13 +43,16 @@ export class AgentCluster {
     return this.#first.client;
   }
 
-  /** Replaces all agents. The threads stay, so their code is already compiled. */
+  /** Replaces all agents. The threads keep running, so their code is already compiled. */
   async renew(): Promise<void> {
     this.client.close();
     this.#first = firstOf(await this.#ask<Started>({ type: "renew" }));
   }
 
-  /** Adds all other agents to the first one at once. Resolves to the milliseconds until each has `links` links and every record. */
+  /**
+   * Adds all other agents to the first agent at once. Resolves to the milliseconds until each agent has `links` links
+   * and every record.
+   */
   async joinAll(links: number, limitMs: number): Promise<number> {
     const startedAt = performance.now();
     const waiting = [...this.#first.others];
@@ -87,7 +91,9 @@ export class AgentCluster {
     this.#authority.remove();
   }
 
-  /** Repeats an add that was refused or timed out, because all agents share a few event loops. */
+  /**
+   * Retries adding a peer after a refusal or a timeout. Both can happen because all agents share a few event loops.
+   */
   async #add(address: string): Promise<void> {
     for (;;) {
       try {

@@ -25,8 +25,8 @@ export interface Filled {
 }
 
 /**
- * A stopped agent with the records of a large cluster on its disk: admitted members that cannot be reached, and their
- * services. Start it with `restart`.
+ * A stopped agent whose disk holds the records of a large cluster: unreachable members and their services. Start the
+ * agent with `restart`.
  */
 export async function filledAgent(authority: Authority, peers: number, services: number): Promise<Filled> {
   const license = authority.issue({ max_nodes: peers + 100, max_services: services + 100 });

@@ -27,7 +27,7 @@ const [agents, threads, updates, bursts, seconds] = [
   values.bursts,
   values.seconds,
 ].map(Number) as [number, number, number, number, number];
-/** `watched` runs for this long, so it only runs if `--part` names it. */
+/** The duration of the part `watched`. Because of its length, that part runs only if `--part` names it. */
 const minutes = Number(values.minutes);
 
 /** The time from storing a record at its owner until 99 % of all agents have stored it. */
@@ -46,7 +46,7 @@ async function spreadOf(cluster: AgentCluster, update: number): Promise<number> 
 
 interface Burst {
   readonly ms: number;
-  /** Processor time of the process, divided by the number of agents. */
+  /** CPU time of the process, divided by the number of agents. */
   readonly cpuMs: number;
 }
 
@@ -61,7 +61,7 @@ async function gossip(): Promise<Row[]> {
   const rival = runMemberlist(agents, updates);
   const cluster = await AgentCluster.start(agents, threads);
   try {
-    // The first burst also compiles the code. memberlist was compiled before.
+    // The first burst includes JIT compilation, whereas memberlist is compiled in advance.
     const first = await burstOf(cluster);
     const others: Burst[] = [];
     while (others.length < bursts) {

@@ -14,7 +14,7 @@ let cpuBefore = process.cpuUsage();
 await agent.start();
 const { port, tlsFingerprint } = agent.status();
 const delay = monitorEventLoopDelay({ resolution: 1 });
-// The timer fires in each turn of the event loop. So the processor time between two calls is that of one or two turns.
+// The timer fires in each turn of the event loop, so the CPU time between two calls covers one or two turns.
 let turnBefore = process.threadCpuUsage();
 let worstTurnMs = 0;
 setInterval(() => {

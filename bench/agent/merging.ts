@@ -13,9 +13,9 @@ const RECORDS = 10_000;
 interface Told {
   readonly merged: number;
   readonly worstStallMs: number;
-  /** The longest processor time of one turn of its event loop. */
+  /** The most CPU time that one turn of the agent's event loop took. */
   readonly worstTurnMs: number;
-  /** Processor time of all threads since the start. */
+  /** CPU time of all threads since the start. */
   readonly cpuMs: number;
 }
 
@@ -38,7 +38,7 @@ export async function merging(): Promise<Row[]> {
     const license = (await adder.getLicense()).license;
     await stranger.bootstrap({ license, name: "newcomer", accept_anybody: true });
     stranger.close();
-    // After a start a peer waits for known members before it writes. The first write shows that this wait is over.
+    // After starting, a peer waits for known members before it writes. The first write shows that this wait is over.
     await adder.updatePeer(made.peer_id, { description: "holds much" });
     member.send("begin");
     const startedAt = performance.now();

@@ -12,7 +12,7 @@ export function programEnvironment(): Record<string, string> {
   return Object.fromEntries(settings.split(" ").map((setting) => setting.split("=") as [string, string]));
 }
 
-/** Node's options from the program's first line. */
+/** Node's options from the program's shebang line. */
 export function programOptions(): string[] {
   const [, options = ""] = /^#!.* node (.*)/.exec(readFileSync(MAIN, "utf8")) ?? [];
   return options.split(" ");

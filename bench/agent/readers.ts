@@ -10,9 +10,9 @@ export interface Reading {
 const HEAD_END = "\r\n\r\n";
 
 /**
- * The rate at which a server answers requests with status 200. Each connection stays open and has one request under way.
- * The client reuses its request and reads only the length of an answer, so it takes little processor time itself.
- * Throws if an answer is different.
+ * Measures the rate at which a server answers requests with status 200. Each connection stays open and has one request
+ * in flight. The client reuses its request and parses only the length of a response, so it uses little CPU time
+ * itself. Throws on any other response.
  */
 export async function readsASecond(reading: Reading, connections: number, forMs: number): Promise<number> {
   const request = requestText(reading);
@@ -50,7 +50,7 @@ function opened(port: number): Promise<TLSSocket> {
   });
 }
 
-/** Sends the next request after each complete answer while `goesOn` returns true. */
+/** Sends the next request after each complete response, as long as `goesOn` returns true. */
 function keepAsking(socket: TLSSocket, request: string, goesOn: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     let text = "";

@@ -6,12 +6,12 @@ import { filledAgent } from "./filled.ts";
 
 const NEIGHBOURS = 6;
 const SAMPLE_MS = 15_000;
-/** Difference between two medians without a leak, caused by garbage that is not collected yet. */
+/** The difference between two medians that uncollected garbage can cause without a leak. */
 const FLAT_MB = 5;
 
 /**
  * Watches the memory of a built agent with 100 members and 1,000 services. Six members are real agents that send a
- * heartbeat every second. Every 15 seconds a service is written and the peers are read.
+ * heartbeat every second. Every 15 seconds, the benchmark writes a service and reads the peers.
  */
 export async function watched(forMs: number): Promise<Row[]> {
   const authority = createAuthority();

@@ -6,7 +6,7 @@ import { COUNT, hasGro, sendBursts } from "../../packages/dataplane/test/system/
 import { BUILT } from "../dataplane/testbeds.ts";
 import { limited, type Row, report } from "../support/report.ts";
 
-/** Measures what the tunnel loses in bursts, while its keys change, and while it finds a path through NAT. */
+/** Measures the tunnel's packet loss during bursts, key changes and NAT traversal. */
 
 const PING_MS = 50;
 const PINGS = 160;

@@ -7,11 +7,11 @@ import { SERVER } from "./tcp-contenders.ts";
 import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
 
 export interface IdleCost {
-  /** By the growth of one worker's resident memory. */
+  /** Derived from the growth of one worker's resident memory. */
   readonly flowsPerMb: number;
-  /** Of all processes on both gateways, in percent of one CPU. */
+  /** The CPU use of all processes on both gateways, in percent of one CPU. */
   readonly cpuPercent: number;
-  /** Of the whole machine, which includes the kernel's timers and other programs. */
+  /** The CPU use of the whole machine, including the kernel's timers and other programs. */
   readonly machineCpuPercent: number;
 }
 

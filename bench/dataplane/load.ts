@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 
-/** CPU time of the benchmark's processes, and of all others. */
+/** Measures the CPU time of the benchmark's processes, and of all other processes. */
 
 /** Seconds of user and system time. */
 export interface Load {
-  /** CPU time of this run's processes by pid. Ended children are missing. */
+  /** The CPU time of this run's processes, by pid. Excludes children that have exited. */
   readonly ownByPid: ReadonlyMap<number, number>;
   readonly foreign: number;
   readonly atMs: number;
@@ -26,17 +26,17 @@ export function loadNow(namespaces: ReadonlySet<string>): Load {
   return { ownByPid, foreign, atMs: performance.now() };
 }
 
-/** Load by other programs between two readings, in CPUs. */
+/** Returns the load that other programs caused between two readings, in CPUs. */
 export function foreignBetween(before: Load, after: Load): number {
   return Math.max(0, after.foreign - before.foreign) / ((after.atMs - before.atMs) / 1000);
 }
 
-/** CPU seconds of some processes between two readings. */
+/** Returns the CPU seconds that the given processes used between two readings. */
 export function secondsBetween(before: Load, after: Load, pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (after.ownByPid.get(pid) ?? 0) - (before.ownByPid.get(pid) ?? 0), 0);
 }
 
-/** CPU seconds of processes since their start, with those of their ended children. */
+/** Returns the CPU seconds that the processes have used since they started, including their exited children. */
 export function processorSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (secondsOf(String(pid), true) ?? 0), 0);
 }
@@ -57,7 +57,7 @@ export function namespaceOf(pid: string | number): string {
   }
 }
 
-/** The same name for a namespace that `ip netns` created. */
+/** Returns the name that /proc uses for a namespace that `ip netns` created. */
 export function namespaceNamed(name: string): string {
   return `net:[${statSync(`/run/netns/${name}`).ino}]`;
 }
@@ -77,7 +77,7 @@ export function residentMb(pids: readonly number[]): number {
 
 const commandOf = (pid: string): string => fileOf(pid, "cmdline").replaceAll("\0", " ");
 
-/** Empty if the process has ended. */
+/** Returns an empty result if the process has exited. */
 function fileOf(pid: string, name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "utf8");
@@ -86,7 +86,9 @@ function fileOf(pid: string, name: string): string {
   }
 }
 
-/** Kernel threads have no command line. Their work for our packets is not load by other programs. */
+/**
+ * Kernel threads have no command line. They process the benchmark's packets, so they do not count as other programs.
+ */
 const isKernelThread = (pid: string): boolean => commandOf(pid) === "";
 
 function secondsOf(pid: string, withChildren = false): number | undefined {

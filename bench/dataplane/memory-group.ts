@@ -1,13 +1,13 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A control group with a limit of memory (cgroups(7)), of version 1 or 2. */
+/** A control group (version 1 or 2) with a memory limit. See cgroups(7). */
 export interface MemoryGroup {
   /** A process joins by writing its id to this file. The path also works in another mount namespace. */
   readonly processesFile: string;
-  /** The most that its processes, their sockets and the kernel's objects for them have used. */
+  /** The peak memory use of the group's processes, their sockets and their kernel objects. */
   peakMb(): number;
-  /** Its processes must have ended. */
+  /** The group's processes must have exited first. */
   remove(): void;
 }
 
@@ -17,7 +17,7 @@ const MB = 2 ** 20;
 export function makeMemoryGroup(name: string, limitMb: number): MemoryGroup {
   const [, own] = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8")) ?? [];
   const folder = own === undefined ? join(ROOT, name) : join(ROOT, "memory", own, name);
-  // Version 1 counts sockets apart, and only if they have a limit.
+  // Version 1 accounts for socket memory separately, and only if that memory has a limit.
   const [limits, peaks] =
     own === undefined
       ? [["memory.max"], ["memory.peak"]]

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 import { forwarding, prepared, serve, type Testbed, testbedOf } from "./testbeds.ts";
 
-/** Debian's Nebula on a and b. Each routes the other's LAN through its tunnel. */
+/** Runs Debian's Nebula on gateways a and b. Each gateway routes the other's LAN through the tunnel. */
 
 const GATEWAYS = {
   a: { overlay: "10.73.0.1", uplink: "10.71.2.1", lan: "10.71.1.0/24" },

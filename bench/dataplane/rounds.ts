@@ -10,7 +10,7 @@ export interface Contender<T> {
 
 export interface Round<T> {
   readonly byName: ReadonlyMap<string, T>;
-  /** Highest load by other programs during a sample of the round, in processors. */
+  /** The highest load that other programs caused during a sample of the round, in CPUs. */
   readonly foreign: number;
 }
 
@@ -18,11 +18,11 @@ export interface RoundOptions {
   readonly namespaces: ReadonlySet<string>;
   /** Number of undisturbed rounds to collect. */
   readonly wanted: number;
-  /** Maximum number of rounds. If too few were undisturbed, the least disturbed ones count. */
+  /** The maximum number of rounds. If too few are undisturbed, the least disturbed rounds count. */
   readonly most: number;
 }
 
-/** A round with more load by other programs is disturbed. */
+/** A round counts as disturbed if other programs cause more load than this, in CPUs. */
 const MAX_FOREIGN_LOAD = 0.15;
 
 export async function interleave<T>(
@@ -33,7 +33,7 @@ export async function interleave<T>(
   for (let tried = 0; tried < most && rounds.filter(isUndisturbed).length < wanted; tried += 1) {
     const byName = new Map<string, T>();
     let foreign = 0;
-    // Reverses the order every other time, because each run affects the next one.
+    // Reverse the order in every other round, because each run affects the next.
     for (const contender of tried % 2 === 0 ? contenders : [...contenders].reverse()) {
       const before: Load = loadNow(namespaces);
       byName.set(contender.name, await contender.measure());
@@ -68,7 +68,7 @@ export interface MedianRow<T> {
   readonly target: { atLeast: number } | { atMost: number };
 }
 
-/** Chooses the round with the median ratio. So both values of a row are from the same round. */
+/** Chooses the round with the median ratio, so that both values of a row come from the same round. */
 export function medianRow<T>({ name, unit, rounds, ours, rival, of, target }: MedianRow<T>): Row {
   const pairs = rounds.flatMap(({ byName }) => {
     const one = byName.get(ours);

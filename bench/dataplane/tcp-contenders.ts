@@ -2,7 +2,7 @@ import { loadNow, secondsBetween } from "./load.ts";
 import { type Contender, medianRow, type Round } from "./rounds.ts";
 import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
 
-/** TCP from a testbed's client to its server, and the rows that compare two testbeds. */
+/** Measures TCP from a testbed's client to its server, and builds the rows that compare two testbeds. */
 
 export const SERVER = "10.71.3.2";
 
@@ -11,7 +11,7 @@ interface Bulk {
   readonly cpuPerGb: number;
 }
 
-/** One stream of two seconds. The relay's counters must show at least the bytes that arrived. */
+/** Runs one stream for two seconds. The relay's counters must show at least the bytes that arrived. */
 export function bulkContender(testbed: Testbed): Contender<Bulk> {
   return {
     name: testbed.name,
@@ -73,7 +73,7 @@ type Target = { atLeast: number } | { atMost: number };
 
 export const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed, target: Target) =>
   medianRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
-/** Has no target of its own. The processor time per byte explains the rate. */
+/** This row has no target. The CPU time per byte explains the throughput. */
 export const cpuRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed) =>
   medianRow({
     name,

@@ -16,7 +16,7 @@ export interface Testbed {
   readonly world: World;
   /** The processes that relay. */
   relays(): number[];
-  /** Bytes in both directions by the relay's own counters, if it has any. */
+  /** The bytes relayed in both directions according to the relay's own counters, if it has any. */
   carried(): Promise<number | undefined>;
   destroy(): Promise<void>;
 }
@@ -150,7 +150,7 @@ export async function tlsPerConnection(): Promise<Testbed> {
   return testbedOf("TLS per connection", world, [/tls-per-connection/], async () => undefined);
 }
 
-/** Prepares a world, and removes it if that fails. */
+/** Prepares a world, and destroys it if the preparation fails. */
 export async function prepared(prepare: (world: World) => Promise<void>): Promise<World> {
   const world = await makeWorld();
   try {
@@ -162,7 +162,7 @@ export async function prepared(prepare: (world: World) => Promise<void>): Promis
   }
 }
 
-/** Enough ports for short connections, and the peer's address. */
+/** Widens the ephemeral port range for short connections, and starts the servers. */
 export async function serve(world: World): Promise<void> {
   for (const host of ["client", "a", "b", "server"] as const) {
     await world.inside(host, "sysctl", "-qw", "net.ipv4.ip_local_port_range=1024 60000", "net.ipv4.tcp_tw_reuse=1");
@@ -171,7 +171,7 @@ export async function serve(world: World): Promise<void> {
   await world.start("server", ...NODE, program("traffic"), "echo", String(ECHO_PORT)).waitFor(/listening/);
 }
 
-/** Adds the rival's TPROXY rules on a. `prepare` starts the rival. */
+/** Adds the baseline's TPROXY rules on a. `prepare` starts the baseline. */
 function capturedWorld(prepare: (world: World) => Promise<void>): Promise<World> {
   return prepared(async (world) => {
     await serve(world);
@@ -269,7 +269,7 @@ export type Open = <C extends Pick<Testbed, "destroy">>(testbed: Promise<C>) => 
 export async function withTestbeds<T>(use: (open: Open) => Promise<T>): Promise<T> {
   const opening: Promise<Pick<Testbed, "destroy">>[] = [];
   const destroy = async (): Promise<void> => {
-    // After a signal, `use` may open more meanwhile.
+    // After a signal, `use` may open more testbeds during the clean-up.
     for (const testbed of opening) await (await testbed.catch(() => undefined))?.destroy();
   };
   return withCleanup(destroy, () =>
@@ -312,7 +312,10 @@ export async function rawTunnelTestbed(): Promise<Testbed> {
 
 export const INNER_SERVER = "10.99.0.2";
 
-/** Makes answers match the connection. VXLAN's own `srcport` cannot: kernels differ on whether its range includes the end. */
+/**
+ * Pins the source port so that replies match the connection. VXLAN's own `srcport` cannot do that, because kernels
+ * differ on whether its range includes the upper bound.
+ */
 const ONE_PORT = `table ip vxlan_port {
   chain out { type filter hook output priority raw; udp dport 4789 udp sport set 4789 udp checksum set 0; }
 }`;
@@ -326,7 +329,7 @@ async function innerNetwork(world: World): Promise<void> {
   for (const host of ["client", "server"] as const) {
     const [local, remote, address] = ends[host];
     const link = `ip link add inner0 type vxlan id 5 local ${local} remote ${remote} dstport 4789 noudpcsum`;
-    // With its 50 bytes of headers it fits the least MTU of Tempest, 1280. So neither tunnel has to fragment.
+    // With 50 bytes of VXLAN headers, a packet fits Tempest's minimum MTU of 1280, so neither tunnel fragments it.
     await world.inside(
       host,
       "sh",
@@ -340,7 +343,10 @@ async function innerNetwork(world: World): Promise<void> {
 const wireguards = (world: World): number[] =>
   (["a", "b"] as const).flatMap((host) => pidsOf(namespaceNamed(world.name(host)), /^wireguard-go/));
 
-/** FOLDER HOST: makes a key, waits for the other host's key, and connects both. Ends with the tunnel. */
+/**
+ * Takes FOLDER and HOST. Generates a key, waits for the other host's key, and connects the two hosts. Exits when the
+ * tunnel does.
+ */
 const RAW_TUNNEL = `
 set -e
 folder=$1 host=$2

@@ -6,13 +6,13 @@ import { NODE, program } from "./testbeds.ts";
 
 /** Downloads, requests and calls between the hosts of a testbed. */
 
-/** The bytes that arrived in each step of time. */
+/** The bytes that arrived in each time step. */
 export interface Download {
   readonly step_ms: number;
   readonly bytes: readonly number[];
 }
 
-/** Of TCP and of UDP. */
+/** Used for both TCP and UDP. */
 export const PORT = "9600";
 const UPLOAD_PORT = "9601";
 const TRANSFER = [...NODE, program("transfer")];
@@ -52,12 +52,12 @@ export async function upload(world: World, server: string, seconds: number): Pro
   return JSON.parse(receiver.output().replace("listening\n", ""));
 }
 
-/** The median time in which the client gets that many bytes on an open connection. */
+/** Returns the median time that the client needs to fetch this many bytes on an open connection. */
 export async function requestMs(world: World, server: string, seconds: number, bytes: number): Promise<number> {
   return median(await reportOf(world, "client", [...TRANSFER, "ask", server, PORT, String(seconds), String(bytes)]));
 }
 
-/** @param afterS the program waits this long itself, because a busy machine may need a second to start it. */
+/** @param afterS the start delay. The program itself waits, because a busy machine may need a second to launch it. */
 export function call(
   world: World,
   server: string,
@@ -77,13 +77,13 @@ export async function reportOf<H extends string, T>(world: World<H>, host: H, ar
   return JSON.parse(child.output());
 }
 
-/** The mean rate, from that second on. */
+/** Returns the mean rate from the given second on. */
 export function mbitOf({ step_ms, bytes }: Download, fromSecond = 0): number {
   const steps = bytes.slice((fromSecond * 1000) / step_ms);
   return (steps.reduce((sum, one) => sum + one, 0) * 8) / (steps.length * step_ms * 1000);
 }
 
-/** The longest time in which no byte arrived, from that second on. */
+/** Returns the longest interval in which no byte arrived, from the given second on. */
 export function longestPauseMs({ step_ms, bytes }: Download, fromSecond: number): number {
   let longest = 0;
   let current = 0;

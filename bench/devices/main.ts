@@ -7,7 +7,10 @@ import { type Row, report } from "../support/report.ts";
 import { joinRows, rateRows } from "./measures.ts";
 import { SETUP, startTestbed } from "./testbed.ts";
 
-/** Many devices on one gateway: how soon a new one works, whether that disturbs another, and one's rate beside bare WireGuard. */
+/**
+ * Measures a gateway with many devices: how soon a new device works, whether adding it disturbs another device, and a
+ * device's throughput compared with bare WireGuard.
+ */
 
 const { values } = parseArgs({
   options: {

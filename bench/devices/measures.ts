@@ -35,7 +35,7 @@ export async function joinRows(testbed: Testbed, { devices, rounds }: Size): Pro
   await ping.end("SIGINT");
   const answers = [...ping.output().matchAll(/icmp_seq=(\d+) .*time=([\d.]+)/g)];
   const sent = Number(/(\d+) packets transmitted/.exec(ping.output())?.[1]);
-  // The last one may still be on its way.
+  // The last ping may still be in flight.
   const lost = sent - 1 - new Set(answers.map(([, number]) => Number(number)).filter((number) => number < sent)).size;
   return [
     limited(`from "devices add" until device ${devices} reaches the far site`, "ms", median(joinedMs), 2000),

@@ -1,4 +1,7 @@
-/** The cluster of the compared histories. Gateway a has the devices, and one rule lets them reach its own LAN and that of b. */
+/**
+ * Uses the cluster from test/system/networks. Gateway a has the devices, and one rule lets them reach the
+ * LANs of a and b.
+ */
 import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster } from "../../test/system/networks/cluster.ts";
 import type { Place, Setup } from "../../test/system/networks/model/layout.ts";
@@ -18,7 +21,7 @@ export interface Testbed {
   readonly cluster: Cluster;
 }
 
-/** Adds all devices but the phone. Only the laptop is connected. */
+/** Adds all devices except the phone. Only the laptop is connected. */
 export async function startTestbed(sites: Sites, devices: number): Promise<Testbed> {
   await wireUp(sites, SETUP);
   const testbed = { sites, cluster: await formCluster(sites, SETUP) };
@@ -31,7 +34,7 @@ export async function startTestbed(sites: Sites, devices: number): Promise<Testb
   return testbed;
 }
 
-/** Returns its file. */
+/** Adds a device and returns its WireGuard file. */
 export async function addDevice({ cluster }: Testbed, name: string): Promise<string> {
   const { code, stdout, stderr } = await cluster.run(`devices add ${name} --peer a --group staff --json`);
   if (code !== 0) throw new Error(`${name} was not added: ${stderr}`);
@@ -39,8 +42,8 @@ export async function addDevice({ cluster }: Testbed, name: string): Promise<str
 }
 
 /**
- * Runs wg-quick until the program's input ends. Resolves when `server` answers. WireGuard repeats a handshake only after five
- * seconds, so each attempt sets the peer anew.
+ * Runs wg-quick until the program's input ends. Resolves when `server` answers. WireGuard retries a handshake only
+ * after five seconds, so each attempt reconfigures the peer.
  */
 export async function connect(sites: Sites, place: Place, file: string, server: string): Promise<Child> {
   const path = await sites.file(`wg-${place}.conf`, file);

@@ -6,7 +6,10 @@ import { createAgent } from "../../packages/agent/src/index.ts";
 import { testConfig } from "../../packages/agent/test/helpers/agents.ts";
 import { answerCommands } from "./commands.ts";
 
-/** A process with the real agents of several branches. Their data planes have another process, as on a real host. */
+/**
+ * A process that runs the real agents of several branches. Their data planes run in another process, as on a real
+ * host.
+ */
 
 export interface StartAgents {
   readonly numbers: readonly number[];
@@ -22,7 +25,9 @@ export interface StartedBranch {
   readonly address: string;
 }
 
-/** Every agent checks every record. Those of one process share the results, and leave the processors to the hub. */
+/**
+ * Every agent verifies every record. The agents in one process share the results, which saves CPU time for the hub.
+ */
 function sharingResults(crypto: Crypto): Crypto {
   const resultByCheck = new Map<string, boolean>();
   const verify: Crypto["verify"] = (key, message, signature) => {
@@ -37,8 +42,8 @@ function sharingResults(crypto: Crypto): Crypto {
 const crypto = sharingResults(cryptoFromNode(nodeCrypto));
 
 /**
- * Hundreds of agents on a few processors answer each other's pings too late, and then spend those processors on new connections.
- * So their timers run this many times slower. The hub's agent and all data planes keep the real time.
+ * Hundreds of agents on a few CPUs answer each other's pings too late, and then spend those CPUs on reconnecting. The
+ * branches' timers therefore run slower by this factor. The hub's agent and all data planes run in real time.
  */
 const SLOWER = 8;
 const clock: Clock = {

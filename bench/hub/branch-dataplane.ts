@@ -27,18 +27,18 @@ import { HUB, lanOf } from "./site-plan.ts";
 import { askOverLink, type Failure } from "./tcp-request.ts";
 
 /**
- * The data plane of a branch, cut down to what the hub sees of it: Pegasus' links, and a wireguard-go with Tempest's control.
- * It has no firewall and no LAN. Its requests begin inside it.
+ * A branch's data plane, reduced to what the hub sees: Pegasus links, and a wireguard-go that Tempest controls. It has
+ * no firewall and no LAN, and generates its requests itself.
  */
 
 export interface BranchDataplane {
-  /** Each waits for the server's echo. */
+  /** Each request waits for the server's echo. */
   askByTcp(limitMs: number): Promise<Failure>;
   askByUdp(limitMs: number): Promise<Failure>;
 }
 
 const REQUEST = Buffer.alloc(1000, 7);
-/** An agent waits for each observation. So the branches leave the processors to the hub. */
+/** An agent waits for each observation. The long delay leaves CPU time for the hub. */
 const OBSERVE_MS = 10_000;
 const EXIT_POLICY = { allowHost: [], allow: [], sources: [] };
 
@@ -120,7 +120,7 @@ export async function startBranchDataplane(number: number, folder: string): Prom
   };
 }
 
-/** The tunnel to the hub. Its interface and the client's address are in a namespace of the branch. */
+/** The tunnel to the hub. Its interface and the client's address are in the branch's own namespace. */
 async function openTunnel(number: number, folder: string, listenPort: number, client: string) {
   const { path, within } = createNamespace();
   const name = `branch${number}`;
@@ -161,7 +161,7 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
     await runOrThrow(inner.runner, ["ip", "-batch", "-"], `${lines.join("\n")}\n`);
     socket = createSocket({
       type: "udp4",
-      // Node creates the socket when this has answered.
+      // Node creates the socket after this callback has answered.
       lookup: (address, _options, done) => process.nextTick(() => within(() => done(null, address, 4))),
     });
     await once(socket.bind(0, client), "listening");

@@ -7,9 +7,12 @@ import type { Failure } from "./tcp-request.ts";
 
 export type Command =
   | { readonly type: "start"; readonly numbers: readonly number[]; readonly folder: string }
-  /** Waits until every branch has had an answer by TCP and by UDP. Returns each one's two times; `null` for no answer. */
+  /**
+   * Waits until every branch has had a reply over TCP and over UDP. Returns both times for each branch, or `null` for
+   * a missing reply.
+   */
   | { readonly type: "reach"; readonly limitMs: number }
-  /** Every branch sends a request by TCP and one by UDP each second. Returns their {@link Outcome}s. */
+  /** Every branch sends one TCP and one UDP request per second. Returns their {@link Outcome}s. */
   | { readonly type: "requests"; readonly seconds: number };
 
 export type Protocol = "TCP" | "UDP";

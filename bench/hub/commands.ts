@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline";
 import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
 
-/** The benchmark sends its processes one command in a line of JSON, and each answers with one. */
+/** The benchmark sends each command to its processes as one line of JSON, and they reply with one line of JSON. */
 
 export type Ask<Command> = <T>(command: Command) => Promise<T>;
 

@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { HUB } from "./site-plan.ts";
 
-/** The server at headquarters. It returns what it gets, by TCP and by UDP. */
+/** The TCP and UDP echo server at headquarters. */
 
 const udp = createSocket("udp4", (bytes, { address, port }) => udp.send(bytes, port, address, () => {}));
 udp.bind(HUB.echoPort, () =>

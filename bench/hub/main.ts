@@ -7,12 +7,15 @@ import { limited, median, type Row, report, row, shown } from "../support/report
 import type { Outcome, Protocol } from "./branches.ts";
 import { type BranchProcess, openStar, type Star } from "./testbed.ts";
 
-/** Headquarters with live branches: idle, under traffic from all, after its restart, and when half of them vanish and return. */
+/**
+ * Measures a hub with live branches: idle, under traffic from all branches, after a restart, and when half of the
+ * branches vanish and return.
+ */
 
 const { values } = parseArgs({
   options: {
     sites: { type: "string", default: "200" },
-    /** Of each measurement. */
+    /** The duration of each measurement. */
     seconds: { type: "string", default: "30" },
     /** Another build of the hub's data plane. */
     dataplane: { type: "string" },
@@ -25,7 +28,9 @@ const LIMIT_MB = 1024;
 
 const say = (step: string) => process.stderr.write(`${Math.round(performance.now() / 1000)} s: ${step}\n`);
 
-/** The seconds until every branch has had answers by TCP and by UDP. Infinite if one has not within the limit. */
+/**
+ * Returns the seconds until every branch has had replies over TCP and UDP, or Infinity if a branch exceeds the limit.
+ */
 async function reach(processes: readonly BranchProcess[], limitMs: number): Promise<number> {
   const asked = processes.map((one) => one.ask<(number | null)[][]>({ type: "reach", limitMs }));
   const branches = (await Promise.all(asked)).flat();
@@ -48,7 +53,7 @@ async function requests(processes: readonly BranchProcess[]) {
   return { failed, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
 }
 
-/** The failed requests of each protocol, and one row for each cause of TCP's. */
+/** Returns a row with the failed requests of each protocol, and a row for each cause of TCP failures. */
 function failureRows(title: (protocol: Protocol) => string, failed: readonly Outcome[]): Row[] {
   const { TCP = [], UDP = [] } = Object.groupBy(failed, ({ protocol }) => protocol);
   const byCause = Map.groupBy(TCP, ({ failure }) => failure);
@@ -59,7 +64,7 @@ function failureRows(title: (protocol: Protocol) => string, failed: readonly Out
   ];
 }
 
-/** The result of the work, and the hub's share of a processor meanwhile. */
+/** Returns the workload's result, and the share of a CPU that the hub used meanwhile. */
 async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, percent: number]> {
   const before = processorSeconds(star.hubPids());
   const startedAt = performance.now();

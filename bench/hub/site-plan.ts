@@ -1,4 +1,4 @@
-/** The addresses of the benchmark. The branches of one process share a public address, as behind a carrier's NAT. */
+/** The benchmark's addresses. The branches in one process share a public address, as behind carrier-grade NAT. */
 
 export const HUB = { address: "10.70.0.2", lan: "10.71.0.0/24", server: "10.71.0.2", echoPort: 9700 } as const;
 /** An agent accepts 32 unauthenticated connections from one address. */

@@ -3,10 +3,10 @@ import type { PeerLinks } from "../../packages/dataplane/src/pegasus/peers/peer-
 
 /** One request of a branch over its link to the hub. */
 
-/** Why a request got no answer. `undefined` if it got one. */
+/** The reason why a request got no reply, or `undefined` if it succeeded. */
 export type Failure = string | undefined;
 
-/** If a timer is this late, the process has not run, and the answer may be waiting in its socket. */
+/** If a timer is this late, the process was not scheduled, and the reply may be waiting in its socket. */
 const LATE_MS = 500;
 
 /** Sends the bytes in a new flow, and waits for the first bytes of the answer. */

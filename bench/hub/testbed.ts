@@ -15,12 +15,15 @@ import type { Command } from "./branches.ts";
 import { type Ask, commandsTo } from "./commands.ts";
 import { addressOfProcess, BRANCHES_PER_PROCESS, HUB, lanOf } from "./site-plan.ts";
 
-/** A real hub with its agent in a control group, a server in its LAN, and processes with branches. A router joins them. */
+/**
+ * A real hub with its agent in a control group, a server in its LAN, and processes that run the branches. A router
+ * connects them.
+ */
 
 export interface BranchProcess {
   readonly ask: Ask<Command>;
   readonly askAgents: Ask<StartAgents>;
-  /** Makes the router drop all its packets without a word, or pass them again. */
+  /** Makes the router silently drop all packets of this process, or forward them again. */
   setCut(isCut: boolean): Promise<unknown>;
 }
 
@@ -50,7 +53,7 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       ARCTIC_LICENSE_ROOTS: rootsPath,
       API_PORT: "8080",
     };
-    // A real hub does not share its processors with its branches, so it goes first.
+    // A real hub does not share its CPUs with its branches, so give the hub the highest priority.
     const inGroup = `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`;
     const start = (...argv: string[]) => world.start("hub", "sh", "-c", inGroup, "sh", "env", ...argv);
     const node = [...Object.entries(settings).map((pair) => pair.join("=")), process.execPath];
@@ -81,7 +84,7 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       client.close();
       return all;
     },
-    /** As after a power cut: no process ends in order, and the data plane's namespace is lost. */
+    /** Simulates a power cut: no process shuts down cleanly, and the data plane's namespace is lost. */
     async killHub(): Promise<void> {
       for (let pids = hubPids(); pids.length > 0; pids = hubPids()) {
         for (const pid of pids) kill(pid);
@@ -89,7 +92,7 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       }
     },
     async destroy(): Promise<void> {
-      // The world ends every process in its namespaces.
+      // The world terminates every process in its namespaces.
       enterNamespace(outside);
       await world.destroy();
       await sleep(1000);
@@ -104,11 +107,11 @@ function kill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has ended with its parent.
+    // The process has already exited with its parent.
   }
 }
 
-/** Also moves this thread to the router, from where it calls the hub's API. */
+/** Also moves this thread into the router's namespace, from which it calls the hub's API. */
 async function wire(world: World<string>, sites: readonly string[]): Promise<void> {
   const cable = async (from: string, to: string, link: string, address: string) => {
     const gateway = address.replace(/2$/, "1");
@@ -152,7 +155,7 @@ async function join(client: Client, hubId: PeerId, branches: readonly StartedBra
   await client.putRule("out", { from: ["hub"], to: ["branches"], ports: ["tcp/22"] });
 }
 
-/** A branch may answer late, because it shares its process. */
+/** A branch may answer late, because it shares its process with other branches. */
 async function withRetries(branch: StartedBranch, step: (branch: StartedBranch) => Promise<unknown>): Promise<void> {
   for (let left = 20; ; left -= 1) {
     try {
@@ -169,7 +172,7 @@ function branchProcess(world: World<string>, site: string, at: number, folder: s
   const start = (...argv: string[]) => world.start(site, "env", `TMPDIR=${folder}`, ...argv);
   return {
     ask: commandsTo(start(...NODE, script("branches"))),
-    // A real branch has processors of its own, so its agent delays neither the hub nor another branch's traffic.
+    // A real branch has its own CPUs, so its agent must not delay the hub or another branch's traffic.
     askAgents: commandsTo(start("nice", "-n", "19", ...NODE, script("branch-agents"))),
     setCut: (isCut) => {
       const rule = (side: string) => `ip rule ${isCut ? "add" : "delete"} ${side} ${addressOfProcess(at)} blackhole`;

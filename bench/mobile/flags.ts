@@ -3,7 +3,7 @@ import { releaseIn } from "../office/flags.ts";
 import { choiceFlag, numberFlag, refuse } from "../support/flags.ts";
 import { type LatencyLine, latencyLines, type NamedLine, REPAIR_LINES, recordedLine } from "./lines.ts";
 
-/** Reads the command line. A wrong flag ends the program. */
+/** Parses the command line. An invalid flag terminates the program. */
 
 const PARTS = ["latency", "repair", "requests", "idle"] as const;
 /** `release` is the data plane of another checkout. */
@@ -30,22 +30,25 @@ export interface Flags {
 
 const OPTIONS = {
   part: { type: "string", multiple: true },
-  /** The name of an uplink of the parts `latency` and `repair`. A recording has the name of its file, without `.up`. */
+  /** The name of an uplink in the parts `latency` and `repair`. A recording is named after its file, without `.up`. */
   line: { type: "string", multiple: true },
-  /** Adds a recording in Mahimahi's format: `STEM` for STEM.up and STEM.down, `UP_FILE,DOWN_FILE`, or one file for both. */
+  /**
+   * Adds a recording in Mahimahi's format: `STEM` for STEM.up and STEM.down, `UP_FILE,DOWN_FILE`, or one file for
+   * both.
+   */
   trace: { type: "string", multiple: true, default: [] as string[] },
-  /** Of the varying uplinks. */
+  /** The seed for the rates of the varying uplinks. */
   seed: { type: "string", default: "1" },
   way: { type: "string", multiple: true },
   load: { type: "string", multiple: true },
-  /** A built checkout, whose data plane is the way `release`. */
+  /** A built checkout, whose data plane runs as the contender `release`. */
   against: { type: "string" },
   runs: { type: "string", default: "3" },
-  /** The length of each trial. */
+  /** The duration of each trial. */
   seconds: { type: "string" },
-  /** The length of each run of the part `idle`. */
+  /** The duration of each run of the part `idle`. */
   "idle-seconds": { type: "string", default: "150" },
-  /** Uplinks run at the same time while their rates add up to at most this, in Mbit/s. */
+  /** Uplinks are measured concurrently as long as their rates add up to at most this value, in Mbit/s. */
   "side-by-side": { type: "string", default: "45" },
   json: { type: "boolean" },
 } as const;

@@ -8,7 +8,10 @@ import { limited } from "../support/report.ts";
 import type { Flags } from "./flags.ts";
 import { type PartResult, Runs } from "./runs.ts";
 
-/** The traffic of an idle branch with one peer, in a cluster of real agents. Gateway a is the headquarters, and b the branch. */
+/**
+ * The traffic of an idle branch with one peer, in a cluster of real agents. Gateway a is the headquarters, and b the
+ * branch.
+ */
 
 const SETUP: Setup = {
   hosts: (["a", "b"] as const).map((name) => ({ name, configuration: "blank", allowHost: "none", hasNamespace: true })),
@@ -22,7 +25,7 @@ const BRANCHES = [
   { name: "an idle metered site", agentSettings: ["ARCTIC_METERED=on"], maxMb: 100 },
 ] as const;
 
-/** The count starts this long after the last traffic, or after the length of a run if that is shorter. */
+/** Counting starts this long after the last traffic, or after the duration of a run if that is shorter. */
 const SETTLE_S = 60;
 const MONTH_S = 30 * 24 * 3600;
 
@@ -40,7 +43,8 @@ export async function startIdleSites(open: Open, flags: Flags): Promise<() => Pr
         for (let run = 1; run <= flags.runs; run += 1)
           await runs.add(name, async () => {
             const mb = await monthlyMb(sites, flags.idleSeconds);
-            // Silence counts only if the branch is still reachable. An earlier ping would end the idle time.
+            // Low traffic counts only if the branch is still reachable. Ping last, because a ping ends the idle
+            // period.
             if (run === flags.runs) await pingBranch(sites, 5);
             return { mb };
           });

@@ -10,7 +10,7 @@ import type { LatencyLine } from "./lines.ts";
 import { type PartResult, quantile, Runs } from "./runs.ts";
 import { allEnded, drainAndRewind, openTestbed } from "./testbeds.ts";
 
-/** A call and a shell beside a download or an upload: through Arctic, and by plain routing. */
+/** Measures a call and a shell during a download or an upload, through Arctic and with plain routing. */
 
 const TITLES = {
   mbit: "transfer, Mbit/s",
@@ -23,7 +23,7 @@ const TITLES = {
 type Figure = keyof typeof TITLES;
 
 const DEFAULT_SECONDS = 20;
-/** The call and the shell count from this second of the transfer on. */
+/** The call and the shell are measured from this second of the transfer on. */
 const WARM_UP_S = 2;
 const MIN_RATE_RATIO = 0.85;
 

@@ -16,12 +16,15 @@ export interface LatencyLine extends NamedLine {
   readonly maxDelayRatio: number;
 }
 
-/** A sender cannot shorten an outage, and a policer has no queue to drain. So the target there is only to do no harm. */
+/**
+ * A sender cannot shorten an outage, and a policer has no queue to drain. The target for those uplinks is therefore
+ * only to do no harm.
+ */
 const MAX_DELAY_RATIO = { avoidable: 0.55, unavoidable: 1.1 } as const;
 /** A recording has outages if it delivers nothing for this long. */
 const OUTAGE_MS = 1_000;
 
-/** Its queues hold 375 kB. */
+/** The uplink's queues hold 375 kB. */
 const LTE: Line = { roundTripMs: 50, lossPercent: 0, downMbit: 6, upMbit: 6, queueMs: 500 };
 const POLICED: Line = {
   roundTripMs: 30,
@@ -41,7 +44,7 @@ export function latencyLines(seed: number): LatencyLine[] {
   ];
 }
 
-/** Reads a value of `--trace`. A missing or malformed file ends the program. */
+/** Parses a value of `--trace`. A missing or malformed file terminates the program. */
 export function recordedLine(text: string): LatencyLine {
   const files = traceFilesOf(text).map((file) => resolve(file));
   const [upFile = "", downFile = upFile] = files;
@@ -65,7 +68,7 @@ function traceFilesOf(text: string): string[] {
   return files;
 }
 
-/** The flows of the part `repair` fit into this uplink, but not with their duplicates. */
+/** The flows of the part `repair` fit into this uplink, but not together with their duplicates. */
 const NARROW: Line = { roundTripMs: 60, lossPercent: 1, downMbit: 0.65, upMbit: 0.65, queueMs: 100 };
 const WIDE: Line = { ...NARROW, downMbit: 5, upMbit: 5 };
 

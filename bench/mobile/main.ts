@@ -8,13 +8,16 @@ import { measureRepair } from "./repair.ts";
 import { measureRequests } from "./requests.ts";
 import type { PartResult } from "./runs.ts";
 
-/** Mobile, policed and metered uplinks: latency under load, the harm and cost of loss repair, and the traffic of an idle site. */
+/**
+ * Mobile, policed and metered uplinks: latency under load, the harm and cost of loss repair, and the traffic of an
+ * idle site.
+ */
 
 const flags = readFlags();
 const ACTIVE_PARTS = { latency: measureLatency, repair: measureRepair, requests: measureRequests };
 
 const results = await withTestbeds(async (open) => {
-  // Idle sites need almost no CPU once they have started, so they run beside the other parts.
+  // Idle sites need almost no CPU once they have started, so they run concurrently with the other parts.
   const measureIdle = flags.parts.includes("idle") ? await startIdleSites(open, flags) : undefined;
   const idle = measureIdle?.();
   const finished: PartResult[] = [];

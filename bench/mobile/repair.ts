@@ -25,9 +25,12 @@ type Setting = (typeof SETTINGS)[number];
 
 const DEFAULT_SECONDS = 20;
 const CALLS = 2;
-/** 20 packets a second, which are too large for duplication. */
+/** The video sends 20 packets per second, which are too large for duplication. */
 const VIDEO = { calls: 0.4, packetBytes: 1_200 };
-/** Small packets cost much CPU time. With more pairs of gateways, the machine itself would add a queue and stop the repair. */
+/**
+ * Small packets are expensive in CPU time. With more pairs of gateways, the machine itself would add queueing delay,
+ * which stops loss repair.
+ */
 const PAIRS_AT_ONCE = 4;
 const MAX_ADDED_LOSS_POINTS = 1;
 

@@ -9,7 +9,7 @@ import type { Flags, Way } from "./flags.ts";
 import { type PartResult, quantile, Runs } from "./runs.ts";
 import { openTestbed } from "./testbeds.ts";
 
-/** 40 connections with small requests on a lossy uplink: their waits, and the CPU time that the gateways spend on them. */
+/** Measures 40 connections with small requests on a lossy uplink: their response times, and the gateways' CPU time. */
 
 const TITLES = {
   meanMs: "mean, ms",
@@ -35,13 +35,13 @@ export async function measureRequests(open: Open, flags: Flags): Promise<PartRes
   const contenders = await Promise.all(
     ways.map(async (way) => ({ way, testbed: await openTestbed(open, start(way)) })),
   );
-  // Waits suffer from other load on the CPU. Only plain routing is light enough to run side by side.
+  // Other CPU load increases the response times. Only plain routing is light enough to run concurrently.
   const batches = [...Map.groupBy(contenders, ({ way }) => (isPlain(way) ? "plain" : way)).values()];
   const runs = new Runs(TITLES);
   for (let run = 0; run < flags.runs; run += 1)
     for (const beside of besides)
       for (const batch of batches) {
-        // No target needs the release beside a download.
+        // No target needs the release's figures during a download.
         const needed = batch.filter(({ way }) => way !== "release" || beside === "none" || flags.ways !== undefined);
         await Promise.all(
           needed.map(({ way, testbed }) =>

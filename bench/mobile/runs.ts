@@ -9,7 +9,7 @@ export interface PartResult {
   readonly tables: readonly string[];
 }
 
-/** The figures of a part's trials, by the trials' names. */
+/** The figures of a part's trials, by trial name. */
 export class Runs<Figure extends string> {
   readonly #titles: Readonly<Record<Figure, string>>;
   readonly #runsByTrial = new Map<string, (Record<Figure, number> | undefined)[]>();
@@ -52,7 +52,7 @@ export class Runs<Figure extends string> {
   }
 }
 
-/** Returns the nearest value below which this share of the values lies, or NaN if there are none. */
+/** Returns the quantile `share` of the values without interpolation, or NaN if there are no values. */
 export function quantile(values: readonly number[], share: number): number {
   return values.toSorted((a, b) => a - b)[Math.floor(values.length * share)] ?? Number.NaN;
 }

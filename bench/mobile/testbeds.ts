@@ -5,14 +5,17 @@ import { GATEWAYS, SERVERS, type WanTestbed } from "../wan/testbed.ts";
 
 /** Prepares testbeds for trials on mobile uplinks. */
 
-/** Adds the servers of the workloads to a testbed. The benchmark destroys the testbed at its end, if no part does before. */
+/**
+ * Adds the workloads' servers to a testbed. The benchmark destroys the testbed at the end, unless a part does so
+ * earlier.
+ */
 export async function openTestbed(open: Open, starting: Promise<WanTestbed>): Promise<OfficeTestbed> {
   const testbed = await open(starting);
   await disableArp(testbed);
   return forOffice(testbed);
 }
 
-/** A mobile uplink has no ARP. With ARP, the kernel would give up the other gateway's address during an outage. */
+/** A mobile uplink has no ARP. With ARP, the kernel would mark the other gateway as unreachable during an outage. */
 async function disableArp({ world }: WanTestbed): Promise<void> {
   for (const host of ["a", "b"] as const) {
     const other = host === "a" ? "b" : "a";
@@ -23,12 +26,12 @@ async function disableArp({ world }: WanTestbed): Promise<void> {
 
 const QUIET = { bytes: 10_000, forMs: 300, tries: 20 };
 
-/** Waits until the last trial's packets have left both queues, and restarts the uplink's rates. */
+/** Waits until the last trial's packets have left both queues, and restarts the uplink's sequence of rates. */
 export async function drainAndRewind({ world, crossed, rewind }: OfficeTestbed): Promise<void> {
   const total = () => crossed().down + crossed().up;
   for (let tries = 0; tries < QUIET.tries; tries += 1) {
     rewind();
-    // An outage is quiet, too. But the ping returns only after all packets that were queued before it.
+    // The uplink is also quiet during an outage, but a ping returns only after all packets queued before it.
     await world.inside("client", "sh", "-c", `ping -nqc 1 -W 10 ${SERVERS.cubic} || true`);
     const before = total();
     await sleep(QUIET.forMs);
@@ -37,7 +40,7 @@ export async function drainAndRewind({ world, crossed, rewind }: OfficeTestbed):
   throw new Error("the uplink is still busy with the last trial");
 }
 
-/** Like `Promise.all`, but fails only when all programs have ended, so that none disturbs the next trial. */
+/** Like `Promise.all`, but rejects only after all programs have exited, so that none disturbs the next trial. */
 export async function allEnded<T extends readonly unknown[] | []>(programs: T) {
   await Promise.allSettled(programs);
   return Promise.all(programs);

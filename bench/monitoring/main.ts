@@ -5,7 +5,10 @@ import { bulkContender, bulkRow, connectionContender, connectionRow, SERVER } fr
 import { arcticTestbed, BUILT, namespacesOf, withTestbeds } from "../dataplane/testbeds.ts";
 import { limited, median, type Row, report, shown } from "../support/report.ts";
 
-/** Measures the cost of the flow log on both gateways of a service, and the time that `top` and `flows` take on a busy gateway. */
+/**
+ * Measures the cost of the flow log on both gateways of a service, and the time that `top` and `flows` take on a busy
+ * gateway.
+ */
 
 type ArcticTestbed = Awaited<ReturnType<typeof arcticTestbed>>;
 
@@ -36,8 +39,9 @@ const rows = await withTestbeds(async (open) => {
 report(rows);
 
 /**
- * The log writes every ten seconds, so a short sample would mostly miss that work, or pass it to the other contender. A search
- * makes both gateways write within the sample. Its time is added, as if the gateways had no idle CPU for it.
+ * The flow log writes every ten seconds, so a short sample would usually miss that work, or charge it to the other
+ * contender. A search makes both gateways write within the sample. The search's duration is added to the sample, as if
+ * the gateways had no idle CPU for it.
  */
 function withRecording(testbed: ArcticTestbed): Contender<{ perSecond: number }> {
   const contender = connectionContender(testbed);

@@ -2,12 +2,12 @@ import { loadOf } from "./load.ts";
 import { isPlain, type Trial, testbedName } from "./trials.ts";
 import { demandOf, hasRandomLoss } from "./works.ts";
 
-/** Packs trials into batches that leave the machine unsaturated. */
+/** Packs trials into batches that do not saturate the machine. */
 
 /** Trials that start and end together. */
 export interface Batch {
   readonly trials: readonly Trial[];
-  /** The time that counts, after the warm-up. */
+  /** The measured duration, after the warm-up. */
   readonly seconds: number;
 }
 
@@ -15,21 +15,21 @@ export interface Batch {
 export type Stage = readonly Batch[];
 
 export interface Limits {
-  /** The estimated load of a batch, in processors. */
+  /** The estimated load of a batch, in CPUs. */
   readonly processors: number;
-  /** A trial counts for `seconds`. A light one with few samples counts for `longSeconds`. */
+  /** A trial is measured for `seconds`, or for `longSeconds` if it is light and has few samples. */
   readonly seconds: number;
   readonly longSeconds: number;
 }
 
-/** Idle data planes load the machine, too. A stage has at most this many kinds of them. */
+/** The most kinds of data plane in one stage. Even idle data planes load the machine. */
 const MOST_KINDS = 6;
 const MOST_TRIALS = 12;
-/** A trial that takes more of a batch's load runs alone. */
+/** A trial runs alone if it takes more than this share of a batch's load. */
 const HEAVY_SHARE = 0.75;
 const FEW_SAMPLES = 30;
 
-/** Each stage takes the trials of as many lines as it can. */
+/** Each stage takes the trials of as many paths as fit. */
 export function stagesOf(trials: readonly Trial[], limits: Limits): Stage[] {
   const kindsOf = (some: readonly Trial[]) => new Set(some.filter(({ way }) => !isPlain(way)).map(testbedName)).size;
   const groups: Trial[][] = [];
@@ -41,7 +41,7 @@ export function stagesOf(trials: readonly Trial[], limits: Limits): Stage[] {
   return groups.map((group) => batchesOf(group, limits));
 }
 
-/** First-fit decreasing: the long trials first, then the heavy ones. */
+/** Packs first-fit decreasing: long trials first, then heavy trials. */
 function batchesOf(trials: readonly Trial[], limits: Limits): Batch[] {
   const secondsOf = (trial: Trial) => (isLong(trial, limits) ? limits.longSeconds : limits.seconds);
   const isHeavy = (trial: Trial) => loadOf([trial]) > limits.processors * HEAVY_SHARE;
@@ -51,7 +51,7 @@ function batchesOf(trials: readonly Trial[], limits: Limits): Batch[] {
   const batches: { trials: Trial[]; seconds: number }[] = [];
   for (const trial of trials.toSorted((a, b) => secondsOf(b) - secondsOf(a) || loadOf([b]) - loadOf([a]))) {
     const alike = (among: readonly Trial[]) => among.filter((one) => testbedName(one) === testbedName(trial)).length;
-    // Spreading a line's trials over the batches lets them use the same data planes in turn.
+    // Spreading a path's trials over the batches lets them use the same data planes in turn.
     const mostAlike = isPlain(trial.way) ? MOST_TRIALS : Math.ceil(alike(trials) / leastBatches);
     const batch = batches.find(({ trials: others }) => alike(others) < mostAlike && goTogether([...others, trial]));
     if (batch === undefined) batches.push({ trials: [trial], seconds: secondsOf(trial) });
@@ -60,14 +60,14 @@ function batchesOf(trials: readonly Trial[], limits: Limits): Batch[] {
   return batches;
 }
 
-/** A call loses few packets, so it needs many. */
+/** A call loses few packets, so measuring its loss takes many samples. */
 function isLong(trial: Trial, { processors, seconds }: Limits): boolean {
   const { work, line } = trial;
   const hasFew = work === "call" ? hasRandomLoss(line) : demandOf(work, line).samplesPerS * seconds < FEW_SAMPLES;
   return hasFew && loadOf([trial]) < processors / 4;
 }
 
-/** To start and end the programs of a batch, and to open and close a testbed. */
+/** The time needed to start and stop the programs of a batch, and to open and close a testbed. */
 const OVERHEAD_S = { batch: 2, plain: 1, arctic: 3 };
 
 /** Estimates how long the stages take, in seconds. */
@@ -79,7 +79,7 @@ export function durationOf(stages: readonly Stage[], warmUpS: number): number {
   ].reduce((sum, seconds) => sum + seconds, 0);
 }
 
-/** For each testbed's name, the most trials that need one at the same time. */
+/** Returns, for each testbed name, the largest number of trials that need such a testbed at the same time. */
 export function testbedsOf(stage: Stage): Map<string, Trial[]> {
   const trialsByTestbed = new Map<string, Trial[]>();
   for (const batch of stage)

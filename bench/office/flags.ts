@@ -7,7 +7,7 @@ import type { Limits } from "./batches.ts";
 import { BESIDES, type Choice, WAYS, type Way } from "./trials.ts";
 import { WORKS, type Work } from "./works.ts";
 
-/** Reads the command line. A wrong flag ends the program. */
+/** Parses the command line. An invalid flag terminates the program. */
 
 export interface Flags {
   readonly choice: Choice;
@@ -27,21 +27,21 @@ const DEFAULT_LINES = ["600,1,2,300", SMB_LINE, "60,2,10,100,fades=50", "40,0,20
 const OPTIONS = {
   /** `ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,fades=MS]`, such as `100,1,50,100`. */
   line: { type: "string", multiple: true },
-  /** A name in `WORKS`, or `smb`. With `--line`, a named work also runs if it is too much for that line. */
+  /** A name in `WORKS`, or `smb`. With `--line`, a named workload runs even if it is too heavy for that path. */
   work: { type: "string", multiple: true },
-  /** A name in `WAYS`. A named way also runs where no target needs it. */
+  /** A name in `WAYS`. A named contender runs even if no target needs it. */
   way: { type: "string", multiple: true },
   /** `none` or `download`. */
   beside: { type: "string", multiple: true },
-  /** A built checkout, whose data plane is the way `release`. */
+  /** A built checkout, whose data plane runs as the contender `release`. */
   against: { type: "string" },
-  /** Each trial counts for this long. Without it, that is 10 s, or 20 s for light work with few samples. */
+  /** The measured duration of each trial. The default is 10 s, or 20 s for a light workload with few samples. */
   seconds: { type: "string" },
   "warm-up": { type: "string", default: "10" },
-  /** A row near its target runs again at most this often, while the whole run stays within `minutes`. */
+  /** The most repeats of a row that is close to its target, as long as the whole run stays within `minutes`. */
   repeats: { type: "string", default: "2" },
   minutes: { type: "string", default: "40" },
-  /** Trials run at the same time while their estimated load adds up to at most this many processors. */
+  /** Trials run concurrently as long as their estimated load adds up to at most this many CPUs. */
   "side-by-side": { type: "string", default: "0.75" },
   /** Lists the batches, and measures nothing. */
   "dry-run": { type: "boolean", default: false },

@@ -2,26 +2,26 @@ import { cpus } from "node:os";
 import { isPlain, type Trial, worksOf } from "./trials.ts";
 import { cubicMbitOf, demandOf, SEGMENT_BYTES } from "./works.ts";
 
-/** The processor load of trials: estimated before they run, and measured while they do. */
+/** Estimates the CPU load of trials before they run, and measures it while they run. */
 
 /**
- * Fitted to a virtual machine with two cores: the processors for 1,000 packets and for 1,000 answers a second. Waking a
- * process costs the most, so the load grows more slowly than the rate.
+ * The CPUs needed for 1,000 packets and for 1,000 responses per second, fitted to a virtual machine with two cores.
+ * Waking a process is the largest cost, so the load grows more slowly than the rate.
  */
 const PACKETS = { processors: 0.18, growth: 0.5 };
 const ANSWERS = { processors: 0.5, growth: 0.75 };
 /** A call also wakes WireGuard on both gateways. */
 const TUNNEL_PROCESSORS = 0.05;
 const PLAIN_SHARE = 0.65;
-/** On a lossy line, both gateways also send probes, and a copy of each answer. */
+/** On a lossy path, both gateways also send probes, and a duplicate of each response. */
 const REPAIR = { processors: 0.08, perThousandAnswers: 0.8 };
 
-/** Estimates the load of trials that run side by side, in processors. */
+/** Estimates the load of concurrent trials, in CPUs. */
 export function loadOf(trials: readonly Trial[]): number {
   return trials.reduce((sum, trial) => sum + trialLoadOf(trial), 0);
 }
 
-/** Returns a function that tells how many processors of the machine were busy since this call, on average. */
+/** Returns a function that tells how many CPUs of the machine were busy since this call, on average. */
 export function watchLoad(): () => number {
   const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0);
   const startedAt = performance.now();

@@ -13,7 +13,10 @@ import { nearTheirTarget, verdictsOf } from "./targets.ts";
 import { openerOf, TestbedPool } from "./testbeds.ts";
 import { type Case, caseName, casesOf, situationsOf, type Trial, trialsOf, worksOf } from "./trials.ts";
 
-/** How long people wait for shells, desktops, files, pages and calls on emulated lines: through Arctic, and by plain routing. */
+/**
+ * Measures the response times of shells, remote desktops, files, pages and calls on emulated WAN paths, through Arctic
+ * and with plain routing.
+ */
 
 const { choice, smb, release, limits, warmUpS, repeats, minutes, isDryRun } = readFlags();
 const situations = situationsOf(choice);
@@ -79,7 +82,7 @@ async function runTrial(pool: TestbedPool, trial: Trial, batch: Batch): Promise<
   }
 }
 
-/** Repeats as many of the verdicts near their target as fit into the time, the closest first. */
+/** Repeats the trials whose verdicts are close to their target, the closest first, as far as the time allows. */
 function repeatsWithin(seconds: number): Stage[] {
   const stagesFor = (cases: readonly Case[]) => stagesOf(trialsOf(cases), limits);
   let chosen: readonly Case[] = [];

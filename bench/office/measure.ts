@@ -7,16 +7,16 @@ import { WORKS, type Work } from "./works.ts";
 
 /** Runs one trial on its testbed. */
 
-/** One work's figures from one trial. */
+/** One workload's figures from one trial. */
 export interface Measured {
   readonly work: Work;
   readonly seconds: number;
   readonly waitsMs: readonly number[];
-  /** A call's packets without an echo. */
+  /** The call's packets that got no echo. */
   readonly lost: number;
   /** NaN without a download. */
   readonly downloadMbit: number;
-  /** What crossed the line, with headers and repairs. */
+  /** The traffic that crossed the path, including headers and loss repair. */
   readonly downMbit: number;
   readonly upMbit: number;
   /** The load of the whole machine. */
@@ -30,7 +30,7 @@ export interface Timing {
   readonly seconds: number;
 }
 
-/** The programs do not start at the same instant. The download lasts this much longer, so it covers all of the work. */
+/** The programs do not start at the same instant. The download lasts this much longer to cover the whole workload. */
 const SKEW_S = 1;
 
 /** Throws if a connection fails. */
@@ -39,7 +39,7 @@ export async function measure(testbed: OfficeTestbed, trial: Trial, timing: Timi
   if (isPlain(trial.way)) testbed.change(trial.line);
   const works = Promise.all(worksOf(trial).map((work) => waitsOf(testbed, work, serverOf(trial.way), timing)));
   const parts = [works, downloadMbitOf(testbed, trial, timing), usageOf(testbed, timing)] as const;
-  // After a failure, the other programs still have to end before the next trial gets this line.
+  // Even after a failure, the other programs must exit before the next trial uses this path.
   await Promise.allSettled(parts);
   const [waits, downloadMbit, usage] = await Promise.all(parts);
   return waits.map((one) => ({ ...one, ...usage, downloadMbit, seconds: timing.seconds }));
@@ -47,7 +47,7 @@ export async function measure(testbed: OfficeTestbed, trial: Trial, timing: Timi
 
 const QUIET = { bytes: 10_000, forMs: 300, tries: 50 };
 
-/** Waits until the rest of the last download has crossed the line. */
+/** Waits until the rest of the last download has crossed the path. */
 async function untilQuiet({ crossed }: OfficeTestbed): Promise<void> {
   for (let tries = 0; tries < QUIET.tries; tries += 1) {
     const before = crossed().down;
@@ -57,7 +57,7 @@ async function untilQuiet({ crossed }: OfficeTestbed): Promise<void> {
   throw new Error("the line is still busy with the last trial");
 }
 
-/** Runs one workload. Returns its waits after the warm-up. */
+/** Runs one workload. Returns its response times after the warm-up. */
 export async function waitsOf({ world }: OfficeTestbed, work: Work, server: string, { warmUpS, seconds }: Timing) {
   if (work !== "call") {
     const argv = [...OFFICE, "ask", server, OFFICE_PORT, `${warmUpS}`, `${seconds}`, JSON.stringify(WORKS[work])];

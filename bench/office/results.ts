@@ -34,7 +34,7 @@ export class Results {
   }
 }
 
-/** One stall delays many requests, so waits that are closer together are not independent. */
+/** One stall delays many requests, so samples that are closer together than this are not independent. */
 const INDEPENDENT_PER_S = 10;
 /** The assumed error of a download's rate in one trial. */
 const DOWNLOAD_ERROR = 0.03;

@@ -12,12 +12,12 @@ import { NO_SLOWER } from "./targets.ts";
 import { type OfficeTestbed, type Opener, serverOf } from "./testbeds.ts";
 import { isPlain, type Way } from "./trials.ts";
 
-/** A real program: Samba's smbclient copies a folder of small files from smbd. */
+/** Measures a real application: Samba's smbclient copies a folder of small files from smbd. */
 
 export interface Copy {
   readonly line: WanLine;
   readonly way: Way;
-  /** From the start of smbclient to its end. NaN if it has failed. */
+  /** The run time of smbclient, or NaN if it failed. */
   readonly seconds: number;
 }
 
@@ -25,7 +25,7 @@ const FILES = 500;
 const FILE_BYTES = 4_000;
 const START_LIMIT_MS = 60_000;
 
-/** Starts a server for each line and way. The returned function runs all copies side by side. */
+/** Starts a server for each path and contender. The returned function runs all transfers concurrently. */
 export async function prepareCopies(open: Opener, lines: readonly WanLine[], ways: readonly Way[]) {
   const prepare = async (line: WanLine, way: Way) => {
     const name = `${nameOf(line)}: smb, ${way}`;
@@ -62,7 +62,9 @@ export function copyTablesOf(copies: readonly Copy[]): string[] {
   return [`\`smbclient\` copies ${FILES} files of ${FILE_BYTES / 1000} kB, in seconds.`, markdownTable(head, body)];
 }
 
-/** Runs smbd in the server's namespace, with all of its state in the testbed's folder. Returns its configuration file. */
+/**
+ * Runs smbd in the server's namespace, with all of its state in the testbed's folder. Returns its configuration file.
+ */
 async function serveFiles(world: World): Promise<string> {
   const share = join(world.folder, "share");
   const state = join(world.folder, "samba");
@@ -93,7 +95,8 @@ async function serveFiles(world: World): Promise<string> {
     "read only = yes",
   ];
   const config = await world.file("smb.conf", `${settings.join("\n")}\n`);
-  // When smbd ends, it signals its whole process group, so it gets its own. Without --daemon, it serves its standard input.
+  // On exit, smbd signals its whole process group, so it gets its own group. Without --daemon, smbd would serve its
+  // standard input.
   const flags = ["--daemon", "--foreground", "--no-process-group", "--debug-stdout", "-s", config];
   const smbd = world.start("server", "setsid", "smbd", ...flags);
   const endsAt = performance.now() + START_LIMIT_MS;
@@ -105,7 +108,7 @@ async function serveFiles(world: World): Promise<string> {
   return config;
 }
 
-/** Returns the seconds. Throws if a file is missing. */
+/** Returns the duration in seconds. Throws if a file is missing. */
 async function copy(name: string, { world, crossed }: OfficeTestbed, config: string, way: Way): Promise<number> {
   const target = join(world.folder, "copied");
   await mkdir(target);

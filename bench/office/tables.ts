@@ -5,7 +5,7 @@ import { type Figures, figuresOf, type Results } from "./results.ts";
 import { isOutrun, verdictsOf } from "./targets.ts";
 import { type Case, caseName, isPlain, type Situation, WAYS, type Way } from "./trials.ts";
 
-/** The figures as they stand in RESULTS.md, and the line that shows one trial. */
+/** Formats the tables for RESULTS.md, and the output line for a single trial. */
 
 export const TITLES: Readonly<Record<Way, string>> = {
   cubic: "CUBIC",

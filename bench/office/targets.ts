@@ -3,20 +3,23 @@ import type { Estimate, Figures, Results } from "./results.ts";
 import { type Case, type Situation, situationName, type Way } from "./trials.ts";
 import { fitsHalf, hasFades, hasRandomLoss, shouldHideLoss } from "./works.ts";
 
-/** Judges Arctic's figures. A target needs Arctic's way and a rival's. If one of them has failed, it is missed. */
+/**
+ * Checks Arctic's figures against the targets. A target needs a trial of Arctic and a trial of a baseline, and is
+ * missed if either trial failed.
+ */
 
 export interface Verdict {
   readonly situation: Situation;
   /** The target's name within its situation. */
   readonly what: string;
   readonly row: Row;
-  /** The two cases that it compares. */
+  /** The two cases that the verdict compares. */
   readonly cases: readonly Case[];
-  /** Between the figure and its limit, in standard errors. */
+  /** The distance between the figure and its limit, in standard errors. */
   readonly distance: number;
 }
 
-/** Arctic's figure may reach `factor` times that of the best rival, plus `plus`. */
+/** Arctic's figure may reach `factor` times that of the best baseline, plus `plus`. */
 interface Target {
   readonly what: string;
   readonly figure: keyof typeof UNITS;
@@ -28,7 +31,7 @@ interface Target {
 export const NO_SLOWER = { factor: 1.05, plus: 3 };
 const UNITS = { meanMs: "ms", p90Ms: "ms", lostPercent: "%", downloadMbit: "Mbit/s" } as const;
 const PLAIN = ["cubic", "bbr"] as const;
-/** Closer to its limit, in standard errors, a verdict may be chance. */
+/** A verdict may be due to chance if the figure is within this many standard errors of its limit. */
 const NEAR = 2;
 
 export function verdictsOf(situation: Situation, results: Results): Verdict[] {
@@ -42,7 +45,7 @@ export function nearTheirTarget(verdicts: readonly Verdict[]): Verdict[] {
   return verdicts.filter(({ distance }) => distance < NEAR).sort((a, b) => a.distance - b.distance);
 }
 
-/** Beside a download, a plain way is no rival if its download gets less than half of Arctic's. */
+/** During a download, plain routing is not a valid baseline if its download gets less than half of Arctic's rate. */
 export function isOutrun(one: Case, results: Results): boolean {
   const mbitOf = (way: Way) => results.of({ ...one, way })?.downloadMbit.value ?? Number.NaN;
   return mbitOf(one.way) < mbitOf("arctic") / 2;

@@ -5,14 +5,14 @@ import { plainTestbed, SERVERS, type WanTestbed, wanTestbed } from "../wan/testb
 import { type Batch, type Stage, testbedsOf } from "./batches.ts";
 import { type Case, isPlain, type Trial, testbedName, type Way } from "./trials.ts";
 
-/** Opens testbeds before the batches that use them, because starting one would disturb the trials beside it. */
+/** Opens testbeds before the batches that use them, because starting a testbed would disturb running trials. */
 
 export interface OfficeTestbed extends WanTestbed {
-  /** The bytes that have crossed the line, with their headers. */
+  /** The bytes that have crossed the path, including headers. */
   crossed(): { readonly down: number; readonly up: number };
 }
 
-/** Opens a testbed for a way. Reports a failure, and returns undefined. */
+/** Opens a testbed for a contender. On failure, reports the error and returns undefined. */
 export type Opener = (wanted: Pick<Case, "line" | "way">) => Promise<OfficeTestbed | undefined>;
 
 export const OFFICE = [...NODE, program("office")];
@@ -20,7 +20,7 @@ export const OFFICE_PORT = "9700";
 
 export const serverOf = (way: Way): string => SERVERS[isPlain(way) ? way : "arctic"];
 
-/** @param release the main file of the data plane of the way `release`. */
+/** @param release the main file of the data plane for the contender `release`. */
 export function openerOf(open: Open, release?: string): Opener {
   const start = ({ line, way }: Pick<Case, "line" | "way">): Promise<WanTestbed> => {
     if (isPlain(way)) return plainTestbed(line);
@@ -30,10 +30,10 @@ export function openerOf(open: Open, release?: string): Opener {
   return (wanted) => attempt(testbedName(wanted), async () => forOffice(await open(start(wanted))));
 }
 
-/** Starts the server of the requests, and the byte counters. */
+/** Starts the request server and the byte counters. */
 export async function forOffice(testbed: WanTestbed): Promise<OfficeTestbed> {
   const { world } = testbed;
-  // /proc shows the counters of a process's namespace. So reading them needs no new process during a trial.
+  // /proc shows the counters of a process's namespace, so reading them during a trial needs no new process.
   const counter = async (gateway: "a" | "b") => {
     const idle = world.start(gateway, "sh", "-c", "echo ready; exec cat");
     await idle.waitFor(/ready/);
@@ -44,7 +44,7 @@ export async function forOffice(testbed: WanTestbed): Promise<OfficeTestbed> {
   return { ...testbed, crossed: () => ({ down: down(), up: up() }) };
 }
 
-/** More at once only slow each other down. */
+/** Opening more testbeds at once only slows each of them down. */
 const OPENED_AT_ONCE = 6;
 
 export class TestbedPool {
@@ -55,7 +55,7 @@ export class TestbedPool {
     this.#open = open;
   }
 
-  /** Closes the testbeds that the stage does not need, and opens those that it lacks. */
+  /** Closes the testbeds that the stage does not need, and opens the missing testbeds. */
   async prepare(stage: Stage): Promise<void> {
     const needed = testbedsOf(stage);
     const spare = [...this.#testbedsByName].flatMap(([name, testbeds]) =>

@@ -3,7 +3,7 @@ import { cubicMbitOf, demandOf, fitsHalf, shouldHideLoss, type Work } from "./wo
 
 /** Chooses what a run measures. */
 
-/** `lossless` is Arctic on the same line without its loss. `release` is the data plane of another checkout. */
+/** `lossless` is Arctic on the same path without packet loss. `release` is the data plane of another checkout. */
 export const WAYS = ["cubic", "bbr", "arctic", "lossless", "release"] as const;
 export type Way = (typeof WAYS)[number];
 
@@ -22,9 +22,9 @@ export interface Case extends Situation {
   readonly way: Way;
 }
 
-/** What runs on one emulated line at a time. */
+/** The load that runs on one emulated path at a time. */
 export interface Trial extends Case {
-  /** A call runs beside the work, and counts as a case of its own. */
+  /** A call runs concurrently with the workload, and counts as a separate case. */
   readonly hasCall: boolean;
 }
 
@@ -33,15 +33,15 @@ export interface Choice {
   readonly works: readonly Work[];
   readonly besides: readonly Beside[];
   readonly ways: readonly Way[];
-  /** Also measures work that needs more than half of its line. */
+  /** Also measures workloads that need more than half of the link rate. */
   readonly keepsUnfit: boolean;
-  /** These ways also run where no target needs them. */
+  /** These contenders run even if no target needs them. */
   readonly keptWays: readonly Way[];
 }
 
-/** A call that takes more of the line would delay the work beside it. */
+/** A call that takes a larger share of the link rate would delay the concurrent workload. */
 const MOST_SHARED_CALL = 0.01;
-/** With less of the line, CUBIC's download is far from half of Arctic's, and so it is no rival. */
+/** Below this share of the link rate, CUBIC's download is far below half of Arctic's, so CUBIC is not a baseline. */
 const LEAST_CUBIC_SHARE = 0.15;
 
 export function situationsOf({ lines, works, besides, keepsUnfit }: Choice): Situation[] {
@@ -63,8 +63,8 @@ export function casesOf(choice: Choice): Case[] {
 }
 
 /**
- * Gives each case one trial. Beside a download, a call shares the trial of `desk`. Without a download it does not: its
- * packets would show Arctic the line's loss, and so help the other work.
+ * Assigns one trial to each case. During a download, a call shares the trial of `desk`. Without a download the call
+ * runs separately, because its packets would reveal the path's loss to Arctic and so help the other workload.
  */
 export function trialsOf(cases: readonly Case[]): Trial[] {
   const casesByName = new Map(cases.map((one) => [caseName(one), one]));
@@ -86,6 +86,9 @@ export const situationName = ({ line, work, beside }: Situation): string =>
 
 export const caseName = (one: Case): string => `${situationName(one)}, ${one.way}`;
 
-/** Trials with the same name can use one testbed in turn. A data plane learns its line, so it never gets another one. */
+/**
+ * Trials with the same name can use one testbed in turn. A data plane adapts to its path, so it is never reused on a
+ * different path.
+ */
 export const testbedName = ({ line, way }: Pick<Case, "line" | "way">): string =>
   isPlain(way) ? "plain" : `${nameOf(line)}, ${way}`;

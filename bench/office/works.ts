@@ -1,16 +1,16 @@
 import type { Line } from "../../test/support/emulated-line.ts";
 
-/** The kinds of office work, and how much of a line each needs. */
+/** The office workloads, and how much bandwidth each needs. */
 
-/** Requests over TCP. Each answer has `bytes`. */
+/** Requests over TCP. Each response has a size of `bytes`. */
 export type Requests =
-  /** Each open connection asks on a schedule. */
+  /** Each open connection sends requests on a schedule. */
   | { readonly kind: "paced"; readonly bytes: number; readonly connections: number; readonly everyMs: number }
-  /** One open connection asks again as soon as it has its answer. */
+  /** One open connection sends the next request as soon as the response arrives. */
   | { readonly kind: "serial"; readonly bytes: number }
-  /** Each request opens a connection of its own, on a schedule. The wait includes the handshake. */
+  /** Each request opens its own connection, on a schedule. The response time includes the handshake. */
   | { readonly kind: "fresh"; readonly bytes: number; readonly connections: 1; readonly everyMs: number }
-  /** For each page, new connections fetch `objects` each. The wait ends with the page's last byte. */
+  /** For each page, new connections fetch `objects` each. The response time ends with the page's last byte. */
   | { readonly kind: "pages"; readonly bytes: number; readonly connections: number; readonly objects: number };
 
 export type Work = keyof typeof WORKS;
@@ -23,24 +23,27 @@ export const WORKS = {
   screens: { kind: "paced", bytes: 20_000, connections: 5, everyMs: 100 },
   files: { kind: "serial", bytes: 30_000 },
   pages: { kind: "pages", bytes: 60_000, connections: 6, objects: 5 },
-  /** Requests to a server that has been quiet for over a second, so that Pegasus connects to it first. */
+  /**
+   * Requests to a server that has been idle for over a second, so that Pegasus connects to it before accepting the
+   * client.
+   */
   lookups: { kind: "fresh", bytes: 300, connections: 1, everyMs: 2000 },
   /** What the quickstart's call program sends over UDP. */
   call: { kind: "call", bytes: 172, connections: 1, everyMs: 20 },
 } as const satisfies Record<string, Requests | Record<string, unknown>>;
 
-/** The most that a work asks of a line: its figures if no packet is lost or waits. */
+/** A workload's peak demand on a path, which it reaches if no packet is lost or queued. */
 export interface Demand {
   readonly samplesPerS: number;
-  /** Toward the client, with headers. */
+  /** The rate toward the client, including headers. */
   readonly packetsPerS: number;
   readonly mbit: number;
-  /** Of the line, in the fuller direction. */
+  /** The share of the link rate, in the busier direction. */
   readonly share: number;
 }
 
 export const SEGMENT_BYTES = 1_448;
-/** Of Ethernet, IPv4 and TCP with timestamps. */
+/** The headers of Ethernet, IPv4 and TCP with timestamps. */
 const HEADER_BYTES = 66;
 const REQUEST_BYTES = 64;
 
@@ -62,14 +65,14 @@ export function demandOf(work: Work, { roundTripMs, downMbit, upMbit }: Line): D
 
 const megabitsOf = (bytes: number, packets: number): number => ((bytes + packets * HEADER_BYTES) * 8) / 1e6;
 
-/** The targets hold only for such work. */
+/** The targets apply only to workloads that pass this check. */
 export const fitsHalf = (work: Work, line: Line): boolean => demandOf(work, line).share <= 1 / 2;
 
-/** Whether the work should feel as if the line lost nothing. */
+/** Whether the workload is expected to perform as if the path had no loss. */
 export const shouldHideLoss = (work: Work, line: Line): boolean =>
   hasRandomLoss(line) && demandOf(work, line).share < 1 / 3;
 
-/** About the most that a CUBIC download gets. At random loss, that is what Mathis et al. give for Reno. */
+/** Estimates the highest rate of a CUBIC download. With random loss, it uses the formula of Mathis et al. for Reno. */
 export function cubicMbitOf(line: Line): number {
   if (!hasRandomLoss(line)) return line.downMbit;
   const segmentsPerRoundTrip = Math.sqrt(1.5 / (line.lossPercent / 100));

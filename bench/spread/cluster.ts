@@ -49,8 +49,8 @@ const TLS_BYTES = 22;
 const DELAYED_ACK_MS = 40;
 
 /**
- * Many nodes of core in one process. They are members of one cluster, and each holds the whole registry. Time is virtual,
- * and each frame takes 10 to 50 ms. `loss` is the share of frames that are lost.
+ * Runs many core nodes in one process. They are members of one cluster, and each holds the whole registry. Time is
+ * virtual, and each frame takes 10 to 50 ms. `loss` is the share of frames that are lost.
  */
 export class SimulatedCluster {
   readonly schedule = new Schedule(START_AT);
@@ -120,7 +120,7 @@ export class SimulatedCluster {
     for (const host of this.hosts) host.sentBytes = 0;
   }
 
-  /** Cuts the host's power. It closes no connection and answers nothing. */
+  /** Simulates a power cut: the host closes no connections and stops answering. */
   kill(host: Host): void {
     host.isUp = false;
   }

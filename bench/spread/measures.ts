@@ -10,7 +10,7 @@ export function settledCluster(size: number, seed: number): SimulatedCluster {
   return cluster;
 }
 
-/** Writes at one host after another. Returns the longest time until 99 % of all hosts hold a record. */
+/** Writes a record at each host in turn. Returns the longest time until 99 % of all hosts hold a record. */
 export function worstSpread(cluster: SimulatedCluster, updates: number, loss: number): number {
   let worstMs = 0;
   for (let update = 0; update < updates; update += 1) worstMs = Math.max(worstMs, spreadOf(cluster, loss));
@@ -39,7 +39,7 @@ function spreadOf(cluster: SimulatedCluster, loss: number): number {
   return (reachedAt ?? Number.POSITIVE_INFINITY) - startedAt;
 }
 
-/** Bytes per second that an idle host sends: the mean of all hosts. */
+/** Returns the bytes per second that an idle host sends, averaged over all hosts. */
 export function idleBytes(cluster: SimulatedCluster, forMs: number): number {
   cluster.count();
   cluster.runFor(forMs);
@@ -47,7 +47,7 @@ export function idleBytes(cluster: SimulatedCluster, forMs: number): number {
   return rates.reduce((sum, rate) => sum + rate, 0) / rates.length;
 }
 
-/** The longest time, in seconds, until every host reports a dead one as unreachable. */
+/** Returns the longest time, in seconds, until every host reports a dead host as unreachable. */
 export function worstDeath(cluster: SimulatedCluster, deaths: number): number {
   let worstMs = 0;
   for (let death = 0; death < deaths; death += 1) {
@@ -68,7 +68,7 @@ function isKnownToBeGone(cluster: SimulatedCluster, dead: Host): boolean {
   return cluster.hosts.every(({ isUp, node }) => !isUp || node.peers.get(id)?.reachability === "unreachable");
 }
 
-/** How often a living peer was reported dead during a number of peer-hours with lost frames. */
+/** Counts how often a live peer is reported dead during the given number of peer-hours with frame loss. */
 export function falseAlarms(cluster: SimulatedCluster, peerHours: number, loss: number): number {
   let alarms = 0;
   cluster.loss = loss;

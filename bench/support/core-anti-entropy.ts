@@ -7,8 +7,8 @@ const RECORDS = 1000;
 const LATER = NOW + 10_000;
 
 /**
- * One of 1,000 records is missing at b, because a push was lost. The next heartbeat of a finds that. Counts all
- * characters on the link from that heartbeat to the end of the round, without the record itself.
+ * Node b lacks one of 1,000 records because a push was lost, and a's next heartbeat reveals the difference. Counts all
+ * characters on the link from that heartbeat to the end of the round, excluding the record itself.
  */
 export function oneMissing(): Row[] {
   const owners = identities(10);

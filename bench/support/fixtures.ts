@@ -39,7 +39,7 @@ export function clusterOf(members: readonly Identity[]) {
   return { clusterId, decisions: [...records, ...others.map((peer) => admitPeer(decider, peer))] };
 }
 
-/** Services that were written an hour ago, one per owner in turn. */
+/** Services that were written an hour ago, assigned to the owners round-robin. */
 export function services(owners: readonly Identity[], count: number): SignedRecord[] {
   return Array.from({ length: count }, (_, index) => {
     const owner = owners[index % owners.length];
@@ -70,7 +70,7 @@ function issue(owner: Identity, kind: string, id: string, body: JsonObject, inde
   return issueRecord(crypto, owner, head, { body });
 }
 
-/** An instant by both clocks of a host. */
+/** One instant, as read from both clocks of a host. */
 export function atBoth(time: number): Now {
   return { wall: time, monotonic: time };
 }

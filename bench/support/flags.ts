@@ -1,4 +1,4 @@
-/** Checks of a benchmark's flags. A wrong one ends the program with exit code 2. */
+/** Validates a benchmark's flags. An invalid flag terminates the program with exit code 2. */
 
 export function refuse(problem: string): never {
   process.stderr.write(`${problem}\n`);

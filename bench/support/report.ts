@@ -1,4 +1,4 @@
-/** One measured value and its rival's, from the same run. */
+/** One measured value and its baseline, from the same run. */
 export interface Row {
   readonly name: string;
   readonly value: number;
@@ -26,24 +26,26 @@ export function row(
   return { name, value, unit, rival, rival_value: rivalValue, ratio, target: text, ok: isMet };
 }
 
-/** A value with a fixed limit instead of a rival. */
+/** A value with a fixed limit instead of a baseline. */
 export function limited(name: string, unit: string, value: number, limit: number): Row {
   return row(name, unit, value, "limit", limit, { atMost: 1 });
 }
 
-/** A value without a rival or a target. */
+/** A value without a baseline or a target. */
 export function shown(name: string, unit: string, value: number): Row {
   return row(name, unit, value, "", 1, { atLeast: 0 });
 }
 
-/** Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a target was missed. */
+/**
+ * Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a target was missed.
+ */
 export function report(rows: readonly Row[], text: string = tableOf(rows)): void {
   const lines = process.argv.includes("--json") ? rows.map((item) => JSON.stringify(item)) : [text];
   process.stdout.write(`${lines.join("\n")}\n`);
   process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
 }
 
-/** The rows as they stand in RESULTS.md. */
+/** Formats the rows as a Markdown table for RESULTS.md. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
     const ours = `${figure(value)} ${unit}`;
@@ -77,7 +79,7 @@ export function mediansOf(rounds: number, ...jobs: readonly (() => number)[]): n
   return results.map(median);
 }
 
-/** Whole numbers from 100 on, three digits below. */
+/** Formats a value as a whole number from 100 up, and with three significant digits below 100. */
 export function figure(value: number): string {
   if (Number.isNaN(value)) return "none";
   return value >= 100 ? Math.round(value).toLocaleString("en-US") : String(Number(value.toPrecision(3)));

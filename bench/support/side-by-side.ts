@@ -1,14 +1,14 @@
-/** Runs measurements of slow lines at the same time, because they need little processor time. */
+/** Runs measurements of slow paths concurrently, because they need little CPU time. */
 
 export interface Job<T> {
-  /** The rate that it loads the machine with. */
+  /** The traffic rate with which the job loads the machine. */
   readonly mbit: number;
   run(): Promise<T>;
 }
 
 /**
- * Starts the jobs from the slowest on, while their rates add up to at most `budgetMbit`. A faster job runs alone. Returns the
- * results in the order of `jobs`.
+ * Starts the jobs, slowest first, as long as their rates add up to at most `budgetMbit`. A job above the budget runs
+ * alone. Returns the results in the order of `jobs`.
  */
 export async function sideBySide<T>(jobs: readonly Job<T>[], budgetMbit: number): Promise<T[]> {
   const results = new Map<Job<T>, T>();
@@ -26,7 +26,7 @@ export async function sideBySide<T>(jobs: readonly Job<T>[], budgetMbit: number)
   return jobs.map((job) => results.get(job) as T);
 }
 
-/** Reports a failed measurement and returns undefined, so that the others go on. */
+/** Reports a failed measurement and returns undefined, so that the other measurements continue. */
 export async function attempt<T>(name: string, measure: () => Promise<T>): Promise<T | undefined> {
   try {
     return await measure();

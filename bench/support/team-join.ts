@@ -16,7 +16,10 @@ import { median, type Row, row } from "./report.ts";
 const ROOT = join(import.meta.dirname, "../..");
 const WRITTEN_AT_ONCE = 500;
 
-/** Both runtimes run this program, with the built packages and a store on disk. `joinTeam` resolves to the milliseconds. */
+/**
+ * Both runtimes run this program, with the built packages and a store on disk. `joinTeam` resolves to the
+ * milliseconds.
+ */
 const NEWCOMER = `
   import { openTeam } from "@arctic/team";
   import * as z from "zod";
@@ -89,7 +92,7 @@ async function inNode(options: Join): Promise<number> {
   return Number(stdout);
 }
 
-/** The browser gets a profile on disk, because a temporary one keeps its databases in memory. */
+/** The browser gets a profile on disk, because a temporary profile keeps its databases in memory. */
 async function inChromium(profile: string, address: string, options: Join): Promise<number> {
   const args = ["--no-sandbox", "--disable-gpu", "--disable-background-networking", "--disable-component-update"];
   const browser = await chromium.launchPersistentContext(profile, { executablePath: "/usr/bin/chromium", args });

@@ -7,7 +7,7 @@ import { limited, type Row, report } from "../support/report.ts";
 import { attempt, sideBySide } from "../support/side-by-side.ts";
 import { TRIALS, type Trial, WARM_S } from "./trials.ts";
 
-/** A site with two emulated uplinks: through Arctic, beside the kernel's MPTCP. */
+/** Compares Arctic with the kernel's MPTCP on a site with two emulated uplinks. */
 
 const { values } = parseArgs({
   options: {
@@ -16,7 +16,7 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "9" },
     /** How long the bytes on an idle backup are counted. */
     "idle-seconds": { type: "string", default: "150" },
-    /** Parts run at the same time while their rates add up to at most this, in Mbit/s. */
+    /** Parts run concurrently as long as their rates add up to at most this value, in Mbit/s. */
     "side-by-side": { type: "string", default: "120" },
     json: { type: "boolean" },
   },

@@ -2,11 +2,17 @@ import type { World } from "../../packages/dataplane/test/system/support/world.t
 import { ADDRESS_OF_B, UPLINKS } from "../../test/support/two-uplinks.ts";
 import { type Download, download, serveDownloads } from "../dataplane/traffic.ts";
 
-/** The rivals on two uplinks: the kernel's Multipath TCP (RFC 8684), and one TCP stream. Both run from b to a, with BBR. */
+/**
+ * The baselines on two uplinks: the kernel's Multipath TCP (RFC 8684), and a single TCP stream. Both run from b to a,
+ * with BBR.
+ */
 
 const WITH_MPTCP = ["mptcpize", "run"];
 
-/** Gives the hosts the routes and endpoints that MPTCP needs. Arctic runs before, because it must do without them. */
+/**
+ * Gives the hosts the routes and endpoints that MPTCP needs. Arctic is measured first, because it must work without
+ * them.
+ */
 export async function prepareRivals(world: World): Promise<void> {
   const limits = "ip mptcp limits set subflows 2 add_addr_accepted 2";
   const atA = [

@@ -7,26 +7,26 @@ import { call, type Download, download, longestPauseMs, mbitOf } from "../datapl
 import { limited, type Row, row } from "../support/report.ts";
 import { downloadByFirstLine, downloadByMptcp, prepareRivals } from "./rivals.ts";
 
-/** What happens to a site with two uplinks. Each trial gets hosts of its own. */
+/** The scenarios for a site with two uplinks. Each trial gets its own hosts. */
 export interface Trial {
   readonly lines: readonly [Line, Line];
-  /** The value of `--uplinks`, if it does not simply name both. */
+  /** The value of `--uplinks`, if it differs from a plain list of both uplinks. */
   readonly setting?: string;
-  /** It has no download, so it can run beside others. */
+  /** The trial has no download, so it can run concurrently with other trials. */
   readonly isLight?: boolean;
   measure(site: TwoUplinks, sizes: Sizes): Promise<Row[]>;
 }
 
 export interface Sizes {
-  /** Of each download and call. */
+  /** The duration of each download and call. */
   readonly seconds: number;
   readonly idleSeconds: number;
 }
 
 const SERVER = "10.71.3.2";
-/** Rates count from this second of a download on, when it has found both lines. */
+/** Rates are measured from this second of a download on, when the download uses both uplinks. */
 export const WARM_S = 3;
-/** Lets the rest of a download cross the lines, and lets Arctic measure lines that it has just found. */
+/** Lets the rest of a download drain, and lets Arctic measure uplinks that it has just discovered. */
 const SETTLE_MS = 2_000;
 const MONTH_S = 30 * 24 * 3600;
 
@@ -101,7 +101,7 @@ function dies(cut: Cut, name: string): Trial {
       const pauseMs = async (downloaded: Promise<Download>): Promise<number> => {
         const death = sleep((WARM_S + 1) * 1000).then(() => first.change({ cut }));
         const [bytes] = await Promise.all([downloaded, death]);
-        // The client may have started late, so pauses count from well before the cut.
+        // The client may have started late, so measure pauses from well before the uplink fails.
         return longestPauseMs(bytes, 1);
       };
       await sleep(SETTLE_MS);
@@ -120,7 +120,10 @@ function dies(cut: Cut, name: string): Trial {
   };
 }
 
-/** A packet's round trip tells its line. The call has left when no more packets are lost or touch the fast line. */
+/**
+ * A packet's round trip shows which uplink it used. The call has moved once no more packets are lost or use the fast
+ * uplink.
+ */
 async function leavesLossyLine({ pair, lines: [first] }: TwoUplinks, { seconds }: Sizes): Promise<Row[]> {
   await sleep(SETTLE_MS);
   const turned = sleep(WARM_S * 1000).then(() => {

@@ -2,7 +2,10 @@ import { figure } from "../support/report.ts";
 import { meanMbitOf, nameOf } from "./lines.ts";
 import type { LineResult, Measured } from "./ways.ts";
 
-/** Draws the README's chart: for each line, the rate of one download as a share of the line, and the delay that it adds to a call. */
+/**
+ * Draws the README's chart. For each path, it shows the rate of one download as a share of the link rate, and the
+ * delay that the download adds to a call.
+ */
 
 /** The colours are from Okabe and Ito's palette, which colour-blind readers can tell apart. */
 const SERIES = [
@@ -53,7 +56,7 @@ function group(result: LineResult, top: number, longestMs: number): string[] {
   ];
 }
 
-/** The call's median above the line's own round trip. */
+/** The call's median round trip, minus the path's base round trip. */
 const addedMs = ({ line }: LineResult, measured: Measured | undefined): number =>
   Math.round((measured?.call?.medianMs ?? Number.NaN) - line.roundTripMs);
 

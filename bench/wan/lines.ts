@@ -2,11 +2,11 @@ import type { Line } from "../../test/support/emulated-line.ts";
 import { numberFlag, refuse } from "../support/flags.ts";
 
 export interface WanLine extends Line {
-  /** Its rate halves after a third of each download. */
+  /** The path's rate halves after a third of each download. */
   readonly halves: boolean;
 }
 
-/** As `--line` takes them. */
+/** The paths, in the format of `--line`. */
 export const DEFAULT_LINES = [
   "100,0,1,300",
   "60,0,2,500",
@@ -52,6 +52,6 @@ export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fa
 /** The mean rate during a download. */
 export const meanMbitOf = ({ downMbit, halves }: WanLine): number => (halves ? (downMbit * 2) / 3 : downMbit);
 
-/** With random loss or a queue below one round trip, CUBIC does not fill the line even alone. */
+/** With random loss or a queue shorter than one round trip, CUBIC does not fill the path even without competition. */
 export const suitsNeighbour = ({ lossPercent, queueMs, roundTripMs }: WanLine): boolean =>
   lossPercent === 0 && queueMs >= roundTripMs;

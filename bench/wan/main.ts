@@ -11,7 +11,7 @@ import { targetsOf } from "./targets.ts";
 import { wanTestbed } from "./testbed.ts";
 import { CALL_AFTER_S, type LineResult, measureLine, WAYS, type Way } from "./ways.ts";
 
-/** Downloads and calls on emulated lines: through Arctic, beside CUBIC, tuned BBR and kcptun. */
+/** Measures downloads and calls on emulated WAN paths, and compares Arctic with CUBIC, tuned BBR and kcptun. */
 
 const { values } = parseArgs({
   options: {
@@ -19,10 +19,13 @@ const { values } = parseArgs({
     line: { type: "string", multiple: true, default: DEFAULT_LINES },
     /** A name in `WAYS`. */
     way: { type: "string", multiple: true },
-    /** Each download lasts at least this long, and until the calls beside it have sent `packets`. */
+    /** Each download lasts at least this long, and until the concurrent calls have sent `packets`. */
     seconds: { type: "string", default: "12" },
     packets: { type: "string", default: "2000" },
-    /** Lines run at the same time while their rates add up to at most this, in Mbit/s. More would saturate two CPUs. */
+    /**
+     * Paths are measured concurrently as long as their rates add up to at most this value, in Mbit/s. More would
+     * saturate two CPUs.
+     */
     "side-by-side": { type: "string", default: "30" },
     /** Writes the chart to this SVG file. */
     chart: { type: "string" },

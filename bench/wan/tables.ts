@@ -2,7 +2,7 @@ import { figure, markdownTable, type Row, tableOf } from "../support/report.ts";
 import { nameOf } from "./lines.ts";
 import type { LineResult, Measured, Way } from "./ways.ts";
 
-/** The figures of all lines, as they stand in RESULTS.md. */
+/** Formats the figures of all paths as tables for RESULTS.md. */
 
 type Column = readonly [title: string, way: Way, cell: (measured: Measured) => string];
 
@@ -48,7 +48,7 @@ export function tablesOf(results: readonly LineResult[], targets: readonly Row[]
   ].join("\n\n");
 }
 
-/** Leaves out the lines and ways that did not run. */
+/** Omits the paths and contenders that did not run. */
 function captioned(caption: string, all: readonly Column[], results: readonly LineResult[]): string[] {
   const columns = all.filter(([, way]) => results.some(({ byWay }) => way in byWay));
   const body = results

@@ -2,15 +2,18 @@ import { limited, type Row, row } from "../support/report.ts";
 import { meanMbitOf, nameOf } from "./lines.ts";
 import type { LineResult, Measured } from "./ways.ts";
 
-/** Judges the figures of one uplink. A target needs a trial of Arctic and one of its rival, and is missed if either has failed. */
+/**
+ * Checks the figures of one path against the targets. A target needs a trial of Arctic and a trial of its baseline,
+ * and is missed if either trial failed.
+ */
 
 const NONE = Number.NaN;
 const MORE_DELAY_MS = 10;
 const MORE_LOSS_POINTS = 1;
-/** Of the best rival's rate. */
+/** A share of the best baseline's rate. */
 const LEAST_RATE = { usual: 0.95, ifCallGains: 0.85 } as const;
 const LEAST_SHARE = 0.2;
-/** In round trips. In a deeper queue, every BBR stream gives way to CUBIC. */
+/** In round trips. In a deeper queue, every BBR stream yields to CUBIC. */
 const DEEPEST_FAIR_QUEUE = 3;
 
 export function targetsOf(result: LineResult): Row[] {
@@ -33,7 +36,7 @@ function downloadTargets({ byWay, callsMbit }: LineResult): Row[] {
   const best = rivals.find(({ mbit }) => Object.is(mbit, bestMbit))?.way ?? "";
   const rows: Row[] = [];
   if (alone !== undefined) {
-    // The rivals run only beside calls. Without the calls, they could at most take over the calls' part of the rate.
+    // The baselines always run with calls. Without the calls, they could gain at most the calls' bandwidth.
     const target = { atLeast: LEAST_RATE.usual };
     rows.push(row("one download", "Mbit/s", alone.mbit ?? NONE, `${best} and its calls`, bestMbit + callsMbit, target));
   }

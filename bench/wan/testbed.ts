@@ -6,24 +6,24 @@ import { processorSeconds, processTree } from "../dataplane/load.ts";
 import { BUILT, type Testbed, testbedOf } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
 
-/** Two data planes at the ends of an emulated line, with plain routes beside their service. */
+/** Two data planes at the ends of an emulated WAN path, with plain routes in addition to their service. */
 export interface WanTestbed extends Testbed, EmulatedLine {
   /** The CPU seconds that both data planes have used, with their workers and wireguard-go. */
   gatewayCpuS(): number;
 }
 
-/** The server's addresses: by the service, and by plain routes with each congestion control. */
+/** The server's addresses: through the service, and through plain routes with each congestion control algorithm. */
 export const SERVERS = { arctic: "10.71.3.2", cubic: "10.72.3.2", bbr: "10.73.3.2" } as const;
-/** The addresses of a and b on the line. */
+/** The addresses of a and b on the emulated path. */
 export const GATEWAYS = { a: "10.71.2.1", b: "10.71.2.2" } as const;
 
-/** The largest buffers of a TCP socket, for receiving and for sending: Debian 12's, and those of a tuned host. */
+/** The maximum TCP receive and send buffers: Debian 12's defaults, and the values of a tuned host. */
 const BUFFERS = { stock: [6 << 20, 4 << 20], tuned: [64 << 20, 64 << 20] } as const;
 
-/** @param flags for both data planes. */
+/** @param flags the flags for both data planes. */
 export async function wanTestbed(line: Line, main: string = BUILT, flags: readonly string[] = []): Promise<WanTestbed> {
   const pair = await startPair(flags, main);
-  // The line stands before the service exists: a connection that has seen a shorter line misleads BBR for a while.
+  // Create the path before the service: a connection that has seen a shorter round trip misleads BBR for a while.
   const testbed = await withLine(pair, line, async () => {
     await pair.apply([routed("entry")], [routed("exit")]);
     await Promise.all([pair.active("a"), pair.active("b")]);
@@ -39,7 +39,7 @@ export async function plainTestbed(line: Line): Promise<WanTestbed> {
   return { ...testbed, name: "plain", gatewayCpuS: () => 0 };
 }
 
-/** Puts the line between the gateways, and then runs `start`. Destroys the sites if either fails. */
+/** Puts the emulated path between the gateways, and then runs `start`. Destroys the sites if either step fails. */
 async function withLine(
   sites: Pick<Pair, "world" | "destroy">,
   line: Line,
@@ -68,7 +68,7 @@ async function connect(world: World, outside: World<"line">, line: Line): Promis
   await addPlainRoutes(world);
   for (const host of ["client", "a", "b", "server"] as const) {
     await setBuffers(world, host, "stock");
-    // What the kernel has learnt from one download must not help the next.
+    // The kernel's cached TCP metrics from one download must not help the next download.
     await world.inside(host, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1");
   }
   await Promise.all([serveDownloads(world, "server"), serveCalls(world)]);

@@ -5,14 +5,14 @@ import { attempt } from "../support/side-by-side.ts";
 import { nameOf, suitsNeighbour, type WanLine } from "./lines.ts";
 import { GATEWAYS, SERVERS, setBuffers, type WanTestbed } from "./testbed.ts";
 
-/** The ways to load a line, and what is measured meanwhile. */
+/** The contenders that load a path, and the measurements taken meanwhile. */
 
 export interface Measured {
   readonly mbit?: number;
   readonly call?: CallQuality;
   /** The median time of a small request. */
   readonly requestMs?: number;
-  /** The rate of a neighbour's CUBIC download. */
+  /** The rate of a competing CUBIC download. */
   readonly neighbourMbit?: number;
 }
 
@@ -20,16 +20,16 @@ export type Way = keyof typeof WAYS;
 
 export interface LineResult {
   readonly line: WanLine;
-  /** The part of the rate that the calls take from a download by plain routing. */
+  /** The bandwidth that the calls take from a download with plain routing. */
   readonly callsMbit: number;
-  /** A way that failed has no figures. One that did not run is absent. */
+  /** A contender that failed has no figures. A contender that did not run is absent. */
   readonly byWay: Partial<Record<Way, Measured>>;
 }
 
 export interface Sizes {
-  /** Of each download, at least. */
+  /** The minimum duration of each download. */
   readonly seconds: number;
-  /** Of each call beside a download, at least. */
+  /** The minimum number of packets that the calls send during a download. */
   readonly packets: number;
 }
 
@@ -40,14 +40,14 @@ interface Trial {
   readonly calls: number;
 }
 
-/** The calls begin when the download has found its rate. */
+/** The calls begin when the download has reached its steady rate. */
 export const CALL_AFTER_S = 2;
 const CALL_PACKETS_PER_S = 50;
-/** With the headers of UDP, IPv4 and Ethernet. */
+/** Includes the headers of UDP, IPv4 and Ethernet. */
 const CALL_FRAME_BYTES = 214;
 /** The payload's share of a full-size TCP frame. */
 const TCP_EFFICIENCY = 1_448 / 1_514;
-/** Calls take about 1 % of a line, and at least one runs. */
+/** Calls take about 1 % of the link rate, and at least one call runs. */
 const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
 const IDLE_S = 3;
@@ -74,7 +74,7 @@ export const WAYS = {
   "neighbour-arctic": (trial) => besideNeighbour(trial, SERVERS.arctic),
 } satisfies Record<string, (trial: Trial) => Promise<Measured>>;
 
-/** Runs the ways one after the other. A slow line has room for fewer calls, so its downloads last longer. */
+/** Runs the contenders one after the other. A slow path has room for fewer calls, so its downloads last longer. */
 export async function measureLine(
   testbed: WanTestbed,
   line: WanLine,
@@ -127,7 +127,10 @@ async function tunedBbr(trial: Trial): Promise<Measured> {
   }
 }
 
-/** kcptun between the gateways, encrypted like Arctic. Its window is twice the packets that this line has under way. */
+/**
+ * Runs kcptun between the gateways, with encryption like Arctic. Its window is twice the path's bandwidth-delay
+ * product.
+ */
 async function kcptun(trial: Trial): Promise<Measured> {
   const { testbed, line } = trial;
   const window = Math.ceil((2 * line.downMbit * line.roundTripMs * 1000) / (1_350 * 8)) + 32;
@@ -151,7 +154,7 @@ async function kcptun(trial: Trial): Promise<Measured> {
 const QUIET_BYTES = 10_000;
 const QUIET_TRIES = 30;
 
-/** Restores the line's rate, and waits until the rest of the last download has crossed it. */
+/** Restores the path's rate, and waits until the rest of the last download has crossed the path. */
 async function untilQuiet({ testbed, line }: Trial): Promise<void> {
   testbed.change({});
   const received = async () =>

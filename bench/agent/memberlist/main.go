@@ -1,5 +1,5 @@
-// The rival of `npm run bench -- agent`: N members of HashiCorp's memberlist in one process, LAN defaults, unencrypted
-// and unsigned, each on a loopback address of its own. Prints one JSON line.
+// The baseline for `npm run bench -- agent`: N members of HashiCorp's memberlist in one process, with LAN defaults,
+// unencrypted and unsigned, each on its own loopback address. Prints one JSON line.
 package main
 
 import (
@@ -90,7 +90,7 @@ func main() {
 	json.NewEncoder(os.Stdout).Encode(map[string]interface{}{"joinedMs": joined, "t99Ms": spread})
 }
 
-// join lets all others join the first at once; answers the milliseconds until everybody sees everybody, 120 s at most.
+// join joins all members to the first at once. It returns the milliseconds until each sees all others (at most 120 s).
 func join(lists []*memberlist.Memberlist) float64 {
 	startedAt := time.Now()
 	var joins sync.WaitGroup
@@ -117,7 +117,7 @@ func join(lists []*memberlist.Memberlist) float64 {
 	return time.Since(startedAt).Seconds() * 1000
 }
 
-// spreadOf broadcasts 256 bytes from one member; answers the milliseconds until 99 % of the others have it.
+// spreadOf broadcasts 256 bytes from one member. It returns the milliseconds until 99 % of the others have them.
 func spreadOf(members []*member, round int, arrivals <-chan arrival) float64 {
 	text := fmt.Sprintf("%d ", round) + strings.Repeat("x", 250)
 	startedAt := time.Now()

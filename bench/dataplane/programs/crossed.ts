@@ -16,7 +16,7 @@ class CrossedFlow implements Flow {
   readonly request: OpenRequest;
   other: CrossedFlow | undefined;
   handler: FlowHandler | undefined;
-  /** Written data that was not passed on yet, in order. */
+  /** Data that has been written but not yet forwarded, in order. */
   readonly #pooled: { left: number; readonly giveBack: () => void }[] = [];
   #onTheWay = 0;
   #isWaiting = false;

@@ -1,7 +1,7 @@
 """
 crowd.py serve: sends as many bytes as a client's first line says, then echoes.
-crowd.py ADDRESS IDLE DOWNLOADS: opens idle connections, then downloads that stall at full speed, and prints "holding". When its input
-ends, it uses every connection again, and prints how many failed.
+crowd.py ADDRESS IDLE DOWNLOADS: opens idle connections, then downloads that stall at full speed, and prints "holding".
+When its input ends, it uses every connection again, and prints how many failed.
 """
 import asyncio
 import resource

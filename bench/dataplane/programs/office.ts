@@ -3,18 +3,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Requests } from "../../office/works.ts";
 
 /**
- * `serve PORT` answers each request with as many bytes as it names. `ask HOST PORT WARM_UP_SECONDS SECONDS REQUESTS` sends
- * {@link Requests}, given as JSON. It prints the waits that end after the warm-up, in ms.
+ * `serve PORT` answers each request with the number of bytes that it asks for.
+ * `ask HOST PORT WARM_UP_SECONDS SECONDS REQUESTS` sends {@link Requests}, given as JSON, and prints the response
+ * times of the requests that complete after the warm-up, in ms.
  */
 
-/** Requests a number of bytes, and resolves when they have arrived. Several requests may be under way. */
+/** Requests a number of bytes, and resolves when they have arrived. Several requests may be in flight. */
 type Ask = (bytes: number) => Promise<void>;
 /** Measures how long its argument takes. */
 type Timed = (wait: () => Promise<unknown>) => Promise<void>;
 
 const [role = "", host = "", port = "0", warmUp = "0", seconds = "0", given = "{}"] = process.argv.slice(2);
 const REQUEST_BYTES = 64;
-/** All answers are sent from it, and received into it. */
+/** The shared buffer from which all responses are sent, and into which they are received. */
 const SCRATCH = Buffer.alloc(256 * 1024, 7);
 
 if (role === "serve") {
@@ -34,7 +35,10 @@ function answer(socket: Socket): void {
   });
 }
 
-/** A wait that is still open at the end counts as far as it got, if it is above the mean. So a stall cannot hide there. */
+/**
+ * A request that is still pending at the end counts with its elapsed time, if that time is above the mean. Otherwise a
+ * final stall would go unnoticed.
+ */
 async function measure(requests: Requests): Promise<number[]> {
   const countsFrom = performance.now() + Number(warmUp) * 1000;
   const waitsMs: number[] = [];
@@ -51,7 +55,7 @@ async function measure(requests: Requests): Promise<number[]> {
   return [...waitsMs, ...[...pending].map(({ since }) => performance.now() - since).filter((ms) => ms > meanMs)];
 }
 
-/** Never ends. A failed connection ends the program. */
+/** Runs forever. A failed connection terminates the program. */
 async function work(requests: Requests, timed: Timed): Promise<unknown> {
   const { bytes } = requests;
   const onEach = (connections: number, use: () => Promise<void>) =>
@@ -70,7 +74,7 @@ async function work(requests: Requests, timed: Timed): Promise<unknown> {
   }
 }
 
-/** Asks on schedule, even if the last answer is missing. So a stall counts for each request that it delays. */
+/** Sends requests on schedule even if a response is outstanding, so a stall counts for each request that it delays. */
 async function paced(bytes: number, everyMs: number, timed: Timed): Promise<void> {
   const { ask } = open();
   for (let dueAt = performance.now() + Math.random() * everyMs; ; dueAt += everyMs) {

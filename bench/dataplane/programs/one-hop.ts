@@ -7,7 +7,10 @@ import { Limiter } from "../../../packages/dataplane/src/pegasus/splice/limiter.
 import { Splice } from "../../../packages/dataplane/src/pegasus/splice/splice.ts";
 import { crossedFlows } from "./crossed.ts";
 
-/** Two splices alone. They accept connections from TPROXY and connect on with the client's address. Answers `count` with the bytes. */
+/**
+ * Runs two splices without the rest of the data plane. They accept connections from TPROXY and connect to the server
+ * from the client's address. The command `count` returns the number of bytes relayed.
+ */
 
 const PORT = 8701;
 const limit = new Limiter({ nowMs: () => 0, after: () => () => {} });

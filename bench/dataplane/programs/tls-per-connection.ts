@@ -5,7 +5,10 @@ import { parseAddress } from "../../../packages/dataplane/src/addresses/cidr.ts"
 import { listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
 import { prepareLanSocket } from "../../../packages/dataplane/src/pegasus/splice/lan-socket.ts";
 
-/** A simple proxy pair: `entry FOLDER PEER` opens a TLS connection for every TCP connection, `exit FOLDER HOST PORT` forwards it. */
+/**
+ * A simple proxy pair: `entry FOLDER PEER` opens a TLS connection for every TCP connection, `exit FOLDER HOST PORT`
+ * forwards it.
+ */
 
 const [role = "", folder = "", host = "", port = "0"] = process.argv.slice(2);
 const LINK_PORT = 61_000;

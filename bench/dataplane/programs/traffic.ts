@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /**
  * `echo PORT` sends back all data. `latency HOST PORT COUNT`, `connections HOST PORT SECONDS` and
- * `idle HOST PORT COUNT` measure against it; each prints one JSON line. `busy-connections` is like `connections`, but its
- * rate leaves out a first second, in which the server becomes busy.
+ * `idle HOST PORT COUNT` measure against that server, and each prints one JSON line. `busy-connections` is like
+ * `connections`, but its rate excludes the first second, in which the server becomes busy.
  */
 
 const [role = "", host = "", portText = "0", amount = "0"] = process.argv.slice(2);
@@ -72,7 +72,7 @@ async function connections(seconds: number): Promise<{ perSecond: number; failed
   return { perSecond: (done * 1000) / (performance.now() - startedAt), failed, bytes: done * 2 * SMALL.length };
 }
 
-/** Opens connections and sends data on each. After a line on standard input it sends data on each again. */
+/** Opens connections and sends data on each. Sends data again when a line arrives on standard input. */
 async function idle(count: number): Promise<void> {
   const sockets: Socket[] = [];
   while (sockets.length < count) {

@@ -5,10 +5,12 @@ import type { Download } from "../traffic.ts";
 
 /**
  * - `serve PORT` answers each request on a connection with as many bytes as the request names.
- * - `bulk HOST PORT SECONDS STREAMS` downloads from that server, and prints a {@link Download} of all streams together.
+ * - `bulk HOST PORT SECONDS STREAMS` downloads from that server, and prints a {@link Download} of all streams
+ *   together.
  * - `ask HOST PORT SECONDS BYTES` prints the times of requests on one connection, in ms.
  * - `send HOST PORT SECONDS` uploads as fast as it can.
- * - `receive HOST PORT SECONDS` takes such an upload, and prints it as a {@link Download} when its standard input ends.
+ * - `receive HOST PORT SECONDS` accepts such an upload, and prints it as a {@link Download} when its standard
+ *   input ends.
  */
 
 const [role = "", host = "", port = "0", seconds = "0", amount = "0"] = process.argv.slice(2);
@@ -63,7 +65,7 @@ async function upload(): Promise<void> {
   socket.resetAndDestroy();
 }
 
-/** The time counts from the arrival of the connection. Without a connection, no bytes have arrived. */
+/** Timing starts when the connection arrives. If no connection arrives, the result has no bytes. */
 async function receive(): Promise<Download> {
   let counter = startCounting();
   createServer((socket) => {
@@ -75,7 +77,7 @@ async function receive(): Promise<Download> {
   return counter.download;
 }
 
-/** `count` adds bytes to the download's present step. It returns true, so that a socket keeps reading. */
+/** `count` adds bytes to the download's current time step. It returns true, so that a socket keeps reading. */
 function startCounting(): { download: Download; count: (length: number) => true } {
   const bytes = new Array<number>(Math.ceil((Number(seconds) * 1000) / STEP_MS)).fill(0);
   const startedAt = performance.now();
@@ -87,7 +89,10 @@ function startCounting(): { download: Download; count: (length: number) => true 
   return { download: { step_ms: STEP_MS, bytes }, count };
 }
 
-/** The first request also opens the connection, and does not count. If no other is answered, the time waited counts. */
+/**
+ * The first request also opens the connection, so it does not count. If no later request is answered, the result is
+ * the time spent waiting.
+ */
 async function ask(bytes: number): Promise<number[]> {
   const socket = connect({ host, port: Number(port), noDelay: true });
   const times: number[] = [];
