@@ -4,8 +4,8 @@ import type { DemoLicense } from "./page/license.ts";
 const DAY_MS = 86_400_000;
 
 /**
- * A license authority for one call: it signs one license and forgets its key. Every visitor who can load the page gets
- * the license, so this is for examples only.
+ * Acts as a license authority for a single call: signs one license and discards the key. Every visitor who can load
+ * the page gets the license, so this is suitable only for examples.
  */
 export function issueDemoLicense(now: number): DemoLicense {
   const authority = createIdentity(nobleCrypto, now);
@@ -17,7 +17,7 @@ export function issueDemoLicense(now: number): DemoLicense {
       license_id: createId("lic", nobleCrypto, now),
       replaces: [],
       issued_at: rfc3339FromMs(now),
-      // Two weeks later the pages stop writing: a real application renews its licenses in time.
+      // The pages stop writing two weeks after the license expires. A real application renews its licenses in time.
       expires_at: rfc3339FromMs(now + 365 * DAY_MS),
       max_nodes: 10,
       max_services: 0,

@@ -10,7 +10,7 @@ import { notesOf, noteWith, openAs, openLinked, press, untilLinked, write } from
 
 const MAIN = fileURLToPath(new URL("main.ts", import.meta.url));
 
-/** Bob's page, as the channel knows it. */
+/** The address of Bob's page on the channel. */
 const BOB = "bob.notes:1";
 
 let server: ChildProcess;
@@ -116,7 +116,7 @@ describeInBrowser("the custom records example, in a real browser", () => {
       await deleteNote(alice, "Soon gone");
       await untilNotes(bob, []);
       await eavesdropper.push(frame, [record]);
-      // Records written after the replay arrive after it, so the replay has been checked.
+      // This note arrives after the replay, so once it appears, the replay has been checked.
       await write(alice, "Still here");
       await untilNotes(bob, ["alice: Still here"]);
       expect(await notesOf(alice)).toEqual(["alice (you): Still here"]);
@@ -127,7 +127,7 @@ describeInBrowser("the custom records example, in a real browser", () => {
       await bob.setViewportSize({ width: 320, height: 640 });
       await write(bob, "x".repeat(400));
       await noteWith(bob, "xxx").getByText("Signature verified").click();
-      // Text can stand out of its element without making the page wider yet.
+      // Text can overflow its element without making the page wider.
       const overflowing = () =>
         [...document.querySelectorAll("li, p, dd, summary")]
           .filter((element) => element.scrollWidth > element.clientWidth && element.clientWidth > 0)
@@ -151,7 +151,7 @@ describeInBrowser("the custom records example, in a real browser", () => {
       await alice.reload();
       await untilNotes(alice, ["bob: Theirs", "alice (you): Mine"]);
       expect(await alice.locator("#me code").textContent()).toBe(shortId);
-      // A page that is alone after a start waits ten seconds for the others' copies of its records.
+      // A page that starts alone waits ten seconds for other pages to send their copies of its records.
       expect(await alice.locator("#composer-hint").textContent()).toContain("Asking the others first");
 
       const bobAgain = await openAs(context, url, "bob");
@@ -180,7 +180,7 @@ describeInBrowser("the custom records example, in a real browser", () => {
     it("sends nothing that it could not save, and reports the error", async () => {
       const { alice, bob } = await openLinked(context, url);
       await alice.getByLabel("New note").fill("Not saved");
-      // The page saves in the background, too: the disk must fail in the same turn in which the button is pressed.
+      // The page also saves in the background, so the disk must fail in the same event loop turn as the click.
       const add = alice.getByRole("button", { name: "Add note", exact: true });
       await expect.poll(() => add.isEnabled(), { timeout: 60_000 }).toBe(true);
       await add.evaluate((button: HTMLButtonElement) => {
@@ -242,7 +242,8 @@ function untilNotes(page: Page, notes: readonly string[]): Promise<void> {
 }
 
 /**
- * Three forgeries: alice's signature on another text, another key under alice's id, and an honest record of a stranger.
+ * Returns three forgeries: alice's signature on a different text, a different key under alice's id, and a valid record
+ * from a non-member.
  */
 function forgeriesOf(record: LiveRecord): unknown[] {
   const now = Date.now();

@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { issueDemoLicense } from "./authority.ts";
 
 export interface Serving {
-  /** Without a slash at its end. */
+  /** Has no trailing slash. */
   readonly url: string;
   close(): Promise<void>;
 }
@@ -24,7 +24,7 @@ const HEADERS = {
   "X-Content-Type-Options": "nosniff",
 };
 
-/** Bundles the page and serves it on this host only. Port 0 chooses a free one. Fails if the port is in use. */
+/** Bundles the page and serves it on this host only. Port 0 selects a free port. Fails if the port is in use. */
 export async function serveNotes(port: number): Promise<Serving> {
   const { style, script } = await bundlePage();
   const contentByPath = new Map<string, Content>([
@@ -34,7 +34,7 @@ export async function serveNotes(port: number): Promise<Serving> {
     ["/license.json", { type: "application/json", body: JSON.stringify(issueDemoLicense(Date.now())) }],
   ]);
   const server = createServer((request, response) => {
-    // Refuse other host names. They would be other origins, whose pages cannot reach the pages of this one.
+    // Refuse other host names. Each would be a different origin, whose pages cannot reach the pages of this origin.
     const isForUs = request.headers.host === hostOf(server);
     const { pathname } = new URL(request.url ?? "/", "http://page");
     const isRead = request.method === "GET" || request.method === "HEAD";

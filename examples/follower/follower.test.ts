@@ -41,7 +41,7 @@ async function followerView() {
   return (await cluster.at(0).client.allPeers()).find(({ name }) => name === "follower");
 }
 
-/** Everything by which a cluster could blame a member, or wait for it. */
+/** Collects every report in which the cluster could show a member as faulty, or wait for it. */
 async function reports() {
   const { client } = cluster.at(0);
   const [peers, networks, access] = await Promise.all([client.allPeers(), client.allNetworks(), client.getAccess()]);

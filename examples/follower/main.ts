@@ -1,4 +1,7 @@
-/** Joins a cluster of agents with the ticket in `ARCTIC_TICKET`, and prints the cluster's networks whenever they change. */
+/**
+ * Joins a cluster of agents with the ticket in `ARCTIC_TICKET`, and prints the cluster's networks
+ * whenever they change.
+ */
 import * as nodeCrypto from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { redeemTicket } from "@arctic/client";
@@ -6,7 +9,7 @@ import { createClusterNode, cryptoFromNode, type DialId, type Input, rfc3339From
 import { Policy } from "@arctic/core/access";
 import { WebSocket } from "ws";
 
-// A real follower stores the membership, and passes what the `persist` effects wrote as `stored` at its next start.
+// A real follower stores the membership. At its next start, it passes the data from the `persist` effects as `stored`.
 const { identity, roots, license, cluster, records, addresses } = await redeemTicket(process.env.ARCTIC_TICKET ?? "");
 const now = () => ({ wall: Date.now(), monotonic: performance.now() });
 const node = createClusterNode({
@@ -37,7 +40,9 @@ function feed(input: Input): void {
     timer = setTimeout(feed, Math.max(node.wakeAt - performance.now(), 0), { type: "wake" });
 }
 
-/** The certificate needs no check: core's handshake proves who is at the other end of this TLS connection. */
+/**
+ * The certificate needs no verification, because core's handshake authenticates the other end of this TLS connection.
+ */
 function dial(link: DialId, address: string): void {
   const options = { rejectUnauthorized: false, handshakeTimeout: 8000 };
   const socket = new WebSocket(`wss://${address}/v1/gossip`, "arctic.gossip.v1", options);

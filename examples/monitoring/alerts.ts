@@ -1,4 +1,7 @@
-/** The alert rules for Prometheus. Most of them select problems from `arctic_problems`, which is the list of `arctic status`. */
+/**
+ * The alert rules for Prometheus. Most of them select problems from `arctic_problems`, which is the list of
+ * `arctic status`.
+ */
 import { stringify } from "yaml";
 import type { ProblemKind } from "../../packages/agent/src/problems/catalog.ts";
 
@@ -129,7 +132,10 @@ function problems(selector: string): string {
   return `max by (code, subject_type, subject) (arctic_problems{${selector}})`;
 }
 
-/** Returns the text of alerts.yaml. Two rules cover the codes without an alert of their own, including those of later versions. */
+/**
+ * Returns the text of alerts.yaml. Two rules cover the codes without an alert of their own, including
+ * those of later versions.
+ */
 export function alertRules(): string {
   const covered = ["site_cut_off", ...PROBLEM_ALERTS.flatMap(({ codes }) => codes)].join("|");
   const alerts: readonly (Alert & { readonly when: string })[] = [

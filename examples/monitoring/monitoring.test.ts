@@ -31,7 +31,7 @@ it("no alert shows an id", () => {
 const folder = mkdtempSync(join(tmpdir(), "arctic-monitoring-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** The tests' set-up only unpacks Debian's package, which would otherwise add a server to the machine. */
+/** The test setup only unpacks Debian's package, because installing it would add a server to the machine. */
 const UNPACKED = pathOf("../../var/debian/prometheus/usr/bin/");
 const isThere = (path: string) => spawnSync(path, ["--version"]).error === undefined;
 const bin = isThere("promtool") && isThere("prometheus") ? "" : UNPACKED;
@@ -95,7 +95,7 @@ describeUnlessMissing(missing, "promtool", () => {
 });
 
 describeUnlessMissing(missing, "a real Prometheus", () => {
-  // Prometheus keeps a token for an hour. It starts after the host has died, so that it has to ask for new ones.
+  // Prometheus caches a token for an hour. Start it after the host has died, so that it has to request new tokens.
   it.concurrent.for([0, 1, 2])("alerts if host %i is dead, and still scrapes the others", async (index, { expect }) => {
     const cluster = await startCluster(3);
     try {

@@ -2,7 +2,7 @@ import { METRICS, type Metric } from "../../packages/agent/src/metrics/table.ts"
 
 const rows = Object.entries<Metric>(METRICS);
 
-/** The text of a table's expression, with the metric's name for `METRIC`. */
+/** Returns an expression from the table of metrics, with the metric's name substituted for `METRIC`. */
 function expressionOf(text: string, name: string): string {
   return text.replaceAll("METRIC", `arctic_${name}`);
 }
@@ -46,7 +46,7 @@ export function grafanaDashboard(): object {
   };
 }
 
-/** Adds the label `name` if the legend shows it: the other metrics have only ids. */
+/** Adds the label `name` to the expression if the legend uses it. The other metrics carry only ids. */
 function named(expression: string, legend: string): string {
   if (!legend.includes("{{name}}")) return expression;
   const [id, names] = expression.includes("service") ? ["service_id", "service_info"] : ["peer_id", "peer_info"];

@@ -11,7 +11,7 @@ export type HostSpec = {
   namespace?: string;
   /** The API's address for other hosts, as HOST:PORT. */
   address: string;
-  /** The built checkout whose programs run. If absent, this one. */
+  /** The built checkout whose programs to run. Defaults to this checkout. */
   programs?: string;
   /** The data plane's `ARCTIC_UPLINKS`. */
   uplinks?: string;
@@ -84,7 +84,7 @@ export type Arctic = {
   writeScript(): string;
 };
 
-/** Runs the `arctic` command in a namespace from which it reaches the cluster. */
+/** Runs the CLI in a namespace from which it can reach the cluster. */
 export function arcticIn(run: Run, namespace: string | undefined, programs: string = checkout): Arctic {
   const commandProgram = join(programs, "packages/cli/bin/arctic.js");
   const configuration = join(run.directory, "config.yaml");
@@ -120,8 +120,8 @@ function writeScript(run: Run, configuration: string, argv: readonly string[]): 
 }
 
 /**
- * Resolves when the agent answers GET /livez with 200. Throws the last answer after `seconds`, or at once if the agent
- * exits.
+ * Resolves when the agent answers GET /livez with 200. Throws with the last response after `seconds`, or immediately
+ * if the agent exits.
  */
 export async function waitUntilAlive(run: Run, host: HostSpec, agent: Running, seconds = 20): Promise<void> {
   const program = join(checkout, "examples/quickstart/programs/livez.ts");

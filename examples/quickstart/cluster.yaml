@@ -1,5 +1,5 @@
-# The quickstart's cluster, as a file for `arctic compose`. `npm start` creates the peers, the networks and the rule with
-# commands, so applying this file adds only the service. The addresses belong to the network in host/world.ts.
+# The quickstart's cluster, as a file for `arctic compose`. `npm start` creates the peers, the networks and the rule
+# with commands, so applying this file adds only the service. The addresses belong to the network in host/world.ts.
 version: v1
 
 peers:
@@ -21,8 +21,9 @@ access:
   - { name: apps, from: clients, to: servers, ports: [tcp/9000, udp/9001, icmp] }
 
 services:
-  # A service with its own address in the client's LAN, which the client uses as next hop. It is transparent: the server
-  # sees the client's address and answers through gamma. Rules do not apply to services, so this one has its own subnets.
+  # A service with its own address in the client's LAN, which the client uses as next hop. The service is transparent:
+  # the server sees the client's address and answers through gamma. Rules do not apply to services, so this service has
+  # its own subnets.
   - name: own-address
     source_peer: alpha
     target_peer: gamma

@@ -52,7 +52,10 @@ export async function connectSites(run: Run, checks: Checks, specs: readonly Hos
   });
 }
 
-/** Runs `init` or `join` on a host. The flags name its agent, whose files are not where a package puts them. */
+/**
+ * Runs `init` or `join` on a host. Flags point the CLI at the host's agent, whose files are not in the locations that
+ * a package uses.
+ */
 function asRootOn(run: Run, { name, namespace, address }: HostSpec, ...args: string[]): Promise<string> {
   const url = `https://127.0.0.1${address.slice(address.lastIndexOf(":"))}`;
   const token = join(hostDirectory(run, name), "agent/recovery.token");

@@ -3,14 +3,16 @@ import { type Metrics, metricsAt } from "./metrics.ts";
 import { poll } from "./state.ts";
 import type { Check, Checks, Claim } from "./view/result.ts";
 
-/** Most packets that a counter may have beyond those of the checks, such as retries and the kernel's own replies. */
+/**
+ * The most packets that a counter may show in addition to the checks' own, such as retries and the kernel's replies.
+ */
 const strayPackets = 1_000;
 
 const engineNames = { pegasus: "Pegasus", tempest: "Tempest" } as const;
 
 /**
- * Checks that the data planes' counters at the entry and the exit account for the traffic of every check, in the
- * network or service and the engine that it claims. Only then sets `carried_by` of the checks.
+ * Checks that the data planes' counters at the entry and the exit account for the traffic of every check, under the
+ * network or service and the engine that the check claims. Sets `carried_by` on the checks only if they do.
  */
 export async function checkCounters(checks: Checks, world: World): Promise<void> {
   const claimed = checks.all.filter(({ ok, claim }) => ok && claim !== undefined);
@@ -43,7 +45,10 @@ function shortfall(metrics: Metrics, claimed: readonly Check[]): string | undefi
   return short.length === 0 ? undefined : short.join(", ");
 }
 
-/** Throws if Tempest counted many more packets than were sent through it: Pegasus then did not carry the downloads. */
+/**
+ * Throws if Tempest counted many more packets than the checks sent through it. That would mean that Pegasus did not
+ * carry the downloads.
+ */
 function expectNoDetour(metrics: Metrics, claimed: readonly Check[]): void {
   for (const name of metrics.services) {
     const expected = sums(claimed).find(({ service, engine }) => service === name && engine === "tempest")?.amount ?? 0;

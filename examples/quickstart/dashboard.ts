@@ -11,8 +11,8 @@ import { poll } from "./state.ts";
 import { download } from "./traffic.ts";
 
 /**
- * Makes alpha's dashboard reachable from this machine's browser, although alpha is in a network of its own. Returns a link
- * that signs one browser in.
+ * Makes alpha's dashboard reachable from this machine's browser, although alpha is in a separate network. Returns a
+ * link that signs in one browser.
  */
 export async function openDashboard(run: Run, arctic: Arctic, world: World): Promise<string> {
   const socketPath = join(run.directory, "port-forward.sock");
@@ -40,7 +40,7 @@ export async function openDashboard(run: Run, arctic: Arctic, world: World): Pro
 
 const PAUSE_MS = 2_000;
 
-/** Lets the client download something now and then, so that the dashboard has something to show. */
+/** Makes the client download from time to time, so that the dashboard has traffic to show. */
 export async function keepBusy(run: Run, world: World): Promise<void> {
   while (!run.signal.aborted) {
     await download(run, world, addresses.server, 2_000_000).catch(() => {});

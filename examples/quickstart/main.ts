@@ -35,7 +35,7 @@ async function main(options: Options): Promise<number> {
   }
   try {
     if (mustRestart) {
-      // The new user namespace will not be allowed to inspect the processes of an earlier one.
+      // Clean up now, because the new user namespace may not inspect the processes of an earlier user namespace.
       await removeLeftovers(directory, screen);
       restartInUserNamespace(directory);
     }
@@ -79,8 +79,8 @@ async function runOnce(options: Options, screen: Screen, lock: Lock, end: AbortS
 }
 
 /**
- * Returns a signal that aborts at the first SIGINT, SIGTERM, SIGHUP or uncaught error. Later ones do not interrupt the
- * clean-up.
+ * Returns a signal that aborts at the first SIGINT, SIGTERM, SIGHUP or uncaught error. Further signals and errors do
+ * not interrupt the clean-up.
  */
 function endOfRun(screen: Screen, lock: Lock): AbortSignal {
   const controller = new AbortController();

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Arctic } from "./cluster.ts";
 
-/** The part of the command's JSON output that the quickstart reads. The agent's schemas define all of it. */
+/** The part of the CLI's JSON output that the quickstart reads. The agent's schemas define the full output. */
 export type ClusterStatus = {
   converged: boolean;
   totals: { members: number; connected: number; services: number };
@@ -17,8 +17,8 @@ export type Service = {
 };
 
 /**
- * Waits until every named host reports that the cluster has converged. Runs `arctic cluster sync`, since heartbeats are
- * a minute apart. Throws the remaining differences after `withinMs`.
+ * Waits until every named host reports that the cluster has converged. Runs `arctic cluster sync`, since heartbeats
+ * are a minute apart. After `withinMs`, throws an error that lists the remaining differences.
  */
 export async function waitUntilConverged(arctic: Arctic, hosts: readonly string[], withinMs: number): Promise<void> {
   await poll(withinMs, async () => {
@@ -36,8 +36,8 @@ async function differencesAt(arctic: Arctic, host: string, members: number): Pro
 }
 
 /**
- * Waits until each host in `ends` reports every named service as active. Throws the reported reasons if one host takes
- * longer than `withinMs`.
+ * Waits until each host in `ends` reports every named service as active. If a host takes longer than `withinMs`,
+ * throws an error with the reported reasons.
  */
 export async function waitUntilActive(
   arctic: Arctic,
@@ -66,7 +66,9 @@ export async function servicesAt(arctic: Arctic, host: string): Promise<Service[
   return Array.isArray(listed) ? listed : listed.services;
 }
 
-/** Calls `ask` until it returns undefined. After `withinMs`, throws the last text that it returned. */
+/**
+ * Calls `ask` until it returns undefined. After `withinMs`, throws an error with the last text that `ask` returned.
+ */
 export async function poll(withinMs: number, ask: () => Promise<string | undefined>): Promise<void> {
   const deadlineAt = Date.now() + withinMs;
   for (;;) {

@@ -71,7 +71,7 @@ export async function runWithTraffic(run: Run, { quick }: Pick<Options, "quick">
     if (hasLines) await sendFar(run, checks, world);
     await checkCounters(checks, world);
     if (!quick) await showLaptop(run, checks, world, operator);
-    // This step restarts a data plane, so it follows the counters.
+    // This step restarts a data plane, so it must run after the counters are checked.
     if (hasLines) await showTwoUplinks(run, checks, world);
   } catch (error) {
     if (!(error instanceof Stopped)) throw error;

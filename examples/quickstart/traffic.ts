@@ -34,7 +34,10 @@ export async function expectUnreachable(run: Run, world: World): Promise<void> {
   if (download.code === 0 || ping.code === 0) throw new Error("the client reaches the server without the cluster");
 }
 
-/** Throws if the guest reaches the server, or does not reach the backbone. A service's route covers the guest, but the firewall bars it. */
+/**
+ * Throws if the guest reaches the server, or cannot reach the backbone. A service's route covers the guest, but the
+ * firewall blocks the guest.
+ */
 export async function expectGuestBarred(run: Run, world: World): Promise<void> {
   const asGuest = (argv: readonly string[]) =>
     finish(within(world.namespaceByPlace.guest, argv), { timeoutMs: 30_000, signal: run.signal });

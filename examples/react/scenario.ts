@@ -50,7 +50,7 @@ export async function playTasks(browser: Browser, main: string, cwd: string): Pr
     await type(first, "Home", "do ");
     await serverHas("do buy a big drill today");
 
-    // Another person cannot use the same link, and joins by a new one.
+    // A second person cannot reuse the link, and joins with a new link.
     const openBensTab = await openProfile();
     await (await openBensTab(annasLink)).getByRole("alert").filter({ hasText: "was used before." }).waitFor();
     await shows(await openBensTab(bensLink), "do buy a big drill today");

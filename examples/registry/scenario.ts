@@ -24,7 +24,9 @@ class Registry {
       createInterface({ input }).on("line", (line) => this.#lines.push(line));
   }
 
-  /** Waits until the latest line with this prefix goes on as expected, and returns the rest of that line. */
+  /**
+   * Waits until the latest line with this prefix continues with the expected text, and returns the rest of that line.
+   */
   async shows(prefix: string, expected?: string): Promise<string> {
     const until = performance.now() + WAIT_MS;
     while (performance.now() < until && this.#child.exitCode === null) {
@@ -45,7 +47,10 @@ class Registry {
   }
 }
 
-/** Three nodes join one after another. One is killed, and starts again. Rejects if a node does not print what it should. */
+/**
+ * Joins three nodes one after another, then kills and restarts one of them. Rejects if a node does not
+ * print what it should.
+ */
 export async function playRegistry(launch: Launch): Promise<void> {
   const started: Registry[] = [];
   const start = (name: string, invite?: string) => {

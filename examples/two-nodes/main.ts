@@ -26,8 +26,8 @@ import {
 // The clock is an argument, so this example controls the time itself.
 let now = Date.UTC(2026, 0, 1);
 
-// 1. A license authority. Only nodes with licenses of one customer talk to each other. Nodes stop writing two weeks
-// after their license has expired, so a real application renews it in time.
+// 1. A license authority. Nodes talk to each other only if their licenses belong to the same customer. Nodes stop
+// writing two weeks after their license has expired, so a real application renews it in time.
 const authority = createIdentity(nobleCrypto, now);
 const customerId = createId("cust", nobleCrypto, now);
 const license = issueLicense(
@@ -68,7 +68,8 @@ const alice = hostNamed("alice");
 const bob = hostNamed("bob");
 const LINK = "the only link";
 
-// 4. Alice's operator admits bob, and her node asks for a connection. Bob's node is open, so it moves into her cluster.
+// 4. Alice's operator admits bob, and her node asks for a connection. Bob's node is open, so it moves
+// into her cluster.
 const decider = { crypto: nobleCrypto, operator: alice.operator, customerId, now };
 const admission = admitPeer(decider, bob.identity.peerId);
 const dial = feed(alice, { type: "join", address: "bob.example:8080", admission }).find(({ type }) => type === "dial");
@@ -84,7 +85,7 @@ say(`bob counts alice as a member: ${bob.node.peers.isMember(alice.identity.peer
 feed(alice, { type: "write", kind: "app.note", id: "greeting", body: { text: "Hello, bob." } });
 say(`bob reads: ${JSON.stringify(bob.node.registry.live("app.note").map(({ body }) => body.text))}`);
 
-// 6. Bob cannot write in alice's name. If he uses the same id, that is a record of his own.
+// 6. Bob cannot write in alice's name. If he uses the same id, he creates a separate record of his own.
 feed(bob, { type: "write", kind: "app.note", id: "greeting", body: { text: "Hello, alice." } });
 say(`alice reads: ${JSON.stringify(alice.node.registry.live("app.note").map(({ body }) => body.text))}`);
 
@@ -124,7 +125,7 @@ function hostNamed(name: string): Host {
   return host;
 }
 
-/** Both clocks of the hosts. Here they go together. */
+/** Returns both of the hosts' clocks. In this example they advance together. */
 function timeNow(): Now {
   return { wall: now, monotonic: now };
 }

@@ -20,16 +20,16 @@ interface Dialled {
 const DIAL_TIMEOUT_MS = 10_000;
 
 /**
- * Links between two pages over one BroadcastChannel that all pages of the origin receive. It excludes no page and hides
- * nothing. Core decides which messages to believe.
+ * Links between two pages over one BroadcastChannel that all pages of the origin receive. It excludes no page and
+ * hides nothing. Core decides which messages to believe.
  */
 export class Channel {
-  /** Absent once it has ended. */
+  /** Undefined after the channel has ended. */
   #broadcast: BroadcastChannel | undefined;
   readonly #card: Card;
   readonly #events: ChannelEvents;
   readonly #dialledByLink = new Map<LinkId, Dialled>();
-  /** The other end's address of each open link. */
+  /** The remote address of each open link. */
   readonly #addressByLink = new Map<LinkId, string>();
 
   constructor(name: string, card: Card, events: ChannelEvents) {
@@ -142,8 +142,8 @@ function randomHalf(): string {
 }
 
 /**
- * The binding of a link: 16 random bytes of the dialling page, then 16 of the other one. Between hosts, the TLS
- * exporter takes its place. Two pages have no encrypted channel with such a secret.
+ * Returns the channel binding of a link: 16 random bytes from the dialling page, then 16 from the accepting page.
+ * Hosts use the TLS exporter instead, but two pages have no encrypted channel that could provide such a secret.
  */
 function bindingOf(dialler: string, accepter: string): Uint8Array {
   return new Uint8Array([dialler, accepter].flatMap((half) => [...(bytesFromBase64url(half) ?? [])]));

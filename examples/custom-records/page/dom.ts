@@ -1,11 +1,11 @@
-/** The element with this id. Throws if the HTML does not have the expected form. */
+/** Returns the element with this id. Throws if the HTML does not have the expected form. */
 export function byId<T extends HTMLElement>(id: string, type: new () => T): T {
   const element = document.getElementById(id);
   if (!(element instanceof type)) throw new Error(`index.html has no ${type.name} #${id}`);
   return element;
 }
 
-/** A new element. Text from people is added as text, never as HTML. */
+/** Creates an element. User input is added as text, never as HTML. */
 export function el<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   properties: Partial<Omit<HTMLElementTagNameMap[K], "style" | "dataset">>,
@@ -16,7 +16,7 @@ export function el<K extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** An item's element, and its update, which does not interrupt a person's editing. */
+/** An item's element, and a function that updates the element without interrupting a user who is editing it. */
 export interface Piece<T> {
   readonly element: HTMLElement;
   update(item: T): void;
@@ -46,7 +46,7 @@ export function keyedList<T>(list: HTMLElement, keyOf: (item: T) => string, crea
   };
 }
 
-/** A time of day, with the date if it was another day. */
+/** Creates an element that shows a time of day, and also the date if it is not today. */
 export function timeElement(at: number): HTMLTimeElement {
   const date = new Date(at);
   const isToday = date.toDateString() === new Date().toDateString();

@@ -27,7 +27,7 @@ import type { Loaded, Store } from "./store.ts";
 /** A message or record that this page received and refused. */
 export interface Refusal {
   readonly at: Millis;
-  /** The peer on whose link it came. */
+  /** The peer that sent the message or record. */
   readonly from: PeerId | undefined;
   readonly message: string;
   readonly count: number;
@@ -39,15 +39,15 @@ const REFUSALS_KEPT = 20;
 const CARDS_KEPT = 32;
 
 /**
- * Gives a node a clock, a disk and a network. It performs all effects of one input before it feeds the next, so it
- * sends only stored records. If the disk fails, the page stops.
+ * Gives a node a clock, a disk and a network. The host performs all effects of one input before it feeds the next
+ * input, so it sends only records that are already stored. If the disk fails, the page stops.
  */
 export class Host {
   readonly node: ClusterNode;
   readonly card: Card;
   /** All other pages on the channel by peer id, members or not. */
   readonly cardByPeer = new Map<string, Card>();
-  /** The latest first. */
+  /** Newest first. */
   readonly refusals: Refusal[] = [];
   readonly #operator: OperatorKey;
   readonly #store: Store;
@@ -96,17 +96,17 @@ export class Host {
     });
   }
 
-  /** The error that stopped the page; absent while it works. */
+  /** The error that stopped the page, or undefined while the page works. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
-  /** Whether this person founded the cluster that they belong to: only founders add people here. */
+  /** Whether this person founded the cluster that they belong to. In this example, only founders add people. */
   get isFounder(): boolean {
     return founderOf(this.node.cluster.id) === this.#operator.clientId;
   }
 
-  /** The reason why the last add failed. Undefined if it did not. */
+  /** The reason why the last attempt to add a person failed, or undefined if it did not fail. */
   get joinFailure(): Rejection | undefined {
     return this.#joinFailure;
   }
@@ -128,8 +128,8 @@ export class Host {
   }
 
   /**
-   * Admits the person on the card, as this person's operator, and dials their page. That page must have the key on the
-   * card.
+   * Admits the person on the card, acting as operator, and dials their page. That page must hold the key
+   * that the card names.
    */
   add({ address, peer_id, public_key }: Card): void {
     this.#joinFailure = undefined;
@@ -140,12 +140,12 @@ export class Host {
     void this.feed({ type: "join", address, expectKey, admission: admitPeer(by, peer_id) });
   }
 
-  /** Sends a message to all linked pages without this page's node, as a forger would. */
+  /** Sends a message to all linked pages, bypassing this page's node as a forger would. */
   sendRawFrame(text: string): void {
     for (const { link } of this.node.peers.list()) if (link !== undefined) this.#channel.send(link, text);
   }
 
-  /** Closes all links at once: the page is going away. */
+  /** Closes all links immediately, because the page is going away. */
   end(): void {
     window.clearTimeout(this.#wakeTimer);
     this.#channel.end();
@@ -227,7 +227,7 @@ export class Host {
   }
 }
 
-/** A page's address on the channel, in the form of a peer record. */
+/** Returns a page's address on the channel, in the format that a peer record uses. */
 function addressOf(name: string): string {
   return `${name}.notes:1`;
 }

@@ -6,7 +6,7 @@ export interface DemoLicense {
   readonly license: License;
 }
 
-/** Fetches the license. Throws an Error with a message for people if the server does not answer. */
+/** Fetches the license. Throws an Error with a user-facing message if the server does not answer. */
 export async function fetchDemoLicense(): Promise<DemoLicense> {
   const response = await fetch("/license.json").catch(() => undefined);
   if (response?.ok !== true)

@@ -16,8 +16,8 @@ if (NAME.test(name)) openAs(name);
 else byId("names", HTMLFormElement).hidden = false;
 
 /**
- * Opens the page of a person, in one tab at a time. Two tabs with one identity could sign different records with the
- * same version.
+ * Opens a person's page, in only one tab at a time. Two tabs with the same identity could sign different records with
+ * the same version.
  */
 function openAs(person: string): void {
   const patience = setTimeout(() => {

@@ -3,14 +3,14 @@ import { NOTE_CHARS } from "./note.ts";
 import { personElement } from "./people.ts";
 import type { NoteView } from "./view.ts";
 
-/** The actions on a note. Each returns an error text, or `undefined` when it is done. */
+/** The actions on a note. Each returns an error message, or `undefined` on success. */
 export interface NoteActions {
   edit(note: NoteView, text: string): Promise<string | undefined>;
   remove(note: NoteView): Promise<string | undefined>;
   forge(note: NoteView): string;
 }
 
-/** A note on the page: shown, being edited, or about to be deleted. */
+/** Creates the card for a note. The card shows the note, edits it, or confirms its deletion. */
 export function createNoteCard(first: NoteView, actions: NoteActions): Piece<NoteView> {
   let note = first;
   const body = el("div", { className: "note-body" });

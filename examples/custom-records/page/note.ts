@@ -7,7 +7,7 @@ export const NOTE_CHARS = 1000;
 /** The body of a note. The record around it proves its author and the time of its last change. */
 export interface NoteBody {
   readonly text: string;
-  /** RFC 3339, UTC: kept over edits. The author's own claim, like the whole body. */
+  /** RFC 3339, UTC. Edits do not change it. Like the rest of the body, it is only the author's claim. */
   readonly created_at: string;
 }
 
@@ -25,7 +25,7 @@ export const noteKind: KindDefinition = {
   checkBody: complaintOfNote,
 };
 
-/** The stored form of a typed text: uniform line ends, no surrounding white space. */
+/** Returns typed text in its stored form: with uniform line endings and without surrounding white space. */
 export function tidyText(typed: string): string {
   return typed.replaceAll("\r\n", "\n").trim();
 }

@@ -1,6 +1,6 @@
 import { bytesFromBase64url, complaintOfVoucher, isId, isJsonObject, type PeerId, type Voucher } from "@arctic/core";
 
-/** How a page introduces itself. None of it is proven. */
+/** How a page introduces itself. None of these fields is authenticated. */
 export interface Card {
   readonly address: string;
   readonly name: string;
@@ -9,7 +9,7 @@ export interface Card {
   readonly public_key: string;
 }
 
-/** A message on the channel. Every page receives it; `to` is the address of the intended one. */
+/** A message on the channel. Every page receives it; `to` is the address of the intended recipient. */
 export type Packet =
   | { readonly type: "present"; readonly card: Card; readonly asks: boolean }
   | { readonly type: "absent"; readonly peer_id: string }
@@ -25,7 +25,7 @@ export type Packet =
   | { readonly type: "frame"; readonly to: string; readonly link: string; readonly text: string }
   | { readonly type: "close"; readonly to: string; readonly link: string };
 
-/** The packet in a message, or `undefined`: any script of this origin may send anything. */
+/** Parses a message, or returns `undefined` if it is not a packet. Any script of this origin can send anything. */
 export function packetFrom(data: unknown): Packet | undefined {
   if (!isJsonObject(data)) return undefined;
   const { type, to, link, from, half, text, peer_id } = data;

@@ -11,7 +11,7 @@ export interface PageActions extends NoteActions {
   add(card: Card): void;
 }
 
-/** Connects the page's HTML to the node. Returns a function that updates it. */
+/** Connects the page's HTML to the node. Returns a function that updates the HTML. */
 export function createPage(actions: PageActions): (view: PageView) => void {
   const app = byId("app", HTMLElement);
   const showNotes = keyedList<NoteView>(
@@ -28,7 +28,7 @@ export function createPage(actions: PageActions): (view: PageView) => void {
     document.title = `Notes: ${view.me.name}`;
     byId("me", HTMLElement).replaceChildren(personElement(view.me));
     showBanner(view.writing.state === "ended" ? view.writing.reason : undefined);
-    // Rebuild it only after a change, so that a button under the pointer stays.
+    // Rebuild the list of people only after a change, so that a button under the pointer is not replaced.
     const said = JSON.stringify([view.members, view.strangers, view.isFounder, view.joinFailure]);
     if (said !== shownPeople) {
       shownPeople = said;

@@ -28,7 +28,7 @@ export interface Loaded {
   readonly stored: NodeOptions["stored"];
 }
 
-/** The database of one person in this browser. Its methods throw the browser's error if they fail. */
+/** One person's database in this browser. If a method fails, it throws the browser's error. */
 export class Store {
   readonly #database: IDBDatabase;
 
@@ -48,8 +48,8 @@ export class Store {
   }
 
   /**
-   * The person's identity, cluster and records, created at the first start. Records of another license's customer are
-   * useless and are deleted.
+   * Loads the person's identity, cluster and records, or creates them at the first start. Deletes records that belong
+   * to a different license customer, because they are useless.
    */
   async load({ license }: DemoLicense, now: number): Promise<Loaded> {
     const held = await this.#read();
@@ -71,8 +71,8 @@ export class Store {
   }
 
   /**
-   * Writes a change in one transaction. When the promise resolves, the change survives a crash of the page, the browser
-   * or the host.
+   * Writes a change in one transaction. When the promise resolves, the change survives a crash of the page, the
+   * browser or the host.
    */
   async commit({ records, drop, book, license, flags }: Change): Promise<void> {
     const transaction = this.#write();

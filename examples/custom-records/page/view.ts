@@ -28,7 +28,7 @@ export interface NoteView {
   readonly text: string;
   readonly createdAt: Millis;
   readonly signedAt: Millis;
-  /** The page's own check of the signature of the shown record. */
+  /** Whether the page itself has verified the signature of the displayed record. */
   readonly isVerified: boolean;
 }
 
@@ -39,13 +39,13 @@ export interface DeletedView {
   readonly isVerified: boolean;
 }
 
-/** Whether the person may write, or why not yet or not any more. */
+/** Whether the person may write and, if not, why. */
 export type Writing = { readonly state: "open" } | { readonly state: "waiting" | "ended"; readonly reason: string };
 
 export interface PageView {
   readonly me: Person;
   readonly writing: Writing;
-  /** The newest first. */
+  /** Newest first. */
   readonly notes: readonly NoteView[];
   readonly deleted: readonly DeletedView[];
   readonly members: readonly { readonly person: Person; readonly isLinked: boolean }[];
@@ -54,7 +54,7 @@ export interface PageView {
   /** Whether the person may add others. */
   readonly isFounder: boolean;
   readonly refusals: readonly (Refusal & { readonly who: string })[];
-  /** The reason why the last add failed. */
+  /** The reason why the last attempt to add a person failed. */
   readonly joinFailure: string | undefined;
 }
 
@@ -143,7 +143,8 @@ function keyOf({ owner, id }: SignedRecord): string {
 const verdictByRecord = new WeakMap<SignedRecord, boolean>();
 
 /**
- * Core accepts only valid signatures, but trusts the disk afterwards. The page checks the records that it shows again.
+ * Core accepts only valid signatures, but trusts the disk afterwards. So the page verifies the records that it
+ * displays a second time.
  */
 function isVerified(record: SignedRecord): boolean {
   const known = verdictByRecord.get(record);

@@ -15,7 +15,7 @@ export async function openAs(context: BrowserContext, url: string, name: string)
   return page;
 }
 
-/** Alice and bob, after alice has added bob. */
+/** Opens the pages of alice and bob, and has alice add bob. */
 export async function openLinked(context: BrowserContext, url: string): Promise<TwoPages> {
   const [alice, bob] = await Promise.all([openAs(context, url, "alice"), openAs(context, url, "bob")]);
   await press(alice, "Add bob");
@@ -47,7 +47,10 @@ export function noteWith(page: Page, text: string): Locator {
   return page.locator("#notes > li").filter({ hasText: text });
 }
 
-/** The notes on the page: author and text of each, newest first. Reads them at once, since notes may disappear. */
+/**
+ * Returns the author and text of each note on the page, newest first. Reads all notes in a single step,
+ * because notes may disappear.
+ */
 export function notesOf(page: Page): Promise<string[]> {
   return page.locator("#notes > li").evaluateAll((notes) =>
     notes.map((note) => {

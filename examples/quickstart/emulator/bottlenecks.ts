@@ -11,7 +11,7 @@ export interface Capacity {
 export interface Bottleneck {
   /** Returns when a packet that arrives now leaves, or undefined if it is dropped. */
   admit(bytes: number, now: number, capacity: Capacity): number | undefined;
-  /** Restarts a rate that depends on the time. */
+  /** Restarts a time-varying rate from its beginning. */
   rewind?(now: number): void;
 }
 
@@ -47,7 +47,10 @@ export class Policer implements Bottleneck {
   }
 }
 
-/** A tail-drop queue of a fixed number of bytes, which a trace empties. An opportunity is lost if no packet waits for it. */
+/**
+ * A tail-drop queue with a fixed size in bytes, drained according to a trace. A delivery opportunity is wasted if no
+ * packet is waiting.
+ */
 export class TraceReplay implements Bottleneck {
   readonly #trace: Trace;
   readonly #periodMs: number;
@@ -83,7 +86,7 @@ export class TraceReplay implements Bottleneck {
     return leavesAt;
   }
 
-  /** Packets that were admitted before keep their times, and no longer take room in the queue. */
+  /** Packets that were already admitted keep their departure times, but no longer occupy the queue. */
   rewind(now: number): void {
     this.#startedAt = now;
     this.#opportunity = 0;

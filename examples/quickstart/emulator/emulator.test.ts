@@ -9,10 +9,10 @@ import { longestGapMs, OPPORTUNITY_BYTES, parseTrace, type Trace } from "./trace
 import { varyingTrace } from "./varying-rate.ts";
 
 const FULL = OPPORTUNITY_BYTES;
-/** One full-size packet in each millisecond, and room for ten. */
+/** One full-size packet per millisecond, and a queue of ten packets. */
 const CAPACITY: Capacity = { rateMbit: (FULL * 8) / 1000, queueMs: 10 };
 
-/** Offers four times the rate for a second. Returns the waits of the packets that pass. */
+/** Offers four times the rate for a second. Returns the queueing delays of the packets that pass. */
 function overload(bottleneck: Bottleneck): number[] {
   const arrivals = Array.from({ length: 4_000 }, (_, index) => index / 4);
   return arrivals.flatMap((now) => {

@@ -4,7 +4,10 @@ import { type Bottleneck, type Capacity, Policer, Shaper, TraceReplay } from "./
 import { parseTrace, type Trace } from "./trace.ts";
 import { varyingTrace } from "./varying-rate.ts";
 
-/** Reads the emulator's command line, which `programs/distance.ts` describes. All functions throw an Error for bad input. */
+/**
+ * Reads the emulator's command line, which `programs/distance.ts` describes. All functions throw an
+ * Error for bad input.
+ */
 
 export interface Settings extends Capacity {
   readonly delayMs: number;
@@ -53,7 +56,7 @@ export function readCommandLine(args: string[], now: number): CommandLine {
   return { interfaces: [left, right], settings, bottlenecks: [bottleneckOf(0), bottleneckOf(1)] };
 }
 
-/** Parses the numbers of both directions together, or those of each direction in turn. */
+/** Parses one set of numbers for both directions, or one set for each direction. */
 export function parseSettings(words: readonly string[]): BothDirections<Settings> {
   if (words.length <= MAX_NUMBERS_PER_DIRECTION) return [parseDirection(words), parseDirection(words)];
   const half = words.length / 2;

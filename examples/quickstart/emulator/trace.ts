@@ -1,6 +1,6 @@
 /**
- * Packet-delivery traces in the format of Mahimahi (Netravali et al., USENIX ATC 2015). Each line of a file is a time in
- * milliseconds at which the path can deliver one full-size packet. The trace repeats after its last time.
+ * Packet-delivery traces in the format of Mahimahi (Netravali et al., USENIX ATC 2015). Each line of a file is a time
+ * in milliseconds at which the path can deliver one full-size packet. The trace repeats after its last time.
  */
 
 /** The times of the delivery opportunities, in ascending order. The last one is positive. */

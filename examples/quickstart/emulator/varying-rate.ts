@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import { OPPORTUNITY_BYTES, type Trace } from "./trace.ts";
 
 /**
- * Generates a trace that resembles LTE in a moving vehicle. The rate drifts between levels that span more than an order of
- * magnitude, and fluctuates around them. Delivery opportunities form a Poisson process at that rate, as in the model of Sprout
- * (Winstein, Sivaraman and Balakrishnan, NSDI 2013).
+ * Generates a trace that resembles LTE in a moving vehicle. The rate drifts between levels that span more than an
+ * order of magnitude, and fluctuates around them. Delivery opportunities form a Poisson process at that rate, as in
+ * the model of Sprout (Winstein, Sivaraman and Balakrishnan, NSDI 2013).
  */
 
 export interface VaryingRate {
@@ -14,7 +14,7 @@ export interface VaryingRate {
 }
 
 const STEP_MS = 100;
-/** A cycle visits each level once, in random order. So even a short trial meets all levels, whatever its seed. */
+/** A cycle visits each level once, in random order, so even a short trial sees all levels, whatever its seed. */
 const LEVELS = [1, 1.5, 3, 5, 7, 9, 12, 16];
 const STEPS_PER_LEVEL = 25;
 const STEPS_PER_CYCLE = LEVELS.length * STEPS_PER_LEVEL;
@@ -25,9 +25,9 @@ const FLUCTUATION = 0.5;
 const OUTAGE = { earliestStart: 50, latestStart: 140, shortest: 20, longest: 40 } as const;
 
 /**
- * Returns one minute of a direction. The same arguments give the same trace.
+ * Returns a one-minute trace for one direction. The same arguments give the same trace.
  * @param meanMbit the mean rate, not counting outages.
- * @param direction any name. Each name gets other rates.
+ * @param direction any name. Different names get different rates.
  */
 export function varyingTrace({ seed, hasOutages }: VaryingRate, meanMbit: number, direction: string): Trace {
   const random = seededRandom(`${seed} ${direction}`);
@@ -74,7 +74,9 @@ function shuffled(values: readonly number[], random: () => number): number[] {
   return ranked.sort((a, b) => a.rank - b.rank).map(({ value }) => value);
 }
 
-/** Returns numbers from 0 to below 1, by the generator of Park and Miller. The hash makes similar seeds unrelated. */
+/**
+ * Returns a Park-Miller generator of numbers in [0, 1). The seed is hashed, so similar seeds give unrelated numbers.
+ */
 function seededRandom(seed: string): () => number {
   const modulus = 2 ** 31 - 1;
   let state = 1 + (createHash("sha256").update(seed).digest().readUInt32BE() % (modulus - 1));

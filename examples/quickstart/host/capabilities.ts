@@ -2,14 +2,14 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
 /**
- * The capabilities that a host needs to carry traffic. Each probe runs in a temporary network namespace, so that it leaves the
- * host unchanged.
+ * The capabilities that a host needs to carry traffic. Each probe runs in a temporary network namespace, so that it
+ * leaves the host unchanged.
  */
 export type Capability = keyof typeof probes;
 
 export type Missing = { capability: Capability; reason: string };
 
-/** Returns those of `needs` that this host lacks, with reasons. Probes each capability once. */
+/** Returns the capabilities in `needs` that this host lacks, with reasons. Probes each capability once. */
 export function missingCapabilities(needs: readonly Capability[] = allCapabilities): Missing[] {
   return needs.flatMap((capability) => {
     // If a precondition fails, the later probes would blame the kernel for it.

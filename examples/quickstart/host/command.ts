@@ -28,7 +28,7 @@ export function finish(argv: readonly string[], options: CommandOptions = {}): P
         stderr: stderr === "" ? ended : stderr,
       });
     });
-    // If the command ends before it has read its input, its exit code counts.
+    // Ignore the write error if the command exits before reading its input. The exit code decides the result.
     child.stdin?.on("error", () => {});
     child.stdin?.end(stdin ?? "");
   });

@@ -17,8 +17,8 @@ export type InventoryState = {
 };
 
 /**
- * Lists on disk what a run creates on the host, each entry before its creation. So the next run can remove everything,
- * however this one ended. A reboot removes namespaces and processes anyway.
+ * Lists on disk every resource that a run creates on the host, before the resource is created. The next run can then
+ * remove everything, no matter how this run ended. A reboot removes namespaces and processes anyway.
  */
 export class Inventory {
   readonly #path: string;

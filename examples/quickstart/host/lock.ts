@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 export type Lock = { stopping(): void; release(): void };
 
 /**
- * Takes the lock of a run directory, or returns the pid of the quickstart that holds it. Waits for a holder that is
- * cleaning up, or that ends within `patienceMs`.
+ * Takes the lock of a run directory, or returns the pid of the quickstart that holds it. Waits if the holder is
+ * cleaning up, or exits within `patienceMs`.
  */
 export async function takeLock(runDirectory: string, patienceMs = 5_000): Promise<Lock | { heldBy: string }> {
   const name = `\0arctic-quickstart:${runDirectory}`;

@@ -11,7 +11,7 @@ export type ProcessSpec = {
   env?: Record<string, string>;
   /** File for stdout and stderr. */
   logPath: string;
-  /** Network namespace. If absent, the host's own. */
+  /** The network namespace. Defaults to the host's namespace. */
   namespace?: string;
 };
 
@@ -32,7 +32,9 @@ const gate = 'read -r go && exec "$@" </dev/null';
 /** Each host gets its own directory for the sockets of wireguard-go, in a private mount namespace. */
 const gateWithOwnSockets = `read -r go && mount -t tmpfs tmpfs ${wireguardSockets} && exec "$@" </dev/null`;
 
-/** Starts a process in its own session: Ctrl-C then reaches only the quickstart, which stops its processes in order. */
+/**
+ * Starts a process in its own session: Ctrl-C then reaches only the quickstart, which stops its processes in order.
+ */
 export function startProcess(inventory: Inventory, spec: ProcessSpec): Running {
   mkdirSync(dirname(spec.logPath), { recursive: true, mode: 0o700 });
   const log = openSync(spec.logPath, "a", 0o600);

@@ -37,7 +37,8 @@ export function startTicksOf(pid: number): string | undefined {
 
 /**
  * Kills the processes in the user namespace of an earlier run, whose network namespaces have no names outside it. The
- * kernel reuses the ids of namespaces, so a listed process must still be inside, and an open file holds the id meanwhile.
+ * kernel reuses namespace ids, so a process from the inventory must still be in the namespace. An open file keeps the
+ * id from being reused in the meantime.
  */
 async function emptyUserNamespace({ user_namespace: id, processes }: InventoryState): Promise<void> {
   if (id === undefined || id === userNamespaceOf(process.pid)) return;
@@ -56,7 +57,8 @@ function isAlive({ pid, start_ticks }: ProcessEntry): boolean {
 }
 
 /**
- * Kills processes until none are left. Lists them again after each round, since a supervisor may have started another.
+ * Kills processes until none are left. Lists them again after each round, since a supervisor may have
+ * started a new process.
  */
 async function killAll(living: () => Promise<number[]>): Promise<void> {
   const deadlineAt = Date.now() + 10_000;

@@ -11,7 +11,10 @@ const MARKER = "ARCTIC_QUICKSTART_UNSHARED";
 /** The folders of /run that stay visible, since the run directory or the checkout may be in them. */
 const SHARED_FOLDERS = ["user", "media"];
 
-/** `ip netns` and wireguard-go write to /run, so it becomes private. The working directory still leads to the host's. */
+/**
+ * `ip netns` and wireguard-go write to /run, so mount a private /run. The working directory still refers
+ * to the host's /run.
+ */
 const MOUNT_PRIVATE_RUN = `cd /run
 mount -n -t tmpfs -o mode=755 tmpfs /run
 for folder in ${SHARED_FOLDERS.join(" ")}; do

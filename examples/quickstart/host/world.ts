@@ -14,8 +14,8 @@ import type { Inventory } from "./inventory.ts";
  *
  * Alpha and gamma are gateways. Each has NAT, and a firewall that drops by default.
  *
- * Only gamma and the server know the server's networks. Alpha has no route to them, and no default route: a packet from
- * the client gets there through the cluster or not at all.
+ * Only gamma and the server know the server's networks. Alpha has no route to them, and no default route: a packet
+ * from the client gets there through the cluster or not at all.
  */
 export const places = ["backbone", "client", "guest", "alpha", "beta", "gamma", "server"] as const;
 export type Place = (typeof places)[number];
@@ -49,8 +49,8 @@ const cables: readonly Cable[] = [
 ];
 
 /**
- * Lines for `ip -batch` in each namespace, after the cables exist. `nodad` makes an address usable at once. Clients and
- * servers use Linux's default congestion control, CUBIC, even if this machine has another default.
+ * Lines for `ip -batch` in each namespace, after the cables exist. `nodad` makes an address usable at once. Clients
+ * and servers use Linux's default congestion control, CUBIC, even if this machine has another default.
  */
 const settings: Record<Place, readonly string[]> = {
   backbone: [
@@ -97,7 +97,8 @@ export async function buildWorld(inventory: Inventory, runId: string): Promise<W
   const named = (place: Place) => `arctic-${runId}-${place}`;
   for (const place of places) {
     inventory.addNamespace(named(place));
-    // `ip netns add` returns to its first namespace, which the root of a user namespace may do only if it owns that one.
+    // `ip netns add` switches back to its original namespace. The root of a user namespace may do that only if it owns
+    // the original namespace.
     await run(["unshare", "--net", "ip", "netns", "add", named(place)]);
   }
   for (const [from, fromName, to, toName] of cables) {

@@ -4,10 +4,10 @@ export type Call = { packets: readonly { sent_at: number; round_trip_ms?: number
 export type CallQuality = {
   packets: number;
   lostPercent: number;
-  /** Of the round trips. NaN if no echo arrived. */
+  /** The median round-trip time, or NaN if no echo arrived. */
   medianMs: number;
   p95Ms: number;
-  /** The longest time without an echo. A call that never comes back is silent until its last packet. */
+  /** The longest time without an echo. If the call never recovers, the gap lasts until its last packet. */
   longestGapMs: number;
 };
 

@@ -7,7 +7,9 @@ import { checkout, logPath, type Run } from "../run.ts";
 
 /** A download by the client that runs in the background. */
 export type Copy = {
-  /** The bytes that have arrived. Throws if the copy has failed, or has ended with other bytes than the file's. */
+  /**
+   * Returns how much has arrived. Throws if the copy has failed, or has finished with bytes that differ from the file.
+   */
   progress(): Progress;
   stop(): Promise<void>;
 };

@@ -8,7 +8,7 @@ import { poll } from "../state.ts";
 import { closedPort, downloadArgv, tcpPort } from "../traffic.ts";
 import type { Checks } from "../view/result.ts";
 
-/** Gives wg-quick a /run of its own. The PID namespace ends wireguard-go with the script. */
+/** Gives wg-quick a private /run. The PID namespace ensures that wireguard-go exits with the script. */
 const WG_QUICK = [
   "unshare",
   "--mount",

@@ -8,26 +8,26 @@ import type { Place, World } from "../host/world.ts";
 import { checkout, logPath, type Run } from "../run.ts";
 import { poll } from "../state.ts";
 
-/** Emulated lines between a host and the backbone. */
+/** Emulated WAN paths between a host and the backbone. */
 
 export type Line = { roundTripMs: number; lossPercent: number; rateMbit: number; queueMs: number };
 
 const REAL_TIME = ["--rr", "10"];
 
-/** Returns why this host cannot emulate a line faithfully, or undefined if it can. */
+/** Returns why this host cannot emulate a WAN path accurately, or undefined if it can. */
 export function missingForLines(): string | undefined {
   if (ownUserNamespace() !== undefined) return "their emulator needs real-time priority and large socket buffers";
   return spawnSync("chrt", [...REAL_TIME, "true"]).status === 0 ? undefined : "their emulator needs real-time priority";
 }
 
-/** Runs lines of `ip -batch` in a place. */
+/** Runs `ip -batch` commands in the namespace of `place`. */
 export async function ip({ namespaceByPlace }: World, place: Place, ...lines: string[]): Promise<void> {
   await runCommand(["ip", "-n", namespaceByPlace[place], "-batch", "-"], { stdin: `${lines.join("\n")}\n` });
 }
 
 /**
- * Puts a line behind the backbone's link `port`, where a host's cable ends. The line's other end is the new link `name`, which
- * is up and not connected yet. Returns the emulator.
+ * Inserts an emulated WAN path behind the backbone's interface `port`, where a host's cable ends. The other end of the
+ * path is the new interface `name`, which is up but not yet connected. Returns the emulator.
  */
 export async function insertLine(run: Run, world: World, port: string, name: string, line: Line): Promise<Running> {
   const inner = `${name}0`;
@@ -38,7 +38,7 @@ export async function insertLine(run: Run, world: World, port: string, name: str
   const emulator = startProcess(run.inventory, {
     name: `line-${name}`,
     namespace: world.namespaceByPlace.backbone,
-    // With real-time priority: late packets would make the line worse than it should be.
+    // Use real-time priority, because scheduling delays would make the path worse than specified.
     argv: ["chrt", ...REAL_TIME, process.execPath, program, inner, port, ...settings],
     logPath: logPath(run, `line-${name}`),
   });

@@ -49,8 +49,8 @@ async function insertLongLink(run: Run, world: World): Promise<() => Promise<voi
 }
 
 /**
- * Copies the file by plain routing and through Arctic. Returns the result of the copy through Arctic, or throws if that
- * copy is incomplete.
+ * Copies the file by plain routing and through Arctic. Returns the result of the copy through Arctic, or throws if
+ * that copy is incomplete.
  */
 export async function copyOverLongLink(
   run: Run,

@@ -11,17 +11,19 @@ import { type Call, type CallQuality, qualityOf } from "./call.ts";
 import { type Copy, type Progress, startCopy } from "./copy.ts";
 import { insertLine, ip } from "./line.ts";
 
-/** Gives alpha two uplinks, runs a call beside a download, and pulls one cable. Every figure is measured in this run. */
+/**
+ * Gives alpha two uplinks, runs a call beside a download, and pulls one cable. Every figure is measured in this run.
+ */
 
 const fibre = { roundTripMs: 20, lossPercent: 0, rateMbit: 50, queueMs: 250 };
 const mobile = { roundTripMs: 60, lossPercent: 0, rateMbit: 30, queueMs: 250 };
-/** Both lines together cannot carry this before the cable is pulled. */
+/** Large enough that both uplinks together cannot finish the download before the cable is pulled. */
 const fileBytes = 100_000_000;
 const callSeconds = { idle: 1, beside: 4, pulled: 5 };
 const pullAfterMs = 500;
 const logs = ["alpha-dataplane", "gamma-dataplane", "server"];
 
-/** Leaves alpha with both uplinks at work. */
+/** Both of alpha's uplinks are working when this returns. */
 export async function showTwoUplinks(run: Run, checks: Checks, world: World): Promise<void> {
   await checks.need("alpha gets two uplinks (ARCTIC_UPLINKS=eth0,wan2)", logs, async () => {
     await addUplinks(run, world);
@@ -48,7 +50,8 @@ export async function showTwoUplinks(run: Run, checks: Checks, world: World): Pr
 /** The host needs a default route on each uplink, and the data plane needs its setting. */
 async function addUplinks(run: Run, world: World): Promise<void> {
   const { alpha, backbone } = world.namespaceByPlace;
-  // The backbone routes for the second line. Its address must not answer on the host's side of an emulator.
+  // The backbone acts as the router of the second uplink. Its address must not answer on the host's side
+  // of an emulator.
   await runCommand(within(backbone, ["sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.arp_ignore=1"]));
   await ip(world, "alpha", `link add wan2 up type veth peer name alpha2 netns ${backbone}`);
   run.processes.push(await insertLine(run, world, "alpha", "fibre", fibre));
@@ -68,10 +71,12 @@ async function addUplinks(run: Run, world: World): Promise<void> {
   });
 }
 
-/** The cable is beyond the line's modem, so alpha's link stays up and nothing tells it. */
+/**
+ * Pulls the cable beyond the uplink's modem, so alpha's interface stays up and alpha gets no signal of the failure.
+ */
 async function pullCable(run: Run, world: World, copy: Copy): Promise<string> {
   const pull = async () => {
-    // The call has the client's only UDP socket, from its first packet on.
+    // From its first packet on, the call owns the client's only UDP socket.
     const sockets = within(world.namespaceByPlace.client, ["ss", "--udp", "--all", "--no-header"]);
     await poll(20_000, async () => ((await runCommand(sockets)) === "" ? "the call has not begun" : undefined));
     await sleep(pullAfterMs, undefined, { signal: run.signal });

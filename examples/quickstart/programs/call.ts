@@ -4,8 +4,8 @@ import type { Call } from "../lines/call.ts";
 import { report } from "./stream.ts";
 
 /**
- * `call.ts HOST PORT SECONDS [CALLS [AFTER_SECONDS [PACKET_BYTES]]]` sends the packets of that many phone calls (G.711 in RTP,
- * RFC 3551) to a UDP echo, and reports a {@link Call}. `call.ts echo PORT` is such an echo.
+ * `call.ts HOST PORT SECONDS [CALLS [AFTER_SECONDS [PACKET_BYTES]]]` sends the packets of CALLS phone calls (G.711 in
+ * RTP, RFC 3551) to a UDP echo server, and reports a {@link Call}. `call.ts echo PORT` runs the echo server.
  */
 const [host = "", port = "", seconds = "", calls = "1", after = "0", packetBytes = "172"] = process.argv.slice(2);
 

@@ -2,8 +2,8 @@ import { connect } from "node:net";
 import { report, sha256 } from "./stream.ts";
 
 /**
- * `copy.ts HOST PORT SEED BYTES`: downloads seeded bytes from the server. Reports the received bytes ten times a second,
- * and their hash at the end.
+ * `copy.ts HOST PORT SEED BYTES`: downloads seeded bytes from the server. Reports the received bytes ten times a
+ * second, and their hash at the end.
  */
 const [host = "", port = "", seed = "", bytes = ""] = process.argv.slice(2);
 

@@ -6,17 +6,17 @@ import { type Loss, lossModel } from "../emulator/loss.ts";
 import { parseSettings, readCommandLine, type Settings } from "../emulator/settings.ts";
 
 /**
- * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS [BURST_MS]] [FLAGS]` connects two network interfaces by an
- * emulated WAN path. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and carries at most RATE_MBIT. Its
- * queue holds the bytes that RATE_MBIT sends in QUEUE_MS (100). With BURST_MS, losses come in bursts of that mean length. If the
- * numbers are given twice, the second half applies from right to left.
+ * `distance.ts LEFT RIGHT DELAY_MS LOSS_PERCENT RATE_MBIT [QUEUE_MS [BURST_MS]] [FLAGS]` connects two network
+ * interfaces by an emulated WAN path. Each direction delays packets by DELAY_MS, drops LOSS_PERCENT of them and
+ * carries at most RATE_MBIT. Its queue holds the bytes that RATE_MBIT sends in QUEUE_MS (100). With BURST_MS, losses
+ * come in bursts of that mean length. If the numbers are given twice, the second half applies from right to left.
  *
  * - `--policer` replaces the queue by a token bucket of the same size.
  * - `--varying SEED` lets the rate vary around a mean of RATE_MBIT, as on LTE. `--outages` adds outages of seconds.
  * - `--trace FILE` takes the rate from a trace in Mahimahi's format. A second `--trace` applies from right to left.
  *
- * A line of numbers on standard input changes the path, but not the rates of a trace or of `--varying`. The line `rewind`
- * restarts those.
+ * A line of numbers on standard input changes the path, but not the rates of a trace or of `--varying`. The line
+ * `rewind` restarts the trace or the varying rate.
  */
 
 /** Constants of <linux/if_packet.h> and <sys/socket.h>. */
@@ -114,7 +114,7 @@ class Direction {
       let count = 0;
       while (count < most && isWithin(this.#dueAt[slot + count] ?? 0, now)) count += 1;
       if (count > 0) sendmmsg(this.#to, this.#messagesAt + slot * MMSGHDR_BYTES, count, 0);
-      // A lost packet only gives its slot back.
+      // A lost packet is not sent, but its slot is released.
       for (let at = slot; at < slot + Math.max(1, count); at += 1) this.#setLength(at, SLOT_BYTES);
       this.#sent += Math.max(1, count);
     }
@@ -151,8 +151,8 @@ function open(name: string): number {
 }
 
 /**
- * Splits packets of up to 64 KB to wire size, as a network card does. A bridge passes them to a veth pair that takes
- * one segment at a time. Returns the name of the pair's other end.
+ * Segments packets of up to 64 KB to wire size, as a network card does. A bridge passes the packets to a veth pair
+ * that accepts one segment at a time. Returns the name of the pair's other end.
  */
 function segmentPackets(name: string): string {
   const bridge = `${name}-br`;
@@ -168,7 +168,7 @@ function segmentPackets(name: string): string {
   return end;
 }
 
-/** Ends the program with the message of a bad argument, file or command. */
+/** Returns the result of `read`. If an argument, file or command is invalid, exits with the error message. */
 function orExit<T>(read: () => T): T {
   try {
     return read();

@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { report, sha256 } from "./stream.ts";
 
 /**
- * `download.ts HOST PORT SEED BYTES SECONDS`: downloads seeded bytes from the server. Reports their number and hash.
+ * `download.ts HOST PORT SEED BYTES SECONDS`: downloads seeded bytes from the server. Reports the byte count and hash.
  */
 const [host = "", port = "", seed = "", bytes = "", seconds = "60"] = process.argv.slice(2);
 

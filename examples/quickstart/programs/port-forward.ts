@@ -1,7 +1,9 @@
 import { connect, createServer } from "node:net";
 import { report } from "./stream.ts";
 
-/** `port-forward.ts SOCKET HOST PORT`: passes connections on, from a unix socket to a TCP port in this network namespace. */
+/**
+ * `port-forward.ts SOCKET HOST PORT`: forwards connections from a unix socket to a TCP port in this network namespace.
+ */
 const [path = "", host = "", port = ""] = process.argv.slice(2);
 
 const server = createServer({ allowHalfOpen: true }, (near) => {

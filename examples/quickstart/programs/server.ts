@@ -5,9 +5,9 @@ import { createInterface } from "node:readline";
 import { report, seededBytes, sha256 } from "./stream.ts";
 
 /**
- * The server behind gamma. TCP port 9000 answers `{"seed": …, "bytes": …}` with that many seeded bytes. It reports
- * their hash and the client's address. UDP port 9001 echoes every datagram. TCP port 5432 serves like 9000, but no rule
- * opens it.
+ * The server behind gamma. TCP port 9000 answers `{"seed": …, "bytes": …}` with that many seeded bytes.
+ * It reports their hash and the client's address. UDP port 9001 echoes every datagram. TCP port 5432
+ * serves like 9000, but no rule opens it.
  */
 const tcpPort = 9000;
 const udpPort = 9001;
@@ -22,7 +22,7 @@ async function serve(socket: Socket): Promise<void> {
   const remoteAddress = plain(socket.remoteAddress);
   const localAddress = plain(socket.localAddress);
   const lines = createInterface(socket);
-  // It repeats the socket's errors, which are reported already.
+  // The line reader repeats the socket's errors, which are already reported.
   lines.on("error", () => {});
   const [line] = (await once(lines, "line")) as [string];
   const { seed, bytes } = JSON.parse(line) as { seed: string; bytes: number };

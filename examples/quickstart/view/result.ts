@@ -25,7 +25,7 @@ export type Result = {
   run_id: string;
   ok: boolean;
   mode: "traffic" | "control-plane";
-  /** Why there was no traffic. */
+  /** The reasons why the run carried no traffic. */
   missing: string[];
   checks: Check[];
 };
@@ -46,7 +46,7 @@ export class Checks {
     return this.all.length > 0 && this.all.every(({ ok }) => ok);
   }
 
-  /** Runs one check. If `work` throws, records a failed check and returns, so that the next one can run. */
+  /** Runs one check. If `work` throws, records a failed check and returns, so that the next check can run. */
   async make(name: string, logs: string[], work: () => Promise<Omit<Check, "name" | "ok">>): Promise<void> {
     this.#signal.throwIfAborted();
     try {
@@ -63,7 +63,7 @@ export class Checks {
     }
   }
 
-  /** Runs a check that all later ones depend on. Throws `Stopped` if it fails. */
+  /** Runs a check that all later checks depend on. Throws `Stopped` if it fails. */
   async need(name: string, logs: string[], work: () => Promise<string | undefined>): Promise<void> {
     await this.make(name, logs, async () => ({ detail: (await work()) ?? "" }));
     if (this.all.at(-1)?.ok !== true) throw new Stopped();

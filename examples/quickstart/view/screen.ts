@@ -4,7 +4,7 @@
 export class Screen {
   readonly #out: NodeJS.WriteStream;
   readonly #coloured: boolean;
-  /** The number of progress lines that the next progress overwrites. */
+  /** The number of lines that the next progress update overwrites. */
   #progressLines = 0;
   #printedAt = Number.NEGATIVE_INFINITY;
 
