@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 
-/** Runs a program to its end and returns what it printed. Throws with its errors if it fails. */
+/** Runs a program to completion and returns its output. If the program fails, throws with its error output. */
 export function run(command: string, args: readonly string[], options: { cwd?: string; env?: object } = {}): string {
   const { cwd, env = {} } = options;
   const ended = spawnSync(command, args, {

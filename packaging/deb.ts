@@ -39,7 +39,8 @@ function controlText({ deb }: Architecture, files: readonly string[]): string {
     Architecture: deb,
     Maintainer: release.maintainer,
     "Installed-Size": kilobytes,
-    // Node needs the first two. wg sets the keys of the kernel's WireGuard; wireguard-go is for kernels without one.
+    // Node needs the first two packages. wg sets the keys of kernel WireGuard; wireguard-go is for
+    // kernels without WireGuard.
     Depends: "libc6 (>= 2.28), libstdc++6 (>= 6), busybox, iproute2, nftables, passwd, wireguard-tools",
     Recommends: "wireguard-go",
     Section: "net",

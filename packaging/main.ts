@@ -33,7 +33,9 @@ for (const architecture of architectures.filter(({ node }) => wantedNames.includ
   rmSync(tree, { recursive: true });
 }
 
-/** Returns the given values of an option, or all known ones if it is not given. Throws if a value is unknown. */
+/**
+ * Returns the given values of an option, or all known values if the option is absent. Throws if a value is unknown.
+ */
 function chosen<T extends string>(
   option: string,
   given: readonly string[] | undefined,

@@ -25,7 +25,7 @@ export async function writePrograms(library: string, runtime: Runtime): Promise<
   copyFileSync(runtime.node, join(library, "node"));
   chmodSync(join(library, "node"), 0o755);
 
-  // The build of the command already bundles its dependencies.
+  // The CLI's build already bundles its dependencies.
   cpSync(packageFile("cli", "dist"), join(library, "cli", "dist"), { recursive: true });
   cpSync(packageFile("cli", "bin"), join(library, "cli", "bin"), { recursive: true });
   for (const name of ["agent", "dataplane"])
@@ -51,7 +51,8 @@ async function bundle(name: string, files: string[], format: "cjs" | "esm", libr
     platform: "node",
     target: "node22",
     logLevel: "error",
-    // Bundled CommonJS libraries call `require`, which ES modules lack. The file itself may import `createRequire` already.
+    // Bundled CommonJS libraries call `require`, which ES modules lack. The file itself may import
+    // `createRequire` already.
     ...(format === "esm"
       ? {
           banner: {
@@ -79,7 +80,7 @@ function koffiFor({ koffi }: Runtime): Plugin {
   };
 }
 
-/** Changes the first line (#!) of a program so that it starts the packaged Node. */
+/** Changes a program's shebang line so that it starts the packaged Node. */
 function useOwnNode(path: string): void {
   const text = readFileSync(path, "utf8");
   const own = text.replace(/^#!\/usr\/bin\/env (-S )?node/, `#!/usr/bin/env -S ${NODE}`);

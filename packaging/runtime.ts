@@ -17,7 +17,7 @@ interface LockedPackage {
   readonly integrity: string;
 }
 
-/** Returns the versions that the lock file names. Downloads those that are not installed from the npm registry. */
+/** Returns the runtime in the versions that the lock file names. Downloads missing packages from the npm registry. */
 export function runtimeFor({ node: arch }: Architecture): Runtime {
   const node = folderOf(`node-linux-${arch}`);
   return {

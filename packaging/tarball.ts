@@ -4,7 +4,9 @@ import { run } from "./command.ts";
 import { type Architecture, release, root } from "./release.ts";
 import { script } from "./scripts.ts";
 
-/** Packs the tree with `install.sh` as `arctic-VERSION-linux-ARCH.tar.gz` into `target`, for hosts without dpkg or RPM. */
+/**
+ * Packs the tree with `install.sh` as `arctic-VERSION-linux-ARCH.tar.gz` into `target`, for hosts without dpkg or RPM.
+ */
 export function packTarball(tree: string, architecture: Architecture, target: string): string {
   const name = `${release.name}-${release.version}-linux-${architecture.node}`;
   const path = join(target, `${name}.tar.gz`);

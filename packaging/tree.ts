@@ -35,7 +35,9 @@ export async function writeTree(folder: string, architecture: Architecture): Pro
   openToAll(folder);
 }
 
-/** Sets permissions that do not depend on the umask: all users may read, and execute what the owner may execute. */
+/**
+ * Sets permissions that do not depend on the umask: all users may read, and may execute any file that its owner may.
+ */
 function openToAll(folder: string): void {
   chmodSync(folder, 0o755);
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {

@@ -1,9 +1,10 @@
-// Starts one of Arctic's programs. This file runs on any Node that knows ES modules, so it uses no newer syntax.
+// Starts one of Arctic's programs. This file must run on any Node that supports ES modules, so it uses
+// no newer syntax.
 
 /**
- * Runs `program` (a URL) in this process if its Node is at least `minimum`: one major.minor for each release line,
- * joined by "or". Otherwise runs the launcher
- * again with the Node that npm installed beside the program.
+ * Runs `program` (a URL) in this process if the Node version is at least `minimum`, which lists one
+ * major.minor for each release line, joined by "or". Otherwise reruns the launcher with the Node that
+ * npm installed beside the program.
  */
 export async function launch(name, minimum, program) {
   if (!isNewEnough(minimum.split(" or ").map(rank))) return restart(name, minimum);
@@ -21,7 +22,9 @@ function rank(version) {
   return major * 1000 + minor;
 }
 
-/** Old versions of Node cannot replace their process. So this one stays, and passes on signals and the exit status. */
+/**
+ * Old versions of Node cannot replace their process, so this process stays and forwards signals and the exit status.
+ */
 async function restart(name, minimum) {
   const complain = () => {
     process.stderr.write(
@@ -53,7 +56,7 @@ async function bundledNode() {
   }
 }
 
-/** The parent cannot pass on SIGKILL, but its end closes the channel. */
+/** The parent cannot forward SIGKILL, but the channel to the parent closes when the parent dies. */
 function endWithParent() {
   delete process.env.ARCTIC_RESTARTED;
   const end = () => process.kill(process.pid, "SIGKILL");

@@ -1,12 +1,15 @@
 /** Writes the entry files of the bundled programs. Paths are relative to the package that is being built. */
 import { chmodSync, copyFileSync, writeFileSync } from "node:fs";
 
-/** The oldest releases of Node with all that the programs use, such as `shouldUpgradeCallback` of node:http. Node 23 lacks it. */
+/**
+ * The oldest Node releases that have every feature that the programs use, such as `shouldUpgradeCallback` of
+ * node:http. Node 23 lacks that option.
+ */
 const MINIMUM_NODE = "22.21 or 24.9";
 
 /**
  * Writes a file that checks Node's version and then loads `program`, which is in the same folder.
- * @param nodeOptions for the first line (#!)
+ * @param nodeOptions Node options for the shebang line
  */
 export function writeLauncher(path: string, name: string, program: string, nodeOptions?: string): void {
   copyFileSync("../../packaging/bundle/launch.js", "dist/launch.js");

@@ -22,7 +22,10 @@ export const noticesPlugin: Plugin = {
   },
 };
 
-/** The name and version of the library in a folder, and its license and notice files. Without any, its declared license. */
+/**
+ * Returns the name and version of the library in a folder, followed by its license and notice files. If the library
+ * has no such files, uses its declared license.
+ */
 export function noticeOf(folder: string): string {
   const { name, version, license, author } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   const files = readdirSync(folder).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file));

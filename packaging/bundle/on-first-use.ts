@@ -1,11 +1,14 @@
-/** Defers modules that most runs of a program never use. Loading them would take a large part of a short command's time. */
+/**
+ * Defers loading modules that most runs of a program never use. Loading them would be a large part of a short
+ * command's run time.
+ */
 import { createRequire } from "node:module";
 import type { Plugin } from "esbuild";
 
 const NAMESPACE = "on-first-use";
 
 /**
- * Replaces each required module by one that loads it when the program first reads one of its exports.
+ * Replaces each required module with a stub that loads the module when the program first reads one of its exports.
  * @param names CommonJS modules that export an object, not a function
  */
 export function onFirstUsePlugin(names: readonly string[]): Plugin {

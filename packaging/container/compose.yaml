@@ -6,12 +6,13 @@ services:
     image: arctic
     command: arctic-dataplane
     restart: always
-    # It configures the host's own network.
+    # The data plane configures the host's network.
     network_mode: host
     cap_drop: [ALL]
-    # SYS_ADMIN is for its own network namespace.
+    # The data plane needs SYS_ADMIN for its inner network namespace.
     cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID, SETPCAP, CHOWN, KILL, SYS_ADMIN]
-    # It enables forwarding for single interfaces in /proc/sys/net, which Docker's AppArmor profile and SELinux forbid.
+    # The data plane enables forwarding on individual interfaces in /proc/sys/net, which Docker's AppArmor profile and
+    # SELinux forbid.
     security_opt: [systempaths=unconfined, apparmor=unconfined, label=disable]
     devices: [/dev/net/tun]
     environment: { ARCTIC_DATAPLANE_GROUP: arctic }

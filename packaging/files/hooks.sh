@@ -2,15 +2,15 @@
 services="arctic-dataplane.service arctic-agent.service"
 check_limit_seconds=30
 
-# version_below FOLDER: the version of the agent in that tree.
+# version_below FOLDER: prints the version of the agent that is installed under FOLDER.
 version_below() { sed -n 's/^ *"version": "\(.*\)".*/\1/p' "$1/usr/lib/arctic/agent/package.json"; }
 
-# backup_from VERSION: the backup that an upgrade from that version makes.
+# backup_from VERSION: prints the path of the backup that an upgrade from VERSION makes.
 backup_from() { echo "/var/lib/arctic/backups/before-upgrade-from-$1.backup"; }
 
 systemd_runs() { [ -d /run/systemd/system ]; }
 
-# with_settings_of SERVICE COMMAND...: runs a command with the settings of a service in /etc/default.
+# with_settings_of SERVICE COMMAND...: runs COMMAND with the service's settings from /etc/default.
 with_settings_of() (
   if [ -r "/etc/default/$1" ]; then
     set -a
@@ -57,7 +57,7 @@ refuse_downgrade() {
 
 # Enables and starts the services. If one fails to start, the installation still succeeds.
 first_start() {
-  # A container has no service manager, and starts the programs itself.
+  # A container has no service manager and starts the programs itself.
   command -v systemctl >/dev/null || return 0
   systemctl --quiet enable $services
   systemd_runs || return 0
@@ -65,7 +65,8 @@ first_start() {
   systemctl start $services || echo "arctic: a service did not start. See: journalctl -u arctic-dataplane -u arctic-agent" >&2
 }
 
-# After an upgrade, and after an installation that follows a removal. Units that the owner has disabled do not start.
+# Starts the services after an upgrade, or after a reinstallation that follows a removal. Units that the administrator
+# has disabled do not start.
 start_again() {
   systemd_runs || return 0
   systemctl daemon-reload
@@ -73,7 +74,7 @@ start_again() {
     verb=try-restart
     if systemctl --quiet is-enabled "$service"; then
       verb=restart
-      # This release may have units that belong to the service and are new.
+      # This release may add new units that belong to the service.
       systemctl --quiet enable "$service"
     fi
     systemctl "$verb" "$service" || echo "arctic: a service did not start. See: journalctl -u $service" >&2
@@ -81,12 +82,13 @@ start_again() {
   report_findings
 }
 
-# Shows what stands in the way of the new data plane, such as a missing route or firewall rule. It cannot fail or hang.
+# Prints anything that hinders the new data plane, such as a missing route or firewall rule. This
+# function cannot fail or hang.
 report_findings() {
   said=$(with_settings_of arctic-dataplane timeout -s KILL "$check_limit_seconds" arctic-dataplane check </dev/null 2>/dev/null) &&
     return
   [ $? != 137 ] || said="arctic-dataplane check did not finish. Run it to see whether this host lacks a route or a firewall rule."
-  # A host that has joined no cluster has no plan.
+  # A host that has not joined a cluster has no plan.
   printf '%s\n' "$said" | sed -e '/^$/d' -e '/^no plan was ever applied/d' -e 's/^/arctic: /' >&2 || true
 }
 

@@ -24,7 +24,7 @@ case "${1:-install}" in
       step=start_again
     fi
     rm -rf /usr/lib/arctic
-    # Folders that exist keep their modes.
+    # Existing folders keep their modes.
     tar -C "$files" -cf - usr | tar -C / -xpf - --no-same-owner --no-overwrite-dir --keep-directory-symlink
     mkdir -p /etc/arctic
     [ -e /etc/arctic/agent.yaml ] || cp "$files/etc/arctic/agent.yaml" /etc/arctic/
