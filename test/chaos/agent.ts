@@ -12,14 +12,15 @@ import { type RunningCluster, startRunningCluster } from "../support/running-clu
 import type { ChaosOptions } from "./options.ts";
 import { watchFlows } from "./watched-flows.ts";
 
-/** The command takes some 300 ms until its request leaves; a start of the agent takes less than a second. */
+/** The CLI takes about 300 ms to send its request, and the agent takes less than a second to start. */
 const LONGEST_MS = 900;
 const SETTLED_MS = 30_000;
 
 /**
- * Kills the agents of entry and exit at random moments while services are created and deleted, and while agents start. A TCP
- * flow and echoes must continue. After each kill, every acknowledged change must be there, and both kernels must have exactly
- * the existing services. Returns one line for each finding, with the number of the kill.
+ * Kills the agents of the entry and the exit at random moments while services are created and deleted, and while
+ * agents start. A TCP flow and a stream of pings must continue. After each kill, every acknowledged change must still
+ * be present, and both kernels must have exactly the existing services. Returns one line for each finding, with the
+ * number of the kill.
  */
 export async function killAgents({ kills, seed }: ChaosOptions, progress: (text: string) => void): Promise<string[]> {
   const missing = missingCapabilities().map(({ reason }) => reason);
@@ -79,7 +80,10 @@ class ExpectedServices {
     this.#stateByName.set(name, isAcknowledged ? wanted : "unknown");
   }
 
-  /** Returns each service whose state differs from the acknowledged one. If no answer came, either state is right. */
+  /**
+   * Returns each service whose state differs from its acknowledged state. If a request was not answered,
+   * either state is accepted.
+   */
   check(names: ReadonlySet<string>): string[] {
     return [...this.#stateByName].flatMap(([name, state]) => {
       const found = names.has(name) ? "there" : "gone";

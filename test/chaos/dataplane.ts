@@ -7,12 +7,12 @@ import { withCleanup } from "../support/cleanup.ts";
 import { startLeakProbe } from "./leak-probe.ts";
 import type { ChaosOptions } from "./options.ts";
 
-/** Longer than a start or an apply on an idle machine, so that some kills meet an idle process. */
+/** Longer than an idle machine takes to start or to apply a plan, so that some kills hit an idle process. */
 const LONGEST_MS = 700;
 
 /**
- * Kills the data plane of host a at random moments while a client sends requests. Without the data plane's rules, host a would
- * route them unencrypted. Returns one line for each finding, with the number of the kill.
+ * Kills the data plane of host a at random moments while a client sends requests. Without the data plane's rules, host
+ * a would route them unencrypted. Returns one line for each finding, with the number of the kill.
  */
 export async function killDataplane(
   { kills, seed }: ChaosOptions,
@@ -45,7 +45,7 @@ interface Entry {
   readonly mbps: number;
 }
 
-/** The plans that a run applies at random. It begins with the first, which carries traffic. */
+/** The plans that a run applies at random. A run begins with the first plan, which carries traffic. */
 const PLANS: readonly (readonly Entry[])[] = [
   [
     { kind: "routed", mbps: 0 },
@@ -81,7 +81,10 @@ async function oneKill(pair: Pair, bare: string, random: () => number): Promise<
   return [...(await missingIn(pair, plan)), ...(await leftIn(pair, bare))];
 }
 
-/** Applies the plan twice. Reports what the kernel lacks after the first time, and every change of the second. */
+/**
+ * Applies the plan twice. Reports what the kernel lacks after the first apply, and every change that the
+ * second apply makes.
+ */
 async function missingIn(pair: Pair, plan: Parameters<ReturnType<Pair["client"]>["apply"]>[0]): Promise<string[]> {
   const { services } = await pair.client("a").apply(plan);
   const lacking = services.filter(({ reason = "" }) => /kernel lacks|not the one that was written/.test(reason));

@@ -17,7 +17,7 @@ const BACK_MS = 6_000;
 const QUIET_MS = 10_000;
 const MAX_PROBE_BYTES_PER_SECOND = 1_000;
 
-/** Silences one of two exits at random moments, as if it had lost its power. Returns one line for each finding. */
+/** Silences one of two exits at random moments, as if it had lost power. Returns one line for each finding. */
 export async function silenceExits({ kills, seed }: ChaosOptions, progress: (text: string) => void): Promise<string[]> {
   const { next } = createRandom(seed);
   const exits = await startTwoExits();
@@ -45,7 +45,7 @@ async function probeBytesPerSecond({ world }: TwoExits): Promise<number> {
   return Math.round(((await sent()) - before) / (QUIET_MS / 1000));
 }
 
-/** Returns how long after the death a connection began that still failed or was slow. */
+/** Returns the time from the exit's failure to the start of the last connection that failed or was slow. */
 async function oneDeath({ world }: TwoExits, random: () => number): Promise<number> {
   const client = world.start("client", process.execPath, "--no-warnings", CONNECTIONS, SERVER, String(PORT));
   await client.waitFor(/connecting/);

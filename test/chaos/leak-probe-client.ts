@@ -1,7 +1,10 @@
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 
-/** Sends requests to the server every few milliseconds, by TCP and UDP over IPv4 and IPv6, and prints their number. */
+/**
+ * Sends requests to the server every few milliseconds, over TCP and UDP on IPv4 and IPv6, and prints the
+ * request count.
+ */
 
 const ADDRESSES = ["10.71.3.2", "fd71:3::2"] as const;
 let tried = 0;

@@ -2,7 +2,9 @@ import { fileURLToPath } from "node:url";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 import { type Counted, countPackets } from "../support/packet-counter.ts";
 
-/** A client that sends requests all the time, on a network that would route them unencrypted without the data plane. */
+/**
+ * A client that sends requests all the time, on a network that would route them unencrypted without the data plane.
+ */
 export interface LeakProbe {
   /** The number of packets that travelled unencrypted. */
   leaked(): Promise<number>;

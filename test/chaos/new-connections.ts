@@ -2,8 +2,8 @@ import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * `HOST PORT`: opens a new connection every 50 ms and asks the server for its source address. After a line on standard input it
- * prints all {@link Attempt}s.
+ * `HOST PORT`: opens a new connection every 50 ms and asks the server for its source address. After a line on standard
+ * input it prints all {@link Attempt}s.
  */
 
 export interface Attempt {

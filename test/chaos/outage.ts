@@ -13,7 +13,7 @@ export interface Outage {
 const FLOWS = fileURLToPath(new URL("./steady-flows.ts", import.meta.url));
 const PORT = 9_700;
 const SERVER = "10.71.3.2";
-/** Traffic before the first outage, and after each. */
+/** How long traffic runs before the first outage, and after each outage. */
 const STEADY_MS = 5_000;
 const DROP_ALL = "table inet cut { chain cut { type filter hook prerouting priority raw; iifname wan0 drop; }; }";
 const HOSTS = ["a", "b"] as const;
@@ -28,7 +28,7 @@ export const cutPath = (seconds: number): Outage => ({
   },
 });
 
-/** Both data planes end, one after the other, and start again, as in an upgrade. */
+/** Both data planes stop and restart, one after the other, as in an upgrade. */
 export const restartDataplanes: Outage = {
   name: "a restart of both data planes",
   happen: async (pair) => {
@@ -51,7 +51,7 @@ export async function runOutages(
   return withCleanup(pair.destroy, () => underFlows(pair, outages, flows, progress));
 }
 
-/** Lets the outages hit a pair that carries the routed service. Returns one line for each finding. */
+/** Applies the outages to a pair of hosts that carries the routed service. Returns one line for each finding. */
 export async function underFlows(
   pair: Pair,
   outages: readonly Outage[],

@@ -3,8 +3,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * `serve PORT` returns what it receives. `hold HOST PORT COUNT` keeps that many connections busy and checks every byte
- * that returns. After a line on standard input it sends nothing more, waits for the rest, and prints a {@link Totals}.
+ * `serve PORT` echoes what it receives. `hold HOST PORT COUNT` keeps COUNT connections busy and checks every echoed
+ * byte. After a line on standard input, it stops sending, waits for the remaining echoes, and prints a {@link Totals}.
  */
 
 export interface Totals {
@@ -16,10 +16,10 @@ export interface Totals {
 
 const PIECE_BYTES = 10_000;
 const PAUSE_MS = 200;
-/** All connections together send a piece this often. */
+/** The interval between two pieces, across all connections. */
 const PIECE_EVERY_MS = 1;
 const LAST_BYTES_MS = 60_000;
-/** A prime period makes shifted bytes differ. */
+/** The period is prime, so that shifted data does not match the pattern. */
 const PERIOD = Buffer.from(Array.from({ length: 65_521 }, (_, at) => (at * 31 + (at >> 8)) % 256));
 const PERIODS = Buffer.concat([PERIOD, PERIOD, PERIOD]);
 
@@ -77,7 +77,7 @@ async function open(host: string, port: number): Promise<SteadyFlow> {
   return flow;
 }
 
-/** Sends a piece, unless the last one still waits in this process. */
+/** Sends a piece, unless the previous piece is still buffered in this process. */
 function sendPiece(flow: SteadyFlow): void {
   if (flow.isEnded || flow.socket.writableLength > 0) return;
   flow.socket.write(pattern(flow.sent, PIECE_BYTES));

@@ -18,7 +18,7 @@ const LINES = [
   { roundTripMs: 60, lossPercent: 0, downMbit: 30, upMbit: 30, queueMs: 50 },
 ] as const;
 const KINDS = ["both", "up", "down", "cable"] as const;
-/** Cuts and the times between them range from too short to notice to long enough for every reaction. */
+/** Cuts, and the gaps between them, range from too short to detect to long enough to trigger every reaction. */
 const CUT_MS = [30, 5_000] as const;
 const BETWEEN_MS = [200, 5_000] as const;
 
@@ -50,7 +50,7 @@ export async function cutUplinks({ cuts, flows, seed }: Cuts, progress: (text: s
 
 async function cutOnce(line: Uplink, random: Random): Promise<void> {
   const kind = random.pick(KINDS) ?? "both";
-  // Evenly on a logarithmic scale.
+  // The durations are uniformly distributed on a logarithmic scale.
   const wait = ([least, most]: readonly [number, number]) => sleep(least * (most / least) ** random.next());
   await wait(BETWEEN_MS);
   if (kind === "cable") await line.plug(false);
@@ -60,7 +60,7 @@ async function cutOnce(line: Uplink, random: Random): Promise<void> {
   else line.change({});
 }
 
-/** Both hosts have default routes, which would take every packet that a data plane lets pass. */
+/** Both hosts have default routes, which would carry any packet that a data plane leaks. */
 async function watchUplinks(world: World): Promise<LeakProbe> {
   const clear = ['oifname "wan*" ip daddr 10.71.0.0/16', 'oifname "wan*" ip saddr 10.71.0.0/16'];
   return probeFor(world, [await countPackets(world, "a", clear), await countPackets(world, "b", clear)]);

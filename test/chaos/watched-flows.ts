@@ -1,15 +1,15 @@
 import { addresses } from "../../examples/quickstart/host/world.ts";
 import type { RunningCluster } from "../support/running-cluster.ts";
 
-/** A TCP flow and a stream of echoes that must survive all kills. */
+/** A TCP flow and a stream of pings that must survive all kills. */
 export interface WatchedFlows {
   /** The interruptions since the last call. */
   interruptions(): string[];
-  /** Ends both, and returns all losses. */
+  /** Stops the flow and the pings, and returns all losses. */
   end(): Promise<string[]>;
 }
 
-/** Reads slowly until it is ended. Prints the number of bytes, and the reason if the flow ends. */
+/** Reads slowly until it is stopped. Prints the number of bytes, and the reason if the flow ends. */
 const SLOW_READER = `
 const socket = require("node:net").connect({ host: "${addresses.server}", port: 9000 });
 let read = 0;

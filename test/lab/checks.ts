@@ -1,6 +1,6 @@
 /**
- * Runs checks and prints a line with the time for each. `check` rethrows the error of a failed check, since later ones
- * depend on it.
+ * Runs checks, and prints a line with the duration of each. `check` rethrows the error of a failed check, since later
+ * checks depend on it.
  */
 export class Checks {
   #passed = 0;

@@ -27,7 +27,7 @@ export function run(
     child.stdout?.on("data", (part: Buffer) => parts.push(part));
     child.stderr?.on("data", (part: Buffer) => parts.push(part));
     if (child.stdin !== null) input?.pipe(child.stdin);
-    // If the command ends before it has read its input, its exit code counts.
+    // Ignore the write error if the command exits before reading its input. The exit code decides the result.
     child.stdin?.on("error", () => {});
     child.on("error", reject);
     child.on("close", (code, signal) => {

@@ -35,10 +35,10 @@ async function start(host: string): Promise<void> {
     `--network-bridge=${BRIDGE}`,
     `--private-users=${firstUser}:65536`,
     "--private-users-ownership=chown",
-    // wireguard-go needs it.
+    // wireguard-go needs the TUN device.
     `--bind=${join(FOLDER, host, "tun")}:/dev/net/tun`,
   ];
-  // The host's systemd may manage all cgroups below the one in which it starts.
+  // The host's systemd may manage all cgroups below the cgroup in which it starts.
   const enterGroups =
     'for group; do shift; [ "$group" = -- ] && break; echo $$ >"$group/cgroup.procs"; done; exec "$@"';
   const consolePath = join(FOLDER, host, "console");
@@ -68,7 +68,10 @@ async function makeDisk(host: string, root: string): Promise<void> {
   await must("mknod", ["-m", "666", join(FOLDER, host, "tun"), "c", "10", "200"]);
 }
 
-/** Mount points of the cgroup hierarchies that systemd needs: the unified one and, if there is one, `name=systemd`. */
+/**
+ * Returns the mount points of the cgroup hierarchies that systemd needs: the unified hierarchy and, if present,
+ * `name=systemd`.
+ */
 function cgroups(): string[] {
   return readFileSync("/proc/mounts", "utf8")
     .split("\n")

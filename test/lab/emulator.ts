@@ -7,10 +7,10 @@ import { BRIDGE, GATEWAY, inNetwork, net } from "./network.ts";
 
 /** A kind of virtual machine. */
 export interface Machine extends Additions {
-  /** Machines of one name share a disk image. */
+  /** Machines with the same name share a disk image. */
   readonly name: string;
   readonly kernelOptions?: string;
-  /** The last change to the image's folder. */
+  /** Makes the final changes to the image's folder. */
   readonly finish?: (root: string) => Promise<unknown>;
 }
 
@@ -24,7 +24,7 @@ export function emulatorOf(kind: Machine): Backend {
 
 export const emulator: Backend = emulatorOf(DEBIAN);
 
-/** The newest processor's pointer authentication is slow to emulate. */
+/** Pointer authentication on the newest CPU model is slow to emulate. */
 const ARM_PROCESSOR = "cortex-a72";
 
 const BOARDS = {
@@ -67,7 +67,7 @@ async function start(kind: Machine, host: string, kernelOptions: string): Promis
     machine(host),
     "-accel",
     "tcg,tb-size=512",
-    // With two emulated processors, the kernel can panic (int3) while it patches its own code.
+    // With two emulated CPUs, the kernel can panic (int3) while it patches its own code.
     "-smp",
     "1",
     "-m",
@@ -106,8 +106,8 @@ async function start(kind: Machine, host: string, kernelOptions: string): Promis
 const diskByName = new Map<string, Promise<string>>();
 
 /**
- * Makes a disk of the image, once, and returns the image's folder. The hosts' disks store only their differences from
- * it.
+ * Builds a disk from the image, once, and returns the image's folder. Each host's disk stores only its differences
+ * from that disk.
  */
 function ensureDisk(kind: Machine): Promise<string> {
   const disk = diskByName.get(kind.name) ?? makeDisk(kind);
@@ -164,7 +164,7 @@ function runOn(host: string, line: string, options?: RunOptions) {
     "StrictHostKeyChecking=no",
     "-o",
     "UserKnownHostsFile=/dev/null",
-    // A login takes an emulated host four seconds, so commands share one.
+    // A login to an emulated host takes four seconds, so commands share one SSH connection.
     "-o",
     "ControlMaster=auto",
     "-o",

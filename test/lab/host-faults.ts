@@ -3,7 +3,9 @@ import type { Host } from "./host.ts";
 import { packetsInCleartext } from "./network.ts";
 import { echoed } from "./site.ts";
 
-/** Faults of real hosts. Arctic must work in spite of each, or say what is wrong and what to do. */
+/**
+ * Faults that occur on real hosts. Arctic must either work despite each fault, or say what is wrong and what to do.
+ */
 
 const SERVICE = "arctic services get to-site-b";
 const firewall = (rule: string) =>
@@ -12,7 +14,7 @@ const NO_FIREWALL = "nft delete table inet lab";
 const occupy = (socatAddress: string) => `systemd-run --unit lab-port --collect socat ${socatAddress},fork EXEC:true`;
 const RELEASE_PORT = "systemctl stop lab-port";
 
-/** Needs a service from host a to host b, and leaves it working. */
+/** Requires a service from host a to host b, and leaves that service working. */
 export async function testBadHosts(checks: Checks, a: Host, b: Host): Promise<void> {
   const expectTraffic = async () => {
     await echoed("TCP", a, b, 90);
@@ -53,7 +55,7 @@ export async function testBadHosts(checks: Checks, a: Host, b: Host): Promise<vo
   });
 }
 
-/** Takes host b out of host a's cluster, and lets it join again. One ticket survives all failed attempts. */
+/** Removes host b from host a's cluster, and joins it again. A single ticket must survive all failed attempts. */
 export async function testBadJoins(checks: Checks, a: Host, b: Host): Promise<void> {
   let join = "";
   let startOver = "";

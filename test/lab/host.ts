@@ -16,7 +16,7 @@ export interface Backend {
   run(host: string, line: string, options?: RunOptions): Promise<Ended>;
   /** Stops the host and deletes its disk. */
   stop(host: string): Promise<void>;
-  /** Every host that has a disk. */
+  /** Lists the hosts that have a disk. */
   hosts(): readonly string[];
 }
 
@@ -106,7 +106,7 @@ export class Host {
   async reboot(): Promise<void> {
     const bootId = () => this.try("cut -d' ' -f22 /proc/1/stat; cat /proc/sys/kernel/random/boot_id", PROBE);
     const before = await bootId();
-    // A busy host may take more than a moment to accept this.
+    // A busy host may be slow to accept this command.
     await this.try("systemctl --no-block reboot");
     await until(`host ${this.name} goes down`, BOOT_SECONDS * this.slowness, async () => {
       if (!this.#backend.isUp(this.name)) return true;

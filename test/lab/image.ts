@@ -26,12 +26,12 @@ const packages = [
 
 const images = new Map<string, Promise<string>>();
 
-/** What a system has beyond the usual packages. */
+/** What a system needs in addition to the usual packages. */
 export interface Additions {
   readonly packages?: readonly string[];
-  /** Debian's name for it. Absent: this machine's. */
+  /** Debian's name for the architecture. Defaults to this machine's architecture. */
   readonly architecture?: "amd64" | "arm64";
-  /** An older release, from which a package named `NAME/SUITE` comes. */
+  /** An older Debian release, which supplies the packages that are named `NAME/SUITE`. */
   readonly olderSuite?: string;
 }
 

@@ -4,7 +4,7 @@ import type { Host } from "./host.ts";
 
 /**
  * Runs the first session in docs/install.md, each command on the host that the document names before `#`. Replaces the
- * shortened ticket in the document by the one that an earlier command printed.
+ * document's shortened ticket with the ticket that an earlier command printed.
  */
 export async function followInstallDocument(hosts: Readonly<Record<string, Host>>): Promise<void> {
   const document = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");

@@ -111,7 +111,7 @@ async function test(backend: Backend): Promise<number> {
   return checks.hasFailed ? 1 : 0;
 }
 
-/** Tests each named system beside a container. Returns exit code 0 if every check passed. */
+/** Tests each named system, paired with a container. Returns exit code 0 if every check passed. */
 async function testSystems(): Promise<number> {
   const { values, positionals } = parseArgs({ args, options: { keep: { type: "boolean" } }, allowPositionals: true });
   const systems = (positionals.length === 0 ? [""] : positionals).map(systemNamed);

@@ -35,7 +35,7 @@ export function net(line: string): Promise<string> {
   return must("nsenter", inNetwork(line.split(" ")));
 }
 
-/** Starts to count the test packets that reach the default gateway. Each of them left its host unencrypted. */
+/** Starts counting the test packets that reach the default gateway. Any such packet left its host unencrypted. */
 export async function watchForCleartext(): Promise<void> {
   await run("nsenter", inNetwork(["nft", "delete table ip cleartext"]));
   const rule = `udp dport ${LEAK_PROBE_PORT} counter drop`;

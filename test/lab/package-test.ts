@@ -15,7 +15,7 @@ import { testTunnel } from "./tunnel-test.ts";
 export interface Packages {
   /** The .deb to test. */
   readonly current: string;
-  /** The release to upgrade from. If there is none, the same programs under a lower version. */
+  /** The release to upgrade from. If there is no release, the current programs repacked with a lower version. */
   readonly previous: string;
   /** The .tar.gz with install.sh. */
   readonly tarball: string;
@@ -25,8 +25,8 @@ export interface Packages {
 const LEAK_PROBE_SECONDS = 3;
 
 /**
- * Tests a package on two hosts: installation of the previous release, cluster, traffic, upgrade, reboot, purge. Throws if a check
- * fails.
+ * Tests a package on two hosts: installation of the previous release, cluster, traffic, upgrade, reboot, purge. Throws
+ * if a check fails.
  */
 export async function testPackage(
   checks: Checks,

@@ -6,7 +6,9 @@ import { LEAK_PROBE_PORT } from "./network.ts";
 
 export const serverOf = ({ name }: Host): string => `192.168.${numberOf(name)}.10`;
 
-/** If this file names an address, the machine sends it a hundred datagrams a second from its boot on. */
+/**
+ * If this file contains an address, the machine sends a hundred datagrams a second to that address, starting at boot.
+ */
 const LEAK_PROBE_FILE = "/etc/lab-knocks";
 
 /** Files of the image, by path. They set up the LAN before Arctic starts. */
@@ -49,7 +51,7 @@ exec socat UDP-RECVFROM:7000,fork EXEC:cat
 `,
 };
 
-/** Makes the LAN behind `from` send to the LAN behind `to` all the time, also after each boot. */
+/** Makes the LAN behind `from` send continuously to the LAN behind `to`, even after a reboot. */
 export async function startLeakProbe(from: Host, to: Host): Promise<void> {
   await from.run(
     `echo ${serverOf(to)} >${LEAK_PROBE_FILE}; ip netns delete lan; ip link delete lan0; systemctl restart lab-site`,
@@ -57,8 +59,8 @@ export async function startLeakProbe(from: Host, to: Host): Promise<void> {
 }
 
 /**
- * Starts a TCP connection between two LANs that sends a line ten times a second. Returns a function that ends it, and
- * throws if a byte did not come back.
+ * Starts a TCP connection between two LANs that sends a line ten times a second. Returns a function that ends the
+ * connection and throws if any byte was not echoed.
  */
 export async function openLongConnection(from: Host, to: Host): Promise<() => Promise<void>> {
   const lines = "line=0; while [ ! -e hung-up ]; do line=$((line + 1)); echo $line; sleep 0.1; done";
@@ -76,10 +78,12 @@ export async function openLongConnection(from: Host, to: Host): Promise<() => Pr
   };
 }
 
-/** Sends a text from the LAN behind one host to the server behind another, until it comes back. */
+/**
+ * Sends a text from the LAN behind one host to the server behind another host, and retries until the text is echoed.
+ */
 export async function echoed(protocol: "TCP" | "UDP", from: Host, to: Host, seconds: number): Promise<void> {
   const socat = `timeout ${4 * from.slowness} socat -t ${2 * from.slowness} - ${protocol}:${serverOf(to)}:7000`;
-  // With UDP, socat waits its whole time, whatever has arrived.
+  // With UDP, socat waits for its full timeout even if the answer has arrived.
   const line = `bash -c 'head -n 1 <(exec 2>/dev/null; echo hello | nsenter --net=/run/netns/lan ${socat})'`;
   await until(`${protocol} from ${from.name}'s LAN to ${to.name}'s is answered`, seconds * from.slowness, async () => {
     const { output } = await from.try(line);

@@ -22,7 +22,7 @@ export async function snapshotOf(host: Host): Promise<ReadonlySet<string>> {
   return new Set(output.split("\n"));
 }
 
-/** Throws if the traces differ, with a list of added and missing lines. */
+/** Throws if the snapshots differ, with a list of added and missing lines. */
 export function expectSame(before: ReadonlySet<string>, now: ReadonlySet<string>): void {
   const left = [...now].filter((line) => !before.has(line)).map((line) => `+ ${line}`);
   const gone = [...before].filter((line) => !now.has(line)).map((line) => `- ${line}`);

@@ -5,7 +5,10 @@ import { echoed, serverOf } from "./site.ts";
 
 const INSIDE = "nsenter --net=/var/lib/arctic/dataplane/namespace";
 
-/** Tests the tunnel of the service from host a to host b: the kernel's WireGuard if the hosts have it, else wireguard-go. */
+/**
+ * Tests the tunnel of the service from host a to host b: the kernel's WireGuard if the hosts have it,
+ * else wireguard-go.
+ */
 export async function testTunnel(checks: Checks, a: Host, b: Host): Promise<void> {
   await checks.check(
     "the tunnel carries packets of its MTU whole, larger ones in fragments, and counts them",
@@ -61,7 +64,7 @@ async function changeTunnelKey(a: Host, b: Host): Promise<void> {
   await echoed("UDP", a, b, 60);
   const key = () => a.run(`${INSIDE} wg show tempest0 public-key`);
   const before = await key();
-  // systemd reports the service as started when the kernel has its rules, a little before it answers.
+  // systemd reports the service as started once its rules are in the kernel, shortly before the data plane answers.
   await until("the data plane takes the command", 60 * a.slowness, async () => {
     const { code } = await a.try("arctic-dataplane rotate-tunnel-key");
     return code === 0 || undefined;

@@ -5,7 +5,7 @@ import { describeUnlessMissing } from "./needs.ts";
 /** The path of Debian's package chromium. */
 const CHROMIUM = "/usr/bin/chromium";
 
-/** Why no browser can run here, or `undefined`. */
+/** Returns why no browser can run here, or `undefined` if a browser can run. */
 export function missingBrowser(): string | undefined {
   return existsSync(CHROMIUM) ? undefined : `there is no ${CHROMIUM}: install Debian's package chromium`;
 }
@@ -17,7 +17,7 @@ export function describeInBrowser(name: string, body: () => void): void {
 
 /** Starts a headless browser. The caller closes it. */
 export function launchBrowser(): Promise<Browser> {
-  // As root, as in a container, Chromium starts only without its sandbox; it loads nothing but the test's own pages.
+  // As root, for example in a container, Chromium starts only without its sandbox. It loads only the test's own pages.
   return chromium.launch({
     executablePath: CHROMIUM,
     headless: true,

@@ -11,31 +11,31 @@ export interface Line {
   readonly upMbit: number;
   /** The queue holds the bytes that the rate sends in this time. */
   readonly queueMs: number;
-  /** The mean length of loss bursts. If it is absent or 0, losses are random. */
+  /** The mean length of loss bursts. If absent or 0, losses are random. */
   readonly fadeMs?: number;
-  /** If it is absent, the uplink has a constant rate and a queue. */
+  /** If absent, the uplink has a constant rate and a queue. */
   readonly bottleneck?: LineBottleneck;
 }
 
 export type LineBottleneck =
   /** A token bucket replaces the queue. */
   | { readonly kind: "policer" }
-  /** The uplink's rates are means. */
+  /** The rate varies, and the uplink's configured rates are the means. */
   | ({ readonly kind: "varying" } & VaryingRate)
   /** Files in Mahimahi's format give the rates. The uplink's rates only size its queues. */
   | { readonly kind: "trace"; readonly upFile: string; readonly downFile: string };
 
-/** The directions in which a line drops every packet, while its links stay up. */
+/** The directions in which an uplink drops every packet while its interfaces stay up. */
 export type Cut = "up" | "down" | "both";
 
 export interface EmulatedLine {
-  /** From now on, the line differs from its first properties by `changes` alone. */
+  /** Applies `changes` to the uplink's initial properties. Earlier changes are discarded. */
   change(changes: Partial<Omit<Line, "bottleneck">> & { readonly cut?: Cut }): void;
-  /** Restarts a trace or a varying rate, so that each trial meets the same rates. */
+  /** Restarts a trace or a varying rate, so that each trial sees the same rates. */
   rewind(): void;
 }
 
-/** A link that a line ends in. */
+/** An interface at one end of an emulated uplink. */
 export interface LineEnd {
   readonly namespace: string;
   readonly link: string;
@@ -44,7 +44,10 @@ export interface LineEnd {
 
 const EMULATOR = fileURLToPath(new URL("../../examples/quickstart/programs/distance.ts", import.meta.url));
 
-/** Makes a link at the site and one at the far end, and joins them by a process in `middle`, which has nothing else. */
+/**
+ * Creates one interface at the site and one at the far end, and connects them through an emulator process in `middle`.
+ * That host must be used for nothing else.
+ */
 export async function emulateLine<H extends string>(
   world: World<H>,
   middle: H,
@@ -57,7 +60,7 @@ export async function emulateLine<H extends string>(
     await ip(`-n ${namespace} addr add ${cidr} dev ${link}`);
     await ip(`-n ${namespace} link set ${link} up`);
   }
-  // With real-time priority: late packets would make the line worse than it should be.
+  // Use real-time priority, because scheduling delays would make the uplink worse than specified.
   const argv = ["chrt", "--rr", "10", process.execPath, EMULATOR, "site", "far", ...settingsOf(line)];
   const emulator = world.start(middle, ...argv, ...flagsOf(line.bottleneck));
   await emulator.waitFor(/^ready$/m);

@@ -6,8 +6,8 @@ export interface Counted {
 }
 
 /**
- * Counts the packets that match one of the nftables expressions, before a host's other rules on their way in and after them on
- * their way out. Returns a function that reads the sums. A host has one such counter.
+ * Counts the packets that match any of the nftables expressions: inbound packets before the host's other rules, and
+ * outbound packets after them. Returns a function that reads the totals. A host can have only one such counter.
  */
 export async function countPackets(
   world: World,

@@ -28,7 +28,7 @@ export function programArguments(name: keyof typeof SOURCES): string[] {
   return withNodeOptions(fileURLToPath(BUILT[name]));
 }
 
-/** A built program, after the Node options of its first line (#!). */
+/** Returns the Node options from a built program's shebang line, followed by the program's path. */
 export function withNodeOptions(file: string): string[] {
   const [, options = ""] = /^#!.*\bnode\b ?(.*)/.exec(readFileSync(file, "utf8")) ?? [];
   return [...options.split(" ").filter((option) => option !== ""), file];
@@ -36,7 +36,10 @@ export function withNodeOptions(file: string): string[] {
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
 
-/** Runs a command line as another user. That user may not reach the checkout, so it gets a private mount of it. */
+/**
+ * Wraps a command line so that it runs as another user. That user may have no access to the checkout, so the command
+ * gets a private mount of the checkout.
+ */
 export function asUser(user: number | undefined, argv: readonly string[]): string[] {
   if (user === undefined) return [...argv];
   const mounted = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /mnt && cd /mnt && exec "$@"', CHECKOUT];

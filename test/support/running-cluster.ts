@@ -21,8 +21,8 @@ interface Background {
 }
 
 /**
- * Runs the quickstart in `directory` and leaves its cluster up. @throws Error if a check fails, after everything is
- * removed.
+ * Runs the quickstart in `directory` and leaves its cluster up.
+ * @throws Error if a check fails. Everything is removed first.
  */
 export async function startRunningCluster(directory: string): Promise<RunningCluster> {
   const run = await openRun(directory, new Screen(process.stderr), new AbortController().signal);
@@ -38,7 +38,10 @@ export async function startRunningCluster(directory: string): Promise<RunningClu
   }
 }
 
-/** The quickstart's cluster with its networks, rule and service: three built agents and data planes, in network namespaces. */
+/**
+ * The quickstart's cluster with its networks, rule and service: three built agents and data planes, in
+ * network namespaces.
+ */
 export class RunningCluster {
   readonly run: Run;
   readonly arctic: Arctic;
@@ -74,7 +77,7 @@ export class RunningCluster {
     await waitUntilAlive(this.run, this.#spec(host), agent);
   }
 
-  /** Waits until the data plane has applied the plan of the host's agent, which ends the agent's start. */
+  /** Waits until the data plane has applied the agent's plan, which is the last step of the agent's startup. */
   async agentApplied(host: HostName): Promise<void> {
     await poll(60_000, async () => {
       const logged = this.#log(host).slice(this.#logStartByHost.get(host) ?? 0);
@@ -103,8 +106,8 @@ export class RunningCluster {
   }
 
   /**
-   * Pings the server 50 times a second. Returns a function that ends this and counts the lost echoes. Both calls wait for
-   * 50 answers, and throw if those do not come.
+   * Pings the server 50 times a second. Returns a function that stops the pings and counts the lost replies. Both
+   * calls wait for 50 replies, and throw if the replies do not arrive.
    */
   async startPing(): Promise<() => Promise<number>> {
     const ping = this.startInClient(["ping", "-n", "-i", "0.02", addresses.server]);
@@ -117,7 +120,7 @@ export class RunningCluster {
     return async () => {
       await moreAnswers();
       await ping.end("SIGINT");
-      // Requests after the last answer may still be on their way, so only gaps count. Sequence numbers wrap at 16 bits.
+      // Requests after the last reply may still be in flight, so only gaps count. Sequence numbers wrap at 16 bits.
       const sequence = answered().map((seq, index) => seq + Math.round((index - seq) / 65_536) * 65_536);
       return sequence.reduce((a, b) => Math.max(a, b)) - new Set(sequence).size;
     };

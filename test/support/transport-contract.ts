@@ -4,9 +4,9 @@ import { afterEach, describe, expect, it } from "vitest";
 /** One end of a transport under test. */
 export interface Station {
   readonly transport: Transport;
-  /** The address at which the other station reaches this one. */
+  /** The address at which the other station reaches this station. */
   readonly address: string;
-  /** This station's host, as the other one sees it. */
+  /** This station's host, as the other station sees it. */
   readonly host: string;
   stop(): void;
 }

@@ -5,7 +5,7 @@ import { type EmulatedLine, emulateLine, type Line } from "./emulated-line.ts";
 
 /**
  * Two data planes that carry the routed service. Host a has two uplinks, two default routes and no policy routes. Each
- * provider takes only the address that it gave out.
+ * provider accepts only the source address that it assigned.
  *
  *     client ── a ── wan0 10.70.0.2 ── line0 ──┬── internet ── 10.70.9.2 b ── server
  *                 └─ wan1 10.70.1.2 ── line1 ──┘
@@ -17,7 +17,7 @@ export interface TwoUplinks {
 }
 
 export interface Uplink extends EmulatedLine {
-  /** Without its cable, the link has no carrier. */
+  /** Plugs or unplugs the cable. An unplugged interface has no carrier. */
   plug(isIn: boolean): Promise<void>;
 }
 
@@ -29,7 +29,7 @@ export const ADDRESS_OF_B = "10.70.9.2";
 
 type Outside = World<"line0" | "line1" | "internet">;
 
-/** `setting` is the value of a's `--uplinks`. `main` is the program to run instead of the tested one. */
+/** `setting` is the value of `--uplinks` on host a. `main` is a program to run instead of the program under test. */
 export async function startTwoUplinks(
   [first, second]: readonly [Line, Line],
   setting = "wan0,wan1",

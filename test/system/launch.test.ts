@@ -29,7 +29,7 @@ function install({ hasBundledNode = false, minimum = "999.0" }): string {
   return join(folder, "main.mjs");
 }
 
-/** Without NODE_PATH, which may lead to the checkout's own Node. */
+/** Omit NODE_PATH, which may lead to the checkout's own Node. */
 const options = { env: {}, encoding: "utf8" } as const;
 
 describe("a program on a Node that is too old", () => {
@@ -45,7 +45,7 @@ describe("a program on a Node that is too old", () => {
     const launcher = spawn(process.execPath, [install({ hasBundledNode: true }), "stay"], options);
     await once(launcher.stdout, "data");
     launcher.kill(signal);
-    // The streams close only when the program has ended, too.
+    // The streams close only after the program has also exited.
     expect((await once(launcher, "close"))[0]).toBe(code);
   });
 

@@ -78,7 +78,10 @@ describeSystem("a running cluster", allCapabilities, () => {
   });
 });
 
-/** Returns a function that records a step. A test that fails prints its steps, because a timeout does not say where it waited. */
+/**
+ * Returns a function that records a step. A test that fails prints its steps, because a timeout does not
+ * say where it waited.
+ */
 function recordSteps(): (step: string) => void {
   const startedAt = performance.now();
   const steps: string[] = [];
@@ -112,8 +115,8 @@ async function flowsOpen(): Promise<number> {
 }
 
 /**
- * Reads about 1 MB a second, which takes longer than the restarts. SIGTERM makes it read the rest at full speed. It gives up
- * after 30 s without a byte.
+ * Reads about 1 MB a second, which takes longer than the restarts. SIGTERM makes it read the rest at full speed. It
+ * gives up after 30 s without a byte.
  */
 const SLOW_DOWNLOAD = [
   process.execPath,

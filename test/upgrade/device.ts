@@ -54,8 +54,9 @@ export async function expectDeviceBesideRelease({ run, world, upgraded, old }: M
 }
 
 /**
- * The new CLI, and then the release's CLI, delete a device and its rule through an upgraded agent. The release's CLI creates both
- * again each time. The device's gateway is old, and only that gateway stands between the device and the gateway's LAN.
+ * The new CLI, and then the release's CLI, delete a device and its rule through an upgraded agent. The release's CLI
+ * recreates both each time. The device's gateway runs the old release, and is the only gateway between the device and
+ * that gateway's LAN.
  */
 export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promise<undefined> {
   const { run, world, arctic, upgraded, old } = cluster;

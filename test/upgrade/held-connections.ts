@@ -6,7 +6,7 @@ import { PORTS } from "./lans.ts";
 const FLOWS = fileURLToPath(new URL("../chaos/steady-flows.ts", import.meta.url));
 const LAST_BYTES_MS = 120_000;
 
-/** Long TCP connections that send all the time, and check each byte that the server returns. */
+/** Long-lived TCP connections that send continuously, and check each byte that the server echoes. */
 export class HeldConnections {
   readonly #holders: { readonly name: string; readonly count: number; readonly child: Child }[] = [];
 
@@ -21,13 +21,13 @@ export class HeldConnections {
     await child.waitFor(/holding/);
   }
 
-  /** Throws the names of the connections that have ended. */
+  /** Throws an error that names the connections that have ended, if there are any. */
   expectOpen(): void {
     const ended = this.#holders.filter(({ child }) => child.output().includes("a connection has ended"));
     if (ended.length > 0) throw new Error(ended.map(({ name }) => `a connection has ended: ${name}`).join("\n"));
   }
 
-  /** Ends all connections. Throws if one has lost or changed a byte. */
+  /** Ends all connections. Throws if any connection has lost or changed a byte. */
   async expectWhole(): Promise<string> {
     const faults = await Promise.all(
       this.#holders.map(async ({ name, child }) => {

@@ -5,9 +5,9 @@ import { createInterface } from "node:readline";
 import { type LanReport, PORTS } from "./lans.ts";
 
 /**
- * `lan-host.ts SERVER...`: the machine in a LAN. It tells each client which address it sees, over TCP and UDP. It keeps
- * sending to each SERVER: UDP between fixed ports, and TCP and UDP to the closed port. For each line `ID PORT` on standard
- * input, it connects to that port of each server, and prints `report ID` with a {@link LanReport}.
+ * `lan-host.ts SERVER...`: the machine in a LAN. It tells each client which address it sees, over TCP and UDP. It
+ * keeps sending to each SERVER: UDP between fixed ports, and TCP and UDP to the closed port. For each line `ID PORT`
+ * on standard input, it connects to that port of each server, and prints `report ID` with a {@link LanReport}.
  */
 
 const DATAGRAM_EVERY_MS = 100;

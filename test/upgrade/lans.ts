@@ -10,11 +10,11 @@
 export interface Lan {
   readonly name: string;
   readonly gateway: "alpha" | "beta" | "gamma";
-  /** The first three bytes of its addresses. */
+  /** The first three bytes of the LAN's addresses. */
   readonly prefix: string;
-  /** The same for other sites, with `--as`. */
+  /** The prefix that other sites use, set with `--as`. */
   readonly as?: string;
-  /** Its machine has no route to other sites. */
+  /** Set if the LAN's machine has no route to other sites. */
   readonly masquerade?: true;
 }
 
@@ -44,15 +44,15 @@ export const PATHS = [
   path(hq, depot),
 ];
 
-/** A rule always allows `steady`, `open` and `phone`. It allows `switched` at times, and `closed` never. */
+/** A rule always allows `steady`, `open` and `phone`. It sometimes allows `switched`, and never allows `closed`. */
 export const PORTS = { steady: 9700, open: 9701, switched: 9702, closed: 9703, phone: 5060 };
 
 /** What `lan-host.ts` reports. The keys are the addresses of servers. */
 export interface LanReport {
-  /** The address that each server saw of a new connection. Empty if it did not answer. */
+  /** The source address that each server saw for a new connection. Empty if the server did not answer. */
   readonly tcp: Record<string, string>;
   readonly udp: Record<string, { answers: number; longest_gap_ms: number; seen_as: string[] }>;
-  /** All that ever arrived at this machine's closed port. */
+  /** Everything that has ever arrived at this machine's closed port. */
   readonly intruders: readonly string[];
 }
 

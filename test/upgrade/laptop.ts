@@ -95,7 +95,8 @@ export class Laptop {
       (await passes(this.namespace, argv)) ? name : [],
     );
     const passing = (await Promise.all(results)).flat();
-    // An address that a gateway does not know follows its default route, which the run would count as a leak.
+    // A packet to an address that a gateway does not know follows the default route, which the run would
+    // count as a leak.
     const mayPingBack = isKnown && passing.includes("ping");
     if (mayPingBack && (await passes(`arctic-${this.#run.id}-${lan.name}`, ping(this.address))))
       passing.push("ping back");

@@ -10,7 +10,10 @@ import { withCleanup } from "../support/cleanup.ts";
 import { releaseCheckout } from "../support/programs.ts";
 import { upgradeCluster } from "./upgrade.ts";
 
-/** Upgrades a cluster twice: the entry first, and the exit first. `--first HOST` runs one of the two. */
+/**
+ * Upgrades a cluster twice: once starting with the entry, and once with the exit. `--first HOST` runs
+ * only one of the two.
+ */
 
 const { values } = parseArgs({ options: { first: { type: "string", multiple: true, default: ["alpha", "gamma"] } } });
 const results: boolean[] = [];
@@ -21,7 +24,8 @@ for (const first of values.first) {
   const checks = new Checks(run.screen, run.signal);
   const close = (): Promise<void> => closeRun(run).finally(() => rm(folder, { recursive: true, force: true }));
   await withCleanup(close, async () => {
-    // Like a package, the copy is readable by all. Otherwise the workers of 0.2 run as root, and the upgrade resets their flows.
+    // Like a package, the copy is world-readable. Otherwise 0.2 workers run as root, and the upgrade
+    // resets their flows.
     const release = join(folder, "release");
     await chmod(folder, 0o711);
     await cp(releaseCheckout(), release, { recursive: true, verbatimSymlinks: true });

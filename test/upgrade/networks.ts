@@ -38,7 +38,10 @@ export class Networks {
     this.#world = world;
   }
 
-  /** Builds the LANs. Each gateway gets a default route, by which a packet can leak. Throws if the wiretap misses one. */
+  /**
+   * Builds the LANs. Each gateway gets a default route, through which a packet can leak. Throws if the
+   * wiretap misses such a packet.
+   */
   async build(): Promise<void> {
     for (const lan of LANS) await this.#buildLan(lan);
     for (const host of hosts) {
@@ -68,14 +71,17 @@ export class Networks {
     return PATHS.map(({ name }) => name).join(", ");
   }
 
-  /** Opens long connections on each path. `when` goes into their names. */
+  /** Opens long-lived connections on each path. `when` becomes part of their names. */
   async hold(held: HeldConnections, when: string): Promise<void> {
     await Promise.all(
       PATHS.map(({ name, from, server }) => held.open(`${name}, ${when}`, this.#namespaceOf(from), server, HELD_EACH)),
     );
   }
 
-  /** New connections pass, and the running UDP flows and pings get further answers. Nothing forbidden has happened so far. */
+  /**
+   * Checks that new connections pass, that the running UDP flows and pings still get replies, and that nothing
+   * forbidden has happened so far.
+   */
   async expectWorking(): Promise<void> {
     await this.#expectTcp(PORTS.open, "open");
     const before = await this.#answers();
@@ -98,7 +104,7 @@ export class Networks {
     if (faults.length > 0) throw new Error(faults.join("\n"));
   }
 
-  /** Changes the rule at the agent with this address, and waits until each path follows. */
+  /** Changes the rule through the agent at this address, and waits until the change takes effect on each path. */
   async switchPort(arctic: Arctic, address: string, state: "open" | "closed"): Promise<void> {
     const ports = state === "open" ? `${ALWAYS_ALLOWED},tcp/${PORTS.switched}` : ALWAYS_ALLOWED;
     await arctic.text("access", "update", "mesh", "--ports", ports, "--url", `https://${address}`);
@@ -157,7 +163,7 @@ export class Networks {
     );
   }
 
-  /** Lets each machine connect to this port of its servers. */
+  /** Makes each machine connect to this port on its servers. */
   async #ask(port: number): Promise<Map<Lan, LanReport>> {
     this.#reports += 1;
     const id = this.#reports;
@@ -169,7 +175,7 @@ export class Networks {
     return new Map(await Promise.all(reports));
   }
 
-  /** Source, destination and protocol of all that the wiretap has recorded. */
+  /** Returns the source, destination and protocol of every packet that the wiretap has recorded. */
   async #clearPackets(): Promise<string> {
     const [, elements = ""] = /elements = \{([^}]*)\}/.exec(await this.#nft("list set netdev wire clear")) ?? [];
     return elements.replaceAll(/\s+/g, " ").trim();

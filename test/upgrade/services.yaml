@@ -24,8 +24,8 @@ services:
         source_cidr: fd71:1::/64
         dest_cidr: fd71:3::/64
 
-  # A service with its own address in the client's LAN, which the client uses as next hop. It is transparent: the server
-  # sees the client's address and answers through gamma.
+  # A service with its own address in the client's LAN, which the client uses as next hop. It is transparent: the
+  # server sees the client's address and answers through gamma.
   - name: own-address
     source_peer: alpha
     target_peer: gamma

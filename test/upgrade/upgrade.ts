@@ -32,8 +32,9 @@ const GATEWAYS = ["alpha", "gamma"] as const;
 const LIMIT_MS = 60_000;
 
 /**
- * All that a data plane writes into the host's namespace, without the numbers that differ between two starts, and the chains of
- * the inner namespace `$1`. Each line of the ruleset names its table and chain, so that it differs from the same line elsewhere.
+ * Prints everything that a data plane writes into the host's namespace, without the numbers that differ between two
+ * starts, and the chains of the inner namespace `$1`. Each line of the ruleset names its table and chain, so that
+ * identical rules in different chains can be told apart.
  */
 const KERNEL_STATE = `nft -s -t list ruleset | awk '/^table / { table = $3; chain = "" } /^\\tchain / { chain = $2 } NF > 1 { print table, chain ":", $0 }'
 nsenter --net="$1" nft list chains | sed -n 's/^\\tchain /inner chain /p'
@@ -47,7 +48,7 @@ const BOTH: readonly Program[] = ["dataplane", "agent"];
 interface Cluster {
   readonly run: Run;
   readonly world: World;
-  /** The release's command. */
+  /** The release's CLI. */
   readonly arctic: Arctic;
   readonly held: HeldConnections;
   /** Absent if the release has no networks. */
@@ -137,7 +138,7 @@ function programByProgram(spec: HostSpec, at: number): Step[] {
   ];
 }
 
-/** Opens further long connections, replaces the programs, and checks all traffic. */
+/** Opens more long-lived connections, replaces the programs, and checks all traffic. */
 async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promise<undefined> {
   const { run, world, held, networks, phone } = cluster;
   const when = `opened before "${name}"`;
@@ -152,7 +153,10 @@ async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promis
   held.expectOpen();
 }
 
-/** Opens a port at an old agent with the old command. Closes it with the new command, at a new agent if there is one. */
+/**
+ * Opens a port through an old agent with the old CLI. Closes the port with the new CLI, through a new
+ * agent if there is one.
+ */
 function changeRule(cluster: Cluster, checks: Checks, networks: Networks, old: HostSpec, upgraded?: HostSpec) {
   const { run, world, arctic, held } = cluster;
   const closer = upgraded === undefined ? `old ${old.name}` : `new ${upgraded.name}`;
@@ -193,7 +197,10 @@ async function start({ run, arctic }: Cluster, spec: HostSpec, programs = BOTH):
   await waitUntilSettled(arctic);
 }
 
-/** New traffic of each kind passes, and a record of this host reaches all others. The release's command asks. */
+/**
+ * Checks, using the release's CLI, that new traffic of each kind passes and that a record from this host
+ * reaches all other hosts.
+ */
 async function expectWorking({ run, world, arctic }: Cluster, { name }: HostSpec): Promise<void> {
   for (const server of [addresses.server, addresses.serverV6]) {
     await download(run, world, server, 1_000_000);

@@ -9,8 +9,9 @@ const FILE = "/etc/wireguard/laptop.conf";
 const ON_LAPTOP = "nsenter --net=/run/netns/laptop";
 
 /**
- * Tests a device with the kernel's WireGuard at both ends. The hosts are the gateways of the networks `a` and `b`. The laptop
- * joins at `gateway`, the peer site-a. It is a namespace on that host, because `other` is a container on this machine's kernel.
+ * Tests a device with the kernel's WireGuard at both ends. The hosts are the gateways of the networks `a` and `b`. The
+ * laptop joins at `gateway`, the peer site-a. It is a namespace on that host, because `other` is a container on this
+ * machine's kernel.
  */
 export async function testDevice(checks: Checks, gateway: Host, other: Host): Promise<void> {
   const echoes = async (protocol: "TCP" | "UDP", site: Host) => {

@@ -10,8 +10,8 @@ const FIRST_ADDRESS = "172.31.0.1";
 const SECOND_ADDRESS = "172.31.0.99";
 
 /**
- * A device with a firewall that, like a NAT, takes WireGuard's packets only from the address that it dials. It drops the datagrams
- * inside, because each of its answers would tell the gateway that address again.
+ * Sets up a device whose firewall, like a NAT, accepts WireGuard packets only from the address that the device dials.
+ * The device drops the datagrams inside the tunnel, because each reply would teach the gateway that address again.
  */
 const PHONE = `ip netns add phone
 ip link add phone0 up type veth peer name eth0 netns phone
@@ -33,8 +33,8 @@ END`;
 const WATCH_S = 65;
 
 /**
- * Tests what only a real kernel shows: its WireGuard, its modules, and its netlink messages about nftables. The hosts are the
- * gateways of the networks `a` and `b`, and `gateway` is the peer site-a.
+ * Tests what only a real kernel can show: kernel WireGuard, modules, and netlink messages about nftables. The hosts
+ * are the gateways of the networks `a` and `b`, and `gateway` is the peer site-a.
  */
 export async function testHost(checks: Checks, gateway: Host, other: Host): Promise<void> {
   const count = async (counter: "wrong_source" | "delivered"): Promise<number> =>

@@ -7,7 +7,10 @@ import { LAB_FOLDER, mirror, SUITE } from "../image.ts";
 const CONTAINER = join(import.meta.dirname, "../../../packaging/container");
 const FOLDER = join(LAB_FOLDER, "podman");
 
-/** Builds the Containerfile on this machine, because the lab's hosts reach no mirror. Runs it on the host by the Compose file. */
+/**
+ * Builds the Containerfile on this machine, because the lab's hosts cannot reach a mirror. Runs the image on the host
+ * with the Compose file.
+ */
 export async function installByPodman(host: Host, deb: string): Promise<void> {
   const storage = ["--root", join(FOLDER, "storage"), "--runroot", join(FOLDER, "run"), "--storage-driver", "vfs"];
   const podman = (...args: string[]) => must("podman", [...storage, ...args]);

@@ -7,22 +7,22 @@ import { echoed, openLongConnection, serverOf } from "../site.ts";
 /** A system that the manual names. */
 export interface System {
   readonly machine: Machine;
-  /** Shell commands before the installation. They fail if the system is not what its name says. */
+  /** Shell commands to run before the installation. They fail if the system does not match its name. */
   readonly setUp: string;
-  /** Absent: by apt. Afterwards, `arctic` is a command on the host. */
+  /** Installs the package, so that `arctic` is a command on the host. The default uses apt. */
   readonly install?: (host: Host, deb: string) => Promise<unknown>;
   /** Runs while a rule connects the two hosts' networks. */
   readonly moreChecks?: (checks: Checks, own: Host, other: Host) => Promise<void>;
-  /** Shell commands that run under traffic, by what they do. */
+  /** Shell commands to run while traffic flows, keyed by what they do. */
   readonly events?: Readonly<Record<string, string>>;
-  /** Shell commands at the end, by what they prove. */
+  /** Shell commands to run at the end, keyed by what they prove. */
   readonly proofs?: Readonly<Record<string, string>>;
 }
 
 const installByApt = async (host: Host, deb: string): Promise<string> =>
   host.run(`DEBIAN_FRONTEND=noninteractive apt-get install -qy ${await host.put(deb)}`);
 
-/** Joins the system to a second host, and carries traffic both ways. Throws if a check fails. */
+/** Joins the system to a second host, and carries traffic in both directions. Throws if a check fails. */
 export async function testSystem(
   checks: Checks,
   system: System,
@@ -73,13 +73,13 @@ export async function testSystem(
   for (const [what, commands] of Object.entries(system.proofs ?? {})) await checks.check(what, () => script(commands));
 }
 
-/** The other host begins. Attempts from the emulated one would take its only processor while it applies its plan. */
+/** The other host sends first. Attempts from the emulated host would occupy its only CPU while it applies its plan. */
 async function expectTraffic(own: Host, other: Host): Promise<void> {
   await expectTrafficFrom(other, own);
   await expectTrafficFrom(own, other);
 }
 
-/** Many packets on one connection, because a fast path takes over only after the first ones. */
+/** Sends many packets on one connection, because a fast path takes over only after the first few packets. */
 async function expectTrafficFrom(from: Host, to: Host): Promise<void> {
   await echoed("TCP", from, to, 12);
   await echoed("UDP", from, to, 12);

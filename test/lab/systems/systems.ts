@@ -6,7 +6,7 @@ import { testHost } from "./host-test.ts";
 import { installByPodman } from "./podman.ts";
 import type { System } from "./system-test.ts";
 
-/** The systems that docs/install.md lists as run. */
+/** The systems that docs/install.md lists as tested. */
 
 const systemctl = (root: string, ...args: string[]) => must("systemctl", [`--root=${root}`, "--quiet", ...args]);
 
@@ -39,7 +39,10 @@ const KERNEL_WIREGUARD = {
   "the tunnel is the kernel's WireGuard": "grep -q '^wireguard ' /proc/modules && ! busybox pidof wireguard-go",
 };
 
-/** A VRF between two machines. The far one has the address of the other site's server, and answers with a TTL of its own. */
+/**
+ * A VRF between two machines. The remote machine has the address of the other site's server, and answers
+ * with a distinct TTL.
+ */
 const VRF = `ip link add red up type vrf table 10; ip rule add priority 32765 table local protocol kernel; ip rule delete priority 0
 for side in near:1 far:2; do name=red-\${side%:*} net=10.88.\${side#*:}; ip netns add $name
   ip link add $name type veth peer name eth0 netns $name; ip link set $name master red up; ip address add $net.1/24 dev $name
@@ -120,7 +123,11 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
   },
 };
 
-/** @param text a name, or several joined by `+`. @throws Error if they are unknown, or need different machines. */
+/**
+ * Looks up a system by name.
+ * @param text a name, or several names joined by `+`.
+ * @throws Error if a name is unknown, or if the named systems need different machines.
+ */
 export function systemNamed(text: string): System {
   const [first, ...others] = text.split("+").map((name) => (Object.hasOwn(SYSTEMS, name) ? SYSTEMS[name] : undefined));
   if (first === undefined || others.includes(undefined))

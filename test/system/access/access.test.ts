@@ -14,7 +14,7 @@ import { forge, type Gateways, hold, network, PEERS, probe, rule, serve, startGa
 
 const CLIENTS = ["10.71.1.2", "10.71.1.200", "fd71:1::2"];
 const SERVERS = ["10.71.3.2", "10.71.3.200", "fd71:3::2"];
-/** Behind the server's LAN: the internet, and a private network without a name. */
+/** Addresses beyond the server's LAN: one on the internet, and one in an unnamed private network. */
 const BEYOND = ["203.0.113.9", "10.99.0.9"];
 const PORTS = [7000, 7001];
 const NETWORKS = [
@@ -29,7 +29,7 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
   let world: World;
   let gateways: Gateways;
 
-  /** Tries the connections that are the keys. A value is the address that the server must see, or `null` for a refusal. */
+  /** Tries the connection in each key. The value is the address that the server must see, or `null` for a refusal. */
   const expectSeen = async (host: Host, wanted: Readonly<Record<string, string | null>>) => {
     const answered = Object.entries(wanted).filter(([, address]) => address !== null);
     const seen = await probe(
@@ -190,7 +190,8 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     expect(await listing()).toContain("10.71.1.1 udp dport 7000 counter packets 0 ");
   });
 
-  // A network's other gateway puts such packets on the LAN. The error's source is the gateway's first address, not one of the LAN.
+  // A network's other gateway puts such packets on the LAN. The source of the error is the gateway's first address,
+  // not a LAN address.
   test.each([
     ["its lifetime ends", "10.71.3.77", 1],
     ["no machine has its address", "10.71.3.78", 64],

@@ -1,4 +1,4 @@
-/** Real data planes whose plans follow from networks and rules, as their agents would derive them. */
+/** Real data planes whose plans are derived from networks and rules, as their agents would derive them. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerId } from "@arctic/core";
 import { Access, type Network, type Rule } from "@arctic/core/access";
@@ -21,12 +21,12 @@ export interface Gateways {
 }
 
 interface ApplyOptions {
-  /** The hosts that get the plan. The others keep theirs. */
+  /** The hosts that get the new plan. The other hosts keep their current plans. */
   readonly only?: readonly Gateway[];
   readonly services?: Partial<Record<Gateway, readonly PlanService[]>>;
 }
 
-/** @param addresses at which the first host reaches the second, such as `ab` */
+/** @param addresses the address at which one host reaches another, keyed by both names: `ab` is for a to reach b. */
 export async function startGateways(world: World, addresses: Readonly<Record<string, string>>): Promise<Gateways> {
   const started = await Promise.all(ALL.map((host) => startGateway(world, host)));
   const at = (host: Gateway) => started[ALL.indexOf(host)] as (typeof started)[number];
@@ -98,7 +98,7 @@ export const rule = (from: string, to: string, ports?: string): Rule => ({
 
 const PROBES = new URL("./probes.py", import.meta.url).pathname;
 
-/** Starts a server at each address and port, for TCP and UDP. It answers with the address that it sees. */
+/** Starts a TCP and UDP server at each address and port. Each server replies with the client address that it sees. */
 export async function serve(
   world: World<string>,
   host: string,
@@ -109,8 +109,9 @@ export async function serve(
 }
 
 /**
- * Tries each connection, written as `SOURCE DESTINATION tcp/PORT`. Returns the address that the server saw, for those that it
- * answered. Waits for the answers to `expected`, and takes the others as they come.
+ * Tries each connection, written as `SOURCE DESTINATION tcp/PORT`. For each connection that the server
+ * answered, returns the address that the server saw. Waits for the answers to `expected`, and includes
+ * other answers that arrive meanwhile.
  */
 export async function probe(
   world: World<string>,
@@ -121,7 +122,10 @@ export async function probe(
   return JSON.parse(await world.inside(host, "python3", PROBES, "probe", all.join(), expected.join()));
 }
 
-/** Holds a TCP connection and a stream of datagrams from the server. Prints `PROTOCOL flows`, and later `PROTOCOL ended`. */
+/**
+ * Holds a TCP connection and a stream of datagrams from the server. Prints `PROTOCOL flows`, and later
+ * `PROTOCOL ended`.
+ */
 export function hold(world: World<string>, host: string, address: string, port: number): Child {
   return world.start(host, "python3", PROBES, "hold", address, String(port));
 }
@@ -131,7 +135,10 @@ export function forge(world: World<string>, host: string, from: string, to: stri
   return world.inside(host, "python3", PROBES, "forge", from, to, String(ttl));
 }
 
-/** Sends datagrams without a pause, from and to the port. Prints `hears` when the other side's arrive, and `silence` when they stop. */
+/**
+ * Sends datagrams continuously, from and to `port`. Prints `hears` when the other side's datagrams arrive, and
+ * `silence` when they stop.
+ */
 export function talk(world: World<string>, host: string, address: string, port: number): Child {
   return world.start(host, "python3", PROBES, "talk", address, String(port));
 }

@@ -77,7 +77,7 @@ def probe(connections, expected):
 
 def hold(address, port):
     def say(line):
-        # print writes each word by itself, so the lines of two threads would mix.
+        # print() writes each argument separately, so the lines of two threads would interleave.
         sys.stdout.write(f"{line}\n")
         sys.stdout.flush()
 

@@ -1,4 +1,4 @@
-"""The client and the server of the failure matrix. They keep one connection in each state, and report what becomes of it.
+"""The client and the server of the failure matrix. They keep one connection in each state, and report its outcome.
 
     endpoint.py server
     endpoint.py client SERVER_ADDRESS
@@ -26,13 +26,13 @@ import sys
 import threading
 import time
 
-# The applications give up after 18 s of silence. run.ts has the same figure.
+# The applications give up after 18 s of silence. run.ts has the same value.
 TIMEOUT_S = 18
 KEEPALIVE_EVERY_S = 3
 # The idle time of the slow keepalive. run.ts keeps its connection idle for this long before the failure.
 SLOW_KEEPALIVE_S = 20
 ORDER_EVERY_S = 0.25
-# Longer than the second for which Pegasus relies on a server's last accept.
+# Longer than the one second for which Pegasus relies on a server's last accept.
 LATER_S = 2
 
 PORT = 7000
@@ -81,7 +81,7 @@ def outcome_of(error):
 
 
 def read_line(connection):
-    """Reads no further than the line's end. Returns an empty string at the end of the stream."""
+    """Reads one line and nothing beyond it. Returns an empty string at the end of the stream."""
     line = b""
     while not line.endswith(b"\n"):
         byte = connection.recv(1)
@@ -101,7 +101,8 @@ def hold(connection, state, end):
     if role == "probes":
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_EVERY_S)
     if role == "probes slowly":
-        # The worst case for a proxy: a probe is due just after the failure. Linux counts the idle time that has passed.
+        # The worst case for a proxy: a keepalive probe is due just after the failure. Linux counts the idle time that
+        # has already passed.
         has_failed.wait()
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, SLOW_KEEPALIVE_S)
     if role == "sends":
@@ -112,7 +113,8 @@ def hold(connection, state, end):
         outcome = exchange(connection, state, end, role)
     except OSError as error:
         outcome = outcome_of(error)
-    # A process that is killed with unread data resets the connection. Whether it had any is chance.
+    # A process that is killed with unread data resets the connection. Whether it had unread data is a
+    # matter of chance.
     if outcome == "closed" and role == "sends":
         outcome = "reset"
     if is_finishing.is_set() and outcome in ("closed", "reset"):
@@ -123,7 +125,7 @@ def hold(connection, state, end):
 
 
 def exchange(connection, state, end, role):
-    """Sends and checks numbered messages until both ends have sent their last one."""
+    """Sends and checks numbered messages until both ends have sent their last message."""
     connection.setblocking(False)
     numbers, expected = itertools.count(), itertools.count()
     unsent, unread = b"", b""

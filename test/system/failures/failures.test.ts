@@ -5,7 +5,10 @@ import { cellText } from "./judge.ts";
 import { FAILURES, type FailureName } from "./matrix.ts";
 import { playFailures } from "./run.ts";
 
-/** No outcome of these depends on the machine's speed. `npm run compare -- failures` plays all, and compares the times. */
+/**
+ * The outcomes of these failures do not depend on the machine's speed. `npm run compare -- failures` runs all
+ * failures, and also compares the timing.
+ */
 const SAMPLE: readonly FailureName[] = [
   "client/power-loss",
   "server/process-stops",

@@ -12,7 +12,7 @@ export interface Gateways {
   start(gateway: Gateway): Promise<void>;
   /** Kills the processes that `start` has started, but not their children. */
   killMainProcesses(gateway: Gateway): Promise<void>;
-  /** Does what a routing protocol would do after a gateway's uplink has got a new address. */
+  /** Does what a routing protocol would do after a gateway's uplink gets a new address. */
   reroute(gateway: Gateway, address: string): Promise<void>;
   /** The output of the gateways' programs. */
   logs(): string[];
@@ -41,7 +41,7 @@ export function plainRouters(sites: Sites): Gateways {
   };
 }
 
-/** @param checkout a built checkout whose programs run in place of the tested ones. */
+/** @param checkout a built checkout whose programs run instead of the programs under test. */
 export function arcticGateways(sites: Sites, checkout?: string): Gateways {
   const started: { gateway: Gateway; child: Child }[] = [];
   const commandLine = (gateway: Gateway, program: keyof typeof BUILT_FILES): string[] => [

@@ -1,4 +1,4 @@
-/** Makes a failure happen. The routers' sites and Arctic's get the same treatment. */
+/** Injects a failure. The sites with routers and the sites with Arctic get the same treatment. */
 import type { Gateways } from "./gateways.ts";
 import { type Failure, type How, isGateway } from "./matrix.ts";
 import type { Pair } from "./pair.ts";
@@ -61,7 +61,7 @@ function wanSteps(sites: Sites, how: How): Steps {
   const masquerade = `nft 'add table ip provider; add chain ip provider out { type nat hook postrouting priority srcnat; }
     add rule ip provider out ip saddr ${addressOf("entry")} oifname "wan-exit" masquerade'`;
   const address = (verb: string, host: number): string => `ip address ${verb} ${UPLINKS.exit}.${host}/24 dev wan-exit`;
-  // Masquerading uses the interface's oldest address, and forgets its connections when that address goes.
+  // Masquerading uses the interface's oldest address, and forgets its connections when that address is removed.
   const addresses = [address("add", 50), address("add", 51), address("delete", 1), address("add", 1)];
   return {
     prepare: () => shell(sites, "wire", "sysctl -qw net.ipv4.conf.all.promote_secondaries=1", ...addresses, masquerade),

@@ -4,10 +4,12 @@
 export interface Observation {
   /** The state of the connection as endpoint.py names it, or what a real program is expected to do. */
   readonly state: string;
-  /** `orders` says whether the server has executed an order that the client sent after the failure began. */
+  /**
+   * The observer `orders` reports whether the server executed an order that the client sent after the failure began.
+   */
   readonly observer: "client" | "server" | "orders" | "program";
   readonly outcome: string;
-  /** Since the failure began. */
+  /** The time since the failure began. */
   readonly seconds: number;
 }
 
@@ -17,7 +19,7 @@ export interface Cell extends Pick<Observation, "state" | "observer"> {
   readonly arctic: Observation | undefined;
 }
 
-/** The state whose keepalive has a long idle time, as endpoint.py has it. */
+/** The state whose keepalive has a long idle time, as defined in endpoint.py. */
 export const SLOW_KEEPALIVE = { state: "idle with slow keepalive", idleS: 20 } as const;
 
 export function cellsOf(routers: readonly Observation[], arctic: readonly Observation[]): Cell[] {
@@ -40,7 +42,7 @@ export function differs({ routers, arctic }: Cell, toleranceS: number): boolean 
 
 /** Whether Arctic's side of a cell is still missing, and could yet arrive in time. */
 export function isPending({ state, routers, arctic }: Cell, nowS: number, toleranceS: number): boolean {
-  // The wait tells a keepalive that is one idle period late from one that never fails.
+  // The longer wait distinguishes a keepalive that fails one idle period late from a keepalive that never fails.
   const patienceS = toleranceS + (state === SLOW_KEEPALIVE.state ? SLOW_KEEPALIVE.idleS : 0);
   return routers !== undefined && arctic === undefined && nowS <= routers.seconds + patienceS;
 }

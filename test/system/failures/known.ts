@@ -1,6 +1,6 @@
 /**
- * The differences that the matrix still finds. The table "when something fails" in docs/firewalls.md has exactly these
- * rows, and a run of the whole matrix fails if it finds another difference, or misses one of these.
+ * The known differences that the matrix finds. The table "when something fails" in docs/firewalls.md has exactly these
+ * rows. A run of the whole matrix fails if it finds any other difference, or does not find one of these.
  */
 import { type Cell, SLOW_KEEPALIVE } from "./judge.ts";
 import { type Failure, replacesWorkers } from "./matrix.ts";
@@ -32,7 +32,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     text: "If the far end has forgotten a connection, the near end gets a reset even if it only listens.",
     explains: ({ how }, { routers, arctic }) => {
       if (routers === undefined || arctic?.outcome !== "reset") return false;
-      // Behind routers, a timeout can pass before the application's next packet reaches the rebooted machine.
+      // Behind routers, a timeout can expire before the application's next packet reaches the rebooted machine.
       return routers.outcome === "reset when used" || (how === "reboot" && routers.outcome === TIMEOUT);
     },
   },
@@ -56,6 +56,6 @@ function hasNoticedLoss({ state, observer, routers, arctic }: Cell): boolean {
   if (observer === "orders") return arctic === undefined;
   if (observer === "program") return state.startsWith("OpenSSH") && routers === undefined;
   const isPausedReader = state === (observer === "client" ? "paused download" : "paused upload");
-  // An application's own timeout may pass before the gateway is back.
+  // An application's own timeout may expire before the gateway is back.
   return (isPausedReader ? ["reset when used"] : ["reset", TIMEOUT]).includes(arctic?.outcome ?? "");
 }

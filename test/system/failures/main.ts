@@ -1,5 +1,5 @@
 /**
- * `npm run compare -- failures [WORD…]` plays the failure matrix, or the failures with one of the words in their names,
+ * `npm run compare -- failures [WORD…]` runs the failure matrix, or the failures whose names contain one of the words,
  * such as `wan` or `server/reboot`. It marks a fault with ✗, and a difference that the manual lists with ~.
  *
  *     --all                  also prints the cells that are equal

@@ -1,15 +1,18 @@
-/** The failures of the matrix: who fails, and how. endpoint.py has the third dimension, the state of the connection. */
+/**
+ * The failures of the matrix: which component fails, and how. endpoint.py has the third dimension, the
+ * state of the connection.
+ */
 
 export type Gateway = "entry" | "exit";
 
 /**
- * - `process-stops`: an application is killed and stays down. On a gateway, the agent and the data plane's main process
- *   are killed, and start again after some seconds.
- * - `all-processes-stop`: the same with the workers, too. A router has no process that could stop.
+ * - `process-stops`: an application is killed and stays down. On a gateway, the agent and the data plane's main
+ *   process are killed, and start again after some seconds.
+ * - `all-processes-stop`: the same, but the workers are killed too. A router has no process that could stop.
  * - `power-loss`: nothing answers any more.
- * - `reboot`: nothing answers for some seconds, and the machine returns with a fresh kernel. The WAN only returns.
- * - `outage`: nothing answers until the applications' timeouts have passed. Nobody loses any state.
- * - `address-moves`: a standby takes over the server's address. Anybody else gets a new address. For the WAN, that is
+ * - `reboot`: nothing answers for some seconds, and the machine returns with a fresh kernel. The WAN just comes back.
+ * - `outage`: nothing answers until the applications' timeouts have expired. No machine loses any state.
+ * - `address-moves`: a standby takes over the server's address. Other machines get a new address. For the WAN, that is
  *   the public address of the provider's NAT in front of the entry.
  */
 const HOWS_BY_WHO = {
@@ -41,12 +44,15 @@ export function isBrief({ who, how }: Failure): boolean {
   return how === "reboot" || (isGateway(who) && (how === "process-stops" || how === "all-processes-stop"));
 }
 
-/** Whether Pegasus's workers on a gateway are lost and return. Both ends must then learn of it, even if they only listen. */
+/**
+ * Whether the Pegasus workers on a gateway die and are replaced. Both ends must then learn of the loss,
+ * even if they only listen.
+ */
 export function replacesWorkers({ who, how }: Failure): boolean {
   return isGateway(who) && (how === "reboot" || how === "all-processes-stop");
 }
 
-/** Groups the failures that can happen in the same sites at once. Each has its own client and server there. */
+/** Groups the failures that can run in the same sites at the same time. Each failure has its own client and server. */
 export function groupsOf(failures: readonly Failure[]): Failure[][] {
   const groupOf = ({ name, who }: Failure): string => (who === "client" || who === "server" ? "endpoints" : name);
   return [...Map.groupBy(failures, groupOf).values()];

@@ -1,10 +1,10 @@
-/** One client and its server, with the applications on them and what those have observed. */
+/** One client and its server, with their applications and the applications' observations. */
 import { fileURLToPath } from "node:url";
 import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
 import type { Observation } from "./judge.ts";
 import { addressOf, type Machine, type Sites } from "./sites.ts";
 
-/** A line of endpoint.py. Its time is that of CLOCK_MONOTONIC, which all namespaces share. */
+/** A line of output from endpoint.py. Its time comes from CLOCK_MONOTONIC, which all namespaces share. */
 interface Report extends Omit<Observation, "seconds"> {
   readonly at_s: number;
 }
@@ -42,7 +42,7 @@ export class Pair {
     for (const endpoint of this.#endpointByMachine.values()) endpoint.process.stdin?.write(`${command}\n`);
   }
 
-  /** Waits until the client has done a command. Throws if the client ends first. */
+  /** Waits until the client has completed a command. Throws if the client exits first. */
   async untilDone(command: string): Promise<void> {
     await this.#endpointByMachine.get(this.client)?.waitFor(new RegExp(`^done ${command}$`, "m"));
   }

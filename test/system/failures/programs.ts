@@ -8,11 +8,14 @@ import { addressOf, type Machine, type Sites } from "./sites.ts";
 export interface Program {
   readonly reaction: string;
   readonly failures: readonly FailureName[];
-  /** Starts the program's server and client. Call the result after the failure: it resolves at the reaction. */
+  /**
+   * Starts the program's server and client. Call the returned function after the failure: it resolves
+   * when the program reacts.
+   */
   start(pair: Pair): Promise<() => Promise<unknown>>;
 }
 
-/** The run decides how long to wait. A wait ends with its process. */
+/** The run decides how long to wait. A wait also ends when its process exits. */
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
 export const PROGRAMS: readonly Program[] = [
@@ -94,7 +97,7 @@ function psql(hosts: readonly Machine[]): string[] {
   return ["psql", "-XAt", `host=${hosts.map(addressOf).join()} user=app dbname=postgres connect_timeout=30`];
 }
 
-/** The database lives in memory, in mount and IPC namespaces of its own. It finds a dead client within 18 s. */
+/** The database lives in memory, in its own mount and IPC namespaces. It detects a dead client within 18 s. */
 async function startDatabase(sites: Sites, machine: Machine): Promise<void> {
   const version = Math.max(...readdirSync("/usr/lib/postgresql").map(Number));
   const script = `mount -t tmpfs tmpfs /mnt; cd /mnt
@@ -106,7 +109,9 @@ async function startDatabase(sites: Sites, machine: Machine): Promise<void> {
   await sites.start(machine, "unshare", "--ipc", "sh", "-ec", script).waitFor(/ready to accept connections/);
 }
 
-/** Opens a session without a shell. The server reads neither the machine's configuration nor its keys and passwords. */
+/**
+ * Opens a session without a shell. The server reads neither the machine's configuration nor its keys and passwords.
+ */
 async function startSsh({ sites, client, server }: Pair): Promise<Child> {
   const key = `${sites.folder}/${server}-key`;
   await sites.inside(server, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key);

@@ -1,4 +1,4 @@
-/** Plays failures in two copies of the sites at the same time: one joined by plain routers, and one by Arctic. */
+/** Runs failures in two copies of the sites at the same time: one joined by plain routers, and one by Arctic. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { withCleanup } from "../../support/cleanup.ts";
 import { arcticGateways, type Gateways, plainRouters } from "./gateways.ts";
@@ -16,7 +16,7 @@ export interface Options {
   /** How much later than behind routers an application may notice. */
   readonly toleranceS: number;
   readonly programs: readonly Program[];
-  /** A built checkout to run in place of this one. */
+  /** A built checkout to run instead of this checkout. */
   readonly checkout?: string | undefined;
 }
 
@@ -35,7 +35,7 @@ interface Side {
 const TIMEOUT_S = 18;
 /** Both ends of endpoint.py's four idle connections. */
 const IDLE_ENDS = 8;
-/** The limit of the client's attempts during a brief failure. The failure ends after the last attempt. */
+/** The timeout of the client's attempts during a brief failure. The failure ends after the last attempt. */
 const BRIEF_ATTEMPT_S = 3;
 const BRIEF_FAILURE_S = 5;
 /** Time for the first keepalive probe, and for the paused connections to fill their buffers. */
@@ -124,7 +124,7 @@ async function play(failure: Failure, routers: Side, arctic: Side, options: Opti
     [routers, arctic].map((side, at) => fail(failure, side, watchers[at])),
   );
 
-  // Arctic's programs need time to start, most of all on a busy machine. That makes its failure longer.
+  // Arctic's programs need time to start, especially on a busy machine, so the failure lasts longer on Arctic's side.
   const toleranceS = options.toleranceS + Math.max(0, arcticS - routersS);
   const watchFor = async (seconds: number): Promise<void> => {
     await sleep(Math.max(0, seconds) * 1000);
@@ -141,7 +141,9 @@ async function play(failure: Failure, routers: Side, arctic: Side, options: Opti
   return cells().map((cell) => verdictOf(failure, cell, toleranceS));
 }
 
-/** Waits until both ends of every idle connection have noticed something, or new connections have worked for `limitS`. */
+/**
+ * Waits until both ends of every idle connection have noticed something, or new connections have worked for `limitS`.
+ */
 async function untilIdleEndsNotice(pair: Pair, limitS: number): Promise<void> {
   for (;;) {
     const observations = pair.observations();
@@ -158,7 +160,7 @@ async function startPrograms(pair: Pair, programs: readonly Program[]): Promise<
     programs.map(async ({ reaction, start }) => ({ reaction, untilReaction: await start(pair) })),
   );
   return () => {
-    // A program that ends without its reaction leaves its side of the cell empty.
+    // If a program exits without reacting, its side of the cell stays empty.
     for (const { reaction, untilReaction } of started)
       untilReaction().then(
         () => pair.recordReaction(reaction),
@@ -167,7 +169,7 @@ async function startPrograms(pair: Pair, programs: readonly Program[]): Promise<
   };
 }
 
-/** Begins the failure. Also ends it, if it is brief. Returns how many seconds that has taken. */
+/** Starts the failure and, if it is brief, also ends it. Returns the elapsed seconds. */
 async function fail(failure: Failure, side: Side, watchPrograms?: () => void): Promise<number> {
   const { pair, steps } = side;
   await command(pair, "warm");

@@ -37,7 +37,7 @@ export function makeSites(pairs: number): Promise<Sites> {
 }
 
 export async function wireUp(sites: Sites, pairs: number): Promise<void> {
-  // A bridge without a fixed MAC address changes it with its ports.
+  // A bridge without a fixed MAC address changes its address when its ports change.
   const switches = GATEWAYS.flatMap((gateway) => [
     `ip link add lan-${gateway} up type bridge`,
     `ip link add wan-${gateway} address ${macOf(`${UPLINKS[gateway]}.1`)} up type bridge`,
@@ -64,12 +64,15 @@ export async function plugIn(sites: Sites, machine: Machine): Promise<void> {
   await shell(sites, "wire", ...lines);
 }
 
-/** Nothing leaves or reaches the machine any more. Its interfaces stay up. */
+/** Blocks all traffic to and from the machine. Its interfaces stay up. */
 export async function unplug(sites: Sites, machine: Machine): Promise<void> {
   await shell(sites, "wire", ...interfacesOf(machine).map(({ name }) => `ip link set ${machine}.${name} nomaster`));
 }
 
-/** Kills every process of the machine, also those in a data plane's inner namespace, and waits until they are gone. */
+/**
+ * Kills every process of the machine, including the processes in a data plane's inner namespace, and
+ * waits until they are gone.
+ */
 export async function killProcesses(sites: Sites, machine: Machine): Promise<void> {
   const paths = [`/run/netns/${sites.name(machine)}`, `${sites.folder}/${machine}/namespace`];
   const namespaces = new Set(paths.flatMap((path) => inodeOf(path) ?? []));
@@ -77,7 +80,7 @@ export async function killProcesses(sites: Sites, machine: Machine): Promise<voi
   for (;;) {
     const pids = readdirSync("/proc").filter((entry) => /^\d+$/.test(entry) && isInside(entry));
     if (pids.length === 0) return;
-    // Stop all of them first, so that none reacts to the end of another.
+    // Stop all processes first, so that none of them reacts to the death of another.
     for (const signal of ["SIGSTOP", "SIGKILL"]) for (const pid of pids) signalIfThere(Number(pid), signal);
     await sleep(20);
   }
@@ -153,6 +156,6 @@ function signalIfThere(pid: number, signal: string): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // The process has ended by itself.
+    // The process has already exited.
   }
 }

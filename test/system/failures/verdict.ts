@@ -1,4 +1,4 @@
-/** Sorts the cells of a failure into those that are equal, that the manual explains, and that are faults. Pure. */
+/** Classifies the cells of a failure as equal, explained by the manual, or faulty. Pure. */
 import { type Cell, differs } from "./judge.ts";
 import { KNOWN_DIFFERENCES, type KnownDifference } from "./known.ts";
 import type { Failure } from "./matrix.ts";

@@ -2,8 +2,8 @@ import { fileURLToPath } from "node:url";
 import { cable, type Place, PYTHON, type Sites, shell, UPLINK } from "./sites.ts";
 
 /**
- * What has nothing to do with Arctic, on the entry and on the exit: the host itself, two machines on its bridge `vm0`, their
- * traffic to other networks, other programs' marks, and IPv6 autoconfiguration.
+ * Bystanders are the things on the entry and the exit that have nothing to do with Arctic: the host itself, two
+ * machines on its bridge `vm0`, their traffic to other networks, other programs' marks, and IPv6 autoconfiguration.
  */
 
 const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
@@ -11,13 +11,13 @@ const HOSTS = [
   { host: "entry", net: 1, machine: "client", vm: "entry-vm", neighbour: "entry-vm2" },
   { host: "exit", net: 3, machine: "server", vm: "exit-vm", neighbour: "exit-vm2" },
 ] as const;
-/** Cilium's for two pods, Calico's, and wg-quick's. */
+/** Packet marks of other programs: Cilium (for two pods), Calico and wg-quick. */
 const MARKS = [0x61440f00, 0x63000f00, 0x10000, 0xca6c];
 const FIRST_MARKED_PORT = 9100;
 
 export type Outcomes = Readonly<Record<string, string>>;
 
-/** The second machine also has an address of the far LAN, as in a copy of that site for tests. */
+/** The second machine also has an address in the remote LAN, as it would in a test replica of that site. */
 export async function addBystanders(sites: Sites): Promise<void> {
   const hosts = HOSTS.map(async ({ host, net, vm, neighbour }) => {
     const address = (link: string, number: number) =>
@@ -39,7 +39,9 @@ export async function addBystanders(sites: Sites): Promise<void> {
   await Promise.all(hosts);
 }
 
-/** Marks the packets to some ports just before they are routed, and drops them at the end if their mark has changed. */
+/**
+ * Marks the packets to some ports just before they are routed, and drops them at the end if their mark has changed.
+ */
 export function markPackets(sites: Sites, host: Place): Promise<string> {
   const rules = (text: (mark: number) => string) =>
     MARKS.map((mark, at) => `tcp dport ${FIRST_MARKED_PORT + at} ${text(mark)};`).join(" ");
@@ -92,9 +94,9 @@ const SETTINGS = `nft list tables; ip -br address | sed 's/@[^ ]*//'; ip route s
   cd /proc/sys/net; grep -r . ipv[46]/conf ipv4/tcp_mtu_probing ipv4/ip_local_reserved_ports netfilter/nf_conntrack_udp_timeout 2>/dev/null || true`;
 
 /**
- * The links, addresses, routes, rules, tables and sysctls of both hosts. Each line is a key.
- * @param rulesBy the kernel numbers a rule without a priority by the first existing one, which may be Arctic's. If such rules came
- * later, only their order can be compared.
+ * Returns the interfaces, addresses, routes, rules, tables and sysctls of both hosts. Each line is a key.
+ * @param rulesBy how to compare routing rules. The kernel derives the priority of a rule that has none from the first
+ * existing rule, which may be Arctic's. If such rules were added later, only their order can be compared.
  */
 export async function settingsIn(sites: Sites, rulesBy: "priority" | "order"): Promise<Outcomes> {
   const rules = `for f in -4 -6; do ip $f rule ${rulesBy === "order" ? "| cut -d : -f 2- | cat -n" : ""} | sed "s/^/$f /"; done`;

@@ -21,9 +21,10 @@ import {
 } from "./sites.ts";
 
 /**
- * Builds two sites twice, joined by plain routes and by Arctic. Applies the same configurations and the same event to both,
- * and compares what the same probes see. Nothing of the far LAN may appear on the wire. Bystanders must see what they see on
- * hosts that are not joined: under the plan, after a kill, and after the clean-up.
+ * Builds two sites twice: joined by plain routes, and joined by Arctic. Applies the same configurations
+ * and the same event to both builds, and compares what the same probes see. No packet of the remote LAN
+ * may appear on the wire. Bystanders must see the same as on hosts that are not joined: while the plan
+ * is applied, after a kill, and after the clean-up.
  */
 
 export interface Scenario {
@@ -48,9 +49,14 @@ interface Build {
 const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const SERVER = { 4: "10.71.3.10", 6: "fd71:3::10" } as const;
 const SOURCES = { client: ["10.71.1.10", "fd71:1::10"], guest: ["10.71.9.10", "fd71:9::10"], stranger: [STRANGER] };
-/** These keep their port or id, and begin before the sites are joined. Gateways then remember their old way. */
+/**
+ * These probes keep their port or id, and start before the sites are joined, so the gateways remember their old path.
+ */
 const STEADY_PROBES = Object.values(SERVER).flatMap((address) => [`steady-udp ${address}`, `steady-icmp ${address}`]);
-/** The numbers of the tunnel's port and of Pegasus', each in the other protocol. The kernel may give them to any program. */
+/**
+ * These probes use the port numbers of the tunnel and of Pegasus, each in the other protocol. The kernel may assign
+ * those ports to any program.
+ */
 const FROM_OWN_PORTS = [`tcp-from ${SERVER[4]} 51840`, `udp-from ${SERVER[4]} 61000`];
 const AWAY_MS = 1_000;
 const SETTLE_LIMIT_MS = 40_000;
@@ -89,7 +95,7 @@ const EVENTS = {
   "exit-killed": ({ join }: Build) => join.crash("exit"),
 };
 
-/** These events end connections through a plain NAT, too, or not, as packets happen to arrive. */
+/** These events may or may not end connections, even through a plain NAT, depending on when packets arrive. */
 const MAY_END_CONNECTIONS: readonly Scenario["event"][] = ["exit-lan-down", "exit-address-gone"];
 
 /** @param choose picks one of the values. */
@@ -97,7 +103,8 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
   const keysOf = <T extends object>(object: T) => Object.keys(object) as (keyof T)[];
   const layout = choose(["gateways", "gateways", "one-armed", "hub"] as const);
   const routes = choose(keysOf(ROUTES));
-  // A bridge would take the only link's uplink away. A static route rightly beats a service for all addresses.
+  // A bridge would take the uplink away from the only interface. A static route correctly overrides a
+  // service for all addresses.
   const unfit = [...(layout === "one-armed" ? ["bridge", "proxmox"] : []), routes === "everything" ? "wide-route" : ""];
   const scenario: Scenario = {
     entry: choose(names.filter((name) => !unfit.includes(name))),
@@ -109,7 +116,7 @@ export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: read
     mode: choose(["masquerading", "transparent"] as const),
     dialled: choose(["primary", "secondary"] as const),
   };
-  // A router cannot masquerade what it does not track, so it is no reference for that.
+  // A router cannot masquerade untracked traffic, so it cannot serve as the reference for that case.
   return scenario.exit === "notrack" ? { ...scenario, mode: "transparent" } : scenario;
 }
 
@@ -118,7 +125,7 @@ export const scenarioText = (scenario: Scenario): string =>
     .map(([key, value]) => `${key}=${value}`)
     .join(" ");
 
-/** Returns the differences, for a person. */
+/** Returns the differences as human-readable text. */
 export async function compare(scenario: Scenario): Promise<string[]> {
   const path: Gateway[] = scenario.layout === "hub" ? ["entry", "hub", "exit"] : ["entry", "exit"];
   const making = [makeSites(scenario.layout === "one-armed"), makeSites(scenario.layout === "one-armed")] as const;
@@ -155,7 +162,7 @@ export async function compare(scenario: Scenario): Promise<string[]> {
     const misaddressed = (await wrongReplies?.()) ?? [];
     await join.cleanUp();
     harmed.push(...(await harm("after the clean-up")));
-    // An address that comes back is listed last.
+    // An address that is added again is listed last.
     if (scenario.event !== "exit-address-gone")
       harmed.push(...(await harmTo(() => settingsOf(builds[1]), untouched.settings, "after the clean-up")));
     return [...harmed, ...before.differences, ...traced, ...after, ...logs, ...clear, ...misaddressed];
@@ -179,18 +186,18 @@ async function setUp(build: Build): Promise<void> {
 const settingsOf = ({ sites, scenario }: Build) =>
   settingsIn(sites, scenario.configured === "before" ? "priority" : "order");
 
-/** Returns what the hosts are like before they are joined. */
+/** Returns the state of the hosts before they are joined. */
 async function setUpPlain(build: Build): Promise<{ bystanders: Outcomes; settings: Outcomes }> {
   await configureBoth(build);
   const bystanders = await bystandersIn(build.sites);
-  // A busy machine may lose a probe, and a new link its first packets.
+  // A busy machine may lose a probe, and a new interface may lose its first packets.
   const again = Object.entries(await bystandersIn(build.sites)).filter(([, outcome]) => outcome !== "no answer");
   const settings = await settingsOf(build);
   await connect(build);
   return { bystanders: { ...bystanders, ...Object.fromEntries(again) }, settings };
 }
 
-/** Looks a few times, until each outcome has once been as expected. */
+/** Probes a few times, until each outcome has matched its expected value at least once. */
 async function harmTo(look: () => Promise<Outcomes>, expected: Outcomes, when: string): Promise<string[]> {
   let differing: string[] | undefined;
   for (let count = 1; ; count += 1) {
@@ -224,13 +231,14 @@ async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arcti
     const seen = await Promise.all(builds.map((build) => outcomesIn(build, only)));
     Object.assign(plain, seen[0]);
     Object.assign(arctic, seen[1]);
-    // Two builds that carry nothing would agree, too.
+    // Two builds that carry no traffic would also agree, so the control probes must pass.
     const isFailedControl = (probe: string) => CONTROLS.includes(probe) && !plain[probe]?.startsWith("answered");
     return Object.keys(plain).filter((probe) => plain[probe] !== arctic[probe] || isFailedControl(probe));
   };
   let differing = await look();
   while (differing.length > 0 && performance.now() < endsAt) differing = await look();
-  // All probes run at once, so on a busy machine each look may have some that time out. The last ones get looks of their own.
+  // All probes run at once, so on a busy machine some may time out in every round. Retry the remaining
+  // probes separately.
   for (let count = 0; differing.length > 0 && count < LOOKS_ALONE; count += 1) differing = await look(differing);
   const differences = differing.map(
     (probe) => `${probe}: ${plain[probe]} by plain routes, and ${arctic[probe]} through Arctic`,
@@ -241,7 +249,7 @@ async function settledOutcomes(builds: readonly [Build, Build]): Promise<{ arcti
 function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Place, string[]>> {
   const basic = (address: string) => [`tcp ${address} 9000`, `udp ${address} 9000`, `icmp ${address}`];
   const servers = Object.values(SERVER);
-  // A transparent exit refuses sources in its own networks, and the wire is one of them.
+  // A transparent exit refuses sources in its own networks, and the wire is one of those networks.
   const takesAnySource = routes === "destination" && mode === "masquerading";
   return {
     client: [
@@ -274,7 +282,7 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
   };
 }
 
-/** @param only the probes to send, each with its place in front. Default: all. */
+/** @param only the probes to send, each prefixed with its place. Defaults to all probes. */
 async function outcomesIn({ sites, scenario }: Build, only?: readonly string[]): Promise<Outcomes> {
   const all = Object.entries(probesOf(scenario)).map(async ([place, ofPlace]) => {
     const probes = ofPlace.filter((probe) => only?.includes(`${place} ${probe}`) ?? true);
@@ -291,7 +299,10 @@ function withGatewayNames(probe: string, outcome: string): string {
   return `${outcome.split(" ").length} hops, ${outcome.split("*").length - 1} silent`;
 }
 
-/** For each probe that a firewall bars, `trace` must name that firewall's host. For those that pass, it must name no hop. */
+/**
+ * For each probe that a firewall blocks, `trace` must name that firewall's host. For a probe that passes, `trace` must
+ * not blame any hop.
+ */
 async function wrongTraces(join: ArcticJoin, outcomes: Outcomes, scenario: Scenario): Promise<string[]> {
   const traced = Object.entries(outcomes).flatMap(([probe, outcome]) => {
     const [place = "", protocol, destination = "", port] = probe.split(" ");

@@ -1,18 +1,19 @@
 import { WITH_FIREWALLD } from "../../support/firewalld.ts";
 
 /**
- * What owners and other programs set up on a gateway, as shell scripts. `wan0` is the uplink, `lan0` the LAN, `guest0` a second
- * LAN, and `arx-0` leads to the other site: it is Arctic's veth, or a plain cable of the same name.
+ * The configurations that administrators and other programs set up on a gateway, as shell scripts. `wan0` is the
+ * uplink, `lan0` the LAN and `guest0` a second LAN. `arx-0` leads to the other site: it is Arctic's veth, or a plain
+ * cable of the same name.
  *
- * The scripts get `$LAN` and `$GUEST` (such as 10.71.1), `$UPLINK` (the gateway's address there) and `$DIR` (a folder).
- * Each firewall bars guests and port 9002 from the other site.
+ * The scripts get `$LAN` and `$GUEST` (such as 10.71.1), `$UPLINK` (the gateway's uplink address) and `$DIR` (a
+ * folder). Each firewall blocks guests and port 9002 from reaching the other site.
  */
 export interface Configuration {
   /** Runs once. */
   readonly setup?: string;
   /** Runs after the set-up, and again after each flush of the ruleset. */
   readonly rules?: string;
-  /** A program that goes on running. It has started when it prints `ready`. */
+  /** A long-running program. It prints `ready` once it has started. */
   readonly daemon?: string;
   readonly isFirewall?: boolean;
 }
@@ -63,7 +64,7 @@ zone uplink wan0 "<port port='61000' protocol='tcp'/><port port='51840' protocol
 policy lan ANY; policy arctic lan "$(for p in tcp udp; do echo "<rule><port port='9002' protocol='$p'/><reject/></rule>"; done)"
 start_firewalld; echo ready; exec sleep infinity`;
 
-/** The guests stand for containers. */
+/** The guests represent containers. */
 const DOCKER = `iptables -F; iptables -t nat -F; iptables -N DOCKER-USER || true; iptables -P FORWARD DROP
 iptables -A FORWARD -j DOCKER-USER
 iptables -A FORWARD -o guest0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
@@ -83,7 +84,7 @@ AllowedIPs = 0.0.0.0/0, ::/0
 EOF
 wg-quick up "$DIR/vpn.conf"; echo ready; sleep infinity`;
 
-/** Gives a link's name, addresses and routes to a bridge, and makes the link its port. */
+/** Moves an interface's name, addresses and routes to a bridge, and makes the interface a port of that bridge. */
 const bridge = (
   link: string,
 ): string => `addresses=$(ip -br address show dev ${link} scope global | cut -d ' ' -f 2- | grep -o '[0-9a-f.:]*/[0-9]*')
@@ -92,7 +93,7 @@ ip address flush dev ${link}; ip link set ${link} down name port0; ip link add $
 ip link set port0 master ${link} up; ip link set ${link} up
 for address in $addresses; do ip address add $address dev ${link}; done`;
 
-/** As ifupdown2 does it, once the host has a VRF. */
+/** Moves the rule for the local table, as ifupdown2 does once the host has a VRF. */
 const MOVE_LOCAL_RULE =
   "for f in -4 -6; do ip $f rule add priority 32765 table local; ip $f rule delete priority 0; done";
 const NO_ROUTER = "sysctl -qw net.ipv4.ip_forward=0 net.ipv6.conf.all.forwarding=0";
@@ -105,7 +106,7 @@ iptables -A FORWARD -s $vms -i vm0 -j ACCEPT; iptables -A FORWARD -i vm0 -o vm0 
 iptables -A FORWARD -o vm0 -j REJECT; iptables -A FORWARD -i vm0 -j REJECT
 iptables -t nat -A POSTROUTING -s $vms ! -d $vms -j MASQUERADE`;
 
-/** kube-proxy and flannel. The machines on vm0 stand for pods, and 10.70.0.1 port 9003 for a service. */
+/** kube-proxy and flannel. The machines on vm0 represent pods, and 10.70.0.1 port 9003 represents a service. */
 const K3S = `pods=10.73.\${LAN##*.}.0/24; iptables -F; iptables -t nat -F
 iptables -A FORWARD -m conntrack --ctstate INVALID -j DROP; iptables -A FORWARD -m mark --mark 0x4000/0x4000 -j ACCEPT
 iptables -A FORWARD -s $pods -j ACCEPT; iptables -A FORWARD -d $pods -j ACCEPT
@@ -116,12 +117,17 @@ iptables -t nat -A POSTROUTING -m mark --mark 0x4000/0x4000 -j MASQUERADE --rand
 iptables -t nat -A POSTROUTING -s $pods -d $pods -j RETURN
 iptables -t nat -A POSTROUTING -s $pods ! -d 224.0.0.0/4 -j MASQUERADE --random-fully`;
 
-/** What zebra installs: an address on the loopback link, routes by next-hop objects, and a summary that drops. */
+/**
+ * What zebra installs: an address on the loopback interface, routes that use next-hop objects, and a
+ * summary route that drops.
+ */
 const FRR = `ip address add 10.255.0.\${LAN##*.}/32 dev lo; ip nexthop add id 7 via 10.70.0.1 dev wan0 proto zebra || ip nexthop add id 7 via 10.70.0.1 dev lan0 proto zebra
 ip route add 172.20.0.0/16 nhid 7 proto bgp metric 20; ip route add 172.21.0.0/24 via $GUEST.10 proto ospf metric 20
 ip route add blackhole 172.16.0.0/12 proto 196 metric 20`;
 
-/** Shorewall assigns helpers in the table raw, and lets only related connections pass beside its rules. */
+/**
+ * Shorewall assigns helpers in the raw table. Apart from what its rules allow, it accepts only related connections.
+ */
 const SHOREWALL = `${iptables("iptables")}
 iptables -t raw -F; for chain in PREROUTING OUTPUT; do iptables -t raw -A $chain -p tcp --dport 21 -j CT --helper ftp; done
 iptables -I FORWARD 3 -i arx-0 -p tcp --dport 10000:65535 -j DROP`;
@@ -178,7 +184,10 @@ ip route add default via 10.70.0.1 table 101`,
   "wide-route": { setup: "ip route add 10.0.0.0/8 via 10.70.0.1" },
 } as const satisfies Record<string, Configuration>;
 
-/** The others need the bystanders' bridge `vm0`, the scenarios' ports, their data plane's own /etc/iproute2, or seconds to start. */
+/**
+ * The additional configurations need the bystanders' bridge `vm0`, the scenarios' ports, a private /etc/iproute2 for
+ * their data plane, or several seconds to start.
+ */
 export const ALL_CONFIGURATIONS = {
   ...CONFIGURATIONS,
   firewalld: { daemon: FIREWALLD, isFirewall: true },

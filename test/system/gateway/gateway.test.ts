@@ -19,7 +19,10 @@ const LOST_ADDRESS: Scenario = {
   dialled: "primary",
 };
 
-/** The exit's firewall assigns a helper, so the client's connections have no zone. They must keep that through a flush. */
+/**
+ * The exit's firewall assigns a helper, so the client's connections have no conntrack zone. A flush must
+ * not change that.
+ */
 const RELOADED_HELPER: Scenario = {
   entry: "blank",
   exit: "shorewall",

@@ -23,7 +23,7 @@ import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell } from "
 export interface Join {
   /** Lets the traffic flow. */
   connect(): Promise<void>;
-  /** Lays again what a flush of the rulesets has removed, unless that comes back by itself. */
+  /** Restores what a flush of the rulesets has removed, unless it is restored automatically. */
   afterFlush(): Promise<void>;
   /** Kills the data plane of a gateway, and starts it again. */
   crash(gateway: Gateway): Promise<void>;
@@ -43,8 +43,8 @@ export const ROUTES = {
 } satisfies Record<string, Partial<PlanRoute>[]>;
 
 /**
- * Joins the gateways by cables and routes. Like an exit, the last one lets TFTP pass, and masquerades unless it is transparent.
- * Like an entry, the first one keeps the sources that routes name.
+ * Joins the gateways with cables and routes. Like an exit, the last gateway lets TFTP pass, and masquerades unless it
+ * is transparent. Like an entry, the first gateway preserves the source addresses that routes name.
  */
 export function plainJoin(
   sites: Sites,
@@ -87,7 +87,7 @@ export function plainJoin(
     ].join("\n");
   return {
     connect: async () => {
-      // Like Arctic, this switches forwarding on if the host has it off.
+      // Like Arctic, enable forwarding if the host has it disabled.
       const forwarding = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1";
       await Promise.all(path.map((gateway) => shell(sites, gateway, forwarding)));
       for (const [at, far] of path.slice(1).entries()) {
@@ -96,7 +96,8 @@ export function plainJoin(
         await shell(sites, near, `${cable(sites, link, far, "arx-0")}\n${end(link, at + 1, 1, FAR_NETWORKS)}`);
         await shell(sites, far, end("arx-0", at + 1, 2, back));
       }
-      // A reverse path filter at the entry needs the way to the exit's end of the second cable, which sends ICMP errors.
+      // A reverse path filter at the entry needs a route to the exit's end of the second cable, which
+      // sends ICMP errors.
       if (path.includes("hub"))
         await shell(sites, "entry", "ip route add 10.72.2.0/24 via 10.72.1.2; ip route add fd72:2::/64 via fd72:1::2");
       await translate();
@@ -113,7 +114,7 @@ export interface ArcticJoin extends Join {
   logs(): string[];
   /** Kills the data planes of the entry and the exit. */
   kill(): Promise<void>;
-  /** Runs `--cleanup` there. */
+  /** Runs `--cleanup` on the entry and the exit. */
   cleanUp(): Promise<void>;
   close(): void;
 }
@@ -127,7 +128,7 @@ const serviceId = (leg: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${leg}`
 
 /**
  * Starts a data plane on each gateway. `connect` gives each leg of the path a service.
- * @param addresses at which the gateways dial each other.
+ * @param addresses the addresses at which the gateways dial each other.
  */
 export async function arcticJoin(
   sites: Sites,
@@ -221,7 +222,7 @@ async function untilActive(client: DataplaneClient): Promise<void> {
   const endsAt = performance.now() + 60_000;
   for (;;) {
     const { services } = await client.observe();
-    // The firewalls bar the guests, and a service whose route names them says so.
+    // The firewalls block the guests, and a service whose route names the guests reports this.
     const isOnlyGuests = (reason = "") => reason.split("; the firewall's").every((one) => one.includes("from guest0"));
     if (services.every(({ state, reason }) => state === "active" || (state === "degraded" && isOnlyGuests(reason))))
       return;

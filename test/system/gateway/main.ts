@@ -8,7 +8,8 @@ import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts"
 import { sampleOf } from "./sample.ts";
 
 /**
- * `npm run compare` compares Arctic with plain routers in three ways. If the arguments name some, the others are left out.
+ * `npm run compare` compares Arctic with plain routers in three ways. If the arguments select some
+ * comparisons, only those run.
  *
  *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
  *     --histories N            histories with networks and rules

@@ -1,6 +1,7 @@
 """
 probes.py PROBE...: runs the probes at once, and prints what each saw, as JSON. A probe is "KIND ADDRESS [PORT]".
-probes.py hold ADDRESS: keeps a connection busy and sends datagrams until its input ends. Prints whether the connection lasted.
+probes.py hold ADDRESS: keeps a connection busy and sends datagrams until its input ends. Prints whether the
+    connection lasted.
 """
 import errno
 import json

@@ -2,7 +2,10 @@ import { createRandom } from "../../simulation/random.ts";
 import { type Scenario, scenarioFrom } from "./compare.ts";
 import type { ConfigurationName } from "./configurations.ts";
 
-/** The same seed gives the same scenarios. Each choice goes through all its values before it repeats one. */
+/**
+ * Draws a sample of scenarios. The same seed gives the same scenarios. Each choice cycles through all its values
+ * before it repeats a value.
+ */
 export function sampleOf(seed: number, count: number, names: readonly ConfigurationName[]): Scenario[] {
   const random = createRandom(seed);
   const decks: unknown[][] = [];

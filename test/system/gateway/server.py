@@ -1,5 +1,5 @@
-"""The server of the comparison. TCP and UDP 9000 and 9002, GRE and ESP answer with the address that they see, then echo.
-TCP 9001 does what the client's first line says."""
+"""The server of the comparison. TCP and UDP 9000 and 9002, GRE and ESP answer with the address that they see,
+then echo. TCP 9001 does what the client's first line says."""
 import queue
 import socket
 import struct

@@ -8,10 +8,10 @@ import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "
  *     client, guest ── entry ── wire ── exit ── server
  *                            hub ┘ └ stranger
  *
- * The wire stands for the internet: it is the default route of all gateways.
+ * The wire represents the internet: it is the default route of all gateways.
  */
 
-/** bystanders.ts connects them. */
+/** bystanders.ts connects these machines. */
 const VMS = ["entry-vm", "entry-vm2", "exit-vm", "exit-vm2"] as const;
 const PLACES = ["client", "guest", "entry", "wire", "hub", "stranger", "exit", "server", ...VMS] as const;
 export type Place = (typeof PLACES)[number];
@@ -21,20 +21,23 @@ export type Sites = World<Place>;
 export const UPLINK = { entry: "10.70.0.11", hub: "10.70.0.12", exit: "10.70.0.13" } as const;
 /** The exit has this address, too, if a scenario dials it there. */
 export const SECONDARY_UPLINK = "10.70.0.113";
-/** Debian's own, without its site packages. The probes start it hundreds of times. */
+/** Debian's Python, without its site packages, because the probes start it hundreds of times. */
 export const PYTHON = ["/usr/bin/python3", "-S"] as const;
 export const STRANGER = "10.70.0.66";
 export const FAR_NETWORKS = ["10.71.3.0/24", "fd71:3::/64"] as const;
-/** Addresses of the far LAN for which the exit answers with an ICMP error. */
+/** Addresses in the remote LAN for which the exit answers with an ICMP error. */
 export const UNREACHABLE = ["10.71.3.99", "fd71:3::99"] as const;
-/** A bystander on the entry's bridge has this address. If the host's firewall rejects its frames, the error takes the default route. */
+/**
+ * A bystander on the entry's bridge has this address. If the host's firewall rejects its frames, the
+ * error takes the default route.
+ */
 const BRIDGED_TWIN = "10.71.3.240";
 const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
 
 export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
   sites.inside(place, "sh", "-ec", script);
 
-/** @param isOneArmed whether the entry has a single link, and the client reaches it over the wire. */
+/** @param isOneArmed whether the entry has a single interface, and the client reaches the entry over the wire. */
 export async function makeSites(isOneArmed: boolean): Promise<Sites> {
   const sites = await makeHosts(PLACES);
   try {
@@ -133,7 +136,7 @@ export async function configure(
   await mkdir(folder, { recursive: true });
   const [lan, guest] = gateway === "entry" ? [1, 9] : [3, 8];
   const variables = `export LAN=10.71.${lan} GUEST=10.71.${guest} UPLINK=${UPLINK[gateway]} DIR=${folder} XTABLES_LOCKFILE=${folder}/lock`;
-  // A daemon reloads its own table, and flushes no other.
+  // A daemon reloads its own table, and does not flush other tables.
   if (isReload)
     await shell(sites, gateway, `${variables}\n${daemon === undefined ? `nft flush ruleset\n${rules}` : ""}`);
   else if (daemon === undefined) await shell(sites, gateway, `${variables}\n${setup}\n${rules}`);
@@ -141,8 +144,8 @@ export async function configure(
 }
 
 /**
- * Watches for packets of the far LAN that the gateways send on the wire, except the answers to machines there. The result lists
- * them by sender, source, destination, protocol and port.
+ * Watches for packets of the remote LAN that the gateways send on the wire, except replies to machines on the wire.
+ * The returned function lists the packets by sender, source, destination, protocol and port.
  */
 export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> {
   const families = FAR_NETWORKS.map((network) => {
@@ -167,9 +170,10 @@ export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> 
 }
 
 /**
- * Gives the exit a secondary address. Like the NAT of a gateway that dials this address, the wire drops the tunnel's packets from the
- * exit's primary one, and those to it: a peer can learn that address from the exit's other traffic, and would rightly be answered
- * from it. The result tells whether any dropped packet was a reply.
+ * Gives the exit a secondary address. Like the NAT of a gateway that dials this address, the wire drops tunnel packets
+ * from the exit's primary address. It also drops tunnel packets to the primary address, because a peer can learn that
+ * address from the exit's other traffic, and the exit would then be right to answer from it. The returned function
+ * reports whether any dropped packet was a reply.
  */
 export async function dialAtSecondary(sites: Sites): Promise<() => Promise<string[]>> {
   await shell(sites, "exit", `ip address add ${SECONDARY_UPLINK}/24 dev wan0`);

@@ -16,7 +16,8 @@ const DIRECTIONS: readonly (readonly [Machine, Machine])[] = [
 ];
 const PATIENT = { timeout: 90_000, interval: 300 };
 
-// No NAT stands between the laptop and the gateways, so the laptop gets every packet that either gateway sends to it.
+// There is no NAT between the laptop and the gateways, so the laptop gets every packet that either
+// gateway sends to it.
 describeUnlessMissing(await missingForWorld(), "a device between two gateways that share an address", () => {
   let sites: Sites;
   const must = async (machine: string, line: string) => {
@@ -38,7 +39,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     await must(to, `ip address add ${address}/24 dev ${link}`);
     for (const machine of ["laptop", "client"]) await must(machine, "ip neighbour flush all");
   };
-  /** Saves the 15 seconds until WireGuard's next handshake. */
+  /** Avoids the 15-second wait for WireGuard's next handshake. */
   const redial = async () => {
     expect(await must("laptop", "wg show wg0 endpoints")).toContain(`${SHARED.public}:`);
     await must("laptop", "wg-quick down ./wg0.conf; wg-quick up ./wg0.conf");

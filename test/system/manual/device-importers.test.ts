@@ -1,4 +1,7 @@
-/** The files of devices, as NetworkManager's own importer (libnm) and wg-quick read them. Neither needs a network for that. */
+/**
+ * Tests how NetworkManager's own importer (libnm) and wg-quick read the files of devices. Neither needs
+ * a network for that.
+ */
 import { spawnSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
 import koffi from "koffi";
@@ -26,7 +29,10 @@ function missing(): string | undefined {
   return libnm === undefined ? "libnm0 is not installed" : undefined;
 }
 
-/** Imports a file as `nmcli connection import` does. Returns each section of the profile as text, or `undefined` if the file is refused. */
+/**
+ * Imports a file as `nmcli connection import` does. Returns each section of the profile as text, or `undefined` if the
+ * file is refused.
+ */
 function profileOf(path: string): Record<"ipv4" | "ipv6" | "wireguard", string> | undefined {
   if (libnm === undefined) throw new Error("libnm0 is not installed");
   const connection = libnm.func("void *nm_conn_wireguard_import(const char *, void *)")(path, null);

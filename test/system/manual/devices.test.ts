@@ -29,13 +29,13 @@ describeUnlessMissing(await missingForWorld(), "devices with stock wg-quick", ()
   const arctic = (line: string) => must("site-a", `arctic ${line}`);
   const pings = async (from: Machine, to: Machine, options = "") =>
     (await sites.run(from, `ping -c 1 -W 1 ${options} ${ADDRESSES[to]}`)).code === 0;
-  /** The ways between a device and any other machine for which `isOpen` holds. */
+  /** Lists the directions, between a device and any other machine, for which `isOpen` holds. */
   const ways = async (isOpen: (from: Machine, to: Machine) => Promise<boolean>) => {
     const pairs = MACHINES.flatMap((from) => MACHINES.flatMap((to) => (from === to ? [] : [[from, to] as const])));
     const open = await Promise.all(pairs.map(async ([from, to]) => ((await isOpen(from, to)) ? `${from} ${to}` : [])));
     return open.flat();
   };
-  /** The port and the process that site-a has for devices. */
+  /** Returns the port and the process with which site-a serves devices. */
   const served = async () => {
     const processes = "pgrep --ns $$ --nslist net -fa '^wireguard-go.* arctic-dev$'";
     return (await sites.run("site-a", `ss -Hlun sport = :51830; ${processes}`)).output;

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Sites } from "./sites.ts";
 
 /**
- * Runs a page of the manual. In its `console` blocks, `MACHINE # LINE` is a command, and the lines below it are its output. A command
- * must exit with 0, or with the code in its comment: `# exits with 2`. `<!-- until MACHINE # LINE -->` repeats a line until it succeeds.
+ * Runs a page of the manual. In its `console` blocks, `MACHINE # LINE` is a command, and the lines below it are its
+ * output. A command must exit with 0, or with the code in its comment: `# exits with 2`.
+ * `<!-- until MACHINE # LINE -->` repeats a line until it succeeds.
  */
 
 const BLOCK = /^```console\n([\s\S]*?)^```$|^<!-- until (\S+) # (.+) -->$/gm;
@@ -12,9 +13,9 @@ const TICKET = /\barctic(?:-login)?1:[\w-]{100,}/g;
 const VARYING = [/\b[a-z]+_[0-9A-Z]{26}\b/g, /\b[0-9a-f]{64}\b/g, /(?<![\w/-])[\w-]{43}(?![\w-])/g];
 const WAIT_LIMIT_MS = 90_000;
 
-/** Returns the page with this run's output, under each command that shows any. Throws if an exit code differs. */
+/** Returns the page with this run's output under each command that shows output. Throws if an exit code differs. */
 export async function followPage(sites: Sites, page: string): Promise<string> {
-  /** What this run has printed in place of the page's values. */
+  /** Maps each value on the page to the value that this run printed in its place. */
   const realByShown = new Map<string, string>();
   const parts: string[] = [];
   let end = 0;

@@ -9,8 +9,8 @@ import { makeSites, type Sites } from "./sites.ts";
 const isRecording = process.env.ARCTIC_RECORD !== undefined;
 
 /**
- * Each page continues with the cluster that the one before it has left. The commands of every page must succeed. With "output", they
- * must also print what the page shows.
+ * Each page continues with the cluster that the previous page left. The commands of every page must succeed. With
+ * "output", they must also print what the page shows.
  */
 const PAGES: readonly (readonly [name: string, checked: "output" | "exit codes"])[] = [
   ["connect-two-sites", "output"],
@@ -24,7 +24,7 @@ const PAGES: readonly (readonly [name: string, checked: "output" | "exit codes"]
   ["hosts", "exit codes"],
 ];
 
-/** A page has dozens of commands. If it is cut short, its commands also run on into the next page. */
+/** A page has dozens of commands. If a page times out, its commands keep running during the next page. */
 const PAGE_LIMIT_MS = 600_000;
 
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {

@@ -6,7 +6,8 @@ import { useCubic } from "../../support/congestion-control.ts";
 import { baseEnvironment } from "../../support/programs.ts";
 
 /**
- * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands run as they are written.
+ * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands
+ * run as they are written.
  *
  *     client ── site-a ──┬── site-b ── server      uplinks: 203.0.113.1 to 3
  *     laptop ────────────┴── site-c ── printer     LANs: 192.168.1.0/24 to 192.168.3.0/24
@@ -17,7 +18,10 @@ const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const RUNS_ARCTIC = /^site-|^new-host$/;
 
-/** wg-quick sets resolvers through this program. Debian's packages of it would also take over the file of the host that runs the tests. */
+/**
+ * wg-quick sets resolvers through this program. Debian's resolvconf packages would also take over resolv.conf on the
+ * host that runs the tests.
+ */
 const RESOLVCONF = `#!/bin/sh
 rm -f /etc/resolv.conf
 if [ "$1" = -a ]; then cat >/etc/resolv.conf; fi
@@ -30,7 +34,7 @@ export interface Ran {
 }
 
 export interface Sites {
-  /** Runs a line as root. A machine boots when it is first used. */
+  /** Runs a command line as root. A machine boots when it is first used. */
   run(machine: string, line: string): Promise<Ran>;
   destroy(): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** A real cluster on the gateways, formed and changed with the command. The operator works on the wire, through the gateway a. */
+/**
+ * A real cluster on the gateways, formed and changed with the CLI. The operator works from the wire,
+ * through gateway a.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -31,7 +34,7 @@ const nodeOptions = (): string[] => [
 const urlOf = (gateway: Gateway): string => `https://${uplinkOf(gateway)}:${AGENT_PORT}`;
 
 /**
- * Its programs end with the sites.
+ * Forms the cluster. Its programs exit when the sites are removed.
  * @param agentSettings further settings of each gateway's agent, as `NAME=VALUE`.
  */
 export async function formCluster(
@@ -100,7 +103,7 @@ function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program)
   ];
 }
 
-/** Keeps the command loaded in one process on the wire. That takes a tenth of the time. */
+/** Keeps the CLI loaded in one process on the wire, so that commands take a tenth of the time. */
 async function startCommand(sites: Sites): Promise<(line: string, configPath: string) => Promise<Ran>> {
   const command = pathOf(`../../../packages/cli/${isBuilt() ? "dist/arctic.js" : "src/arctic.ts"}`);
   const child = fork(pathOf("../../../packages/cli/test/support/warm-process.ts"), [command], {

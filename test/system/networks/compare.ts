@@ -1,6 +1,7 @@
 /**
- * Plays histories in two worlds: on a real cluster, and on plain routers that forget their connections before each look. After each
- * step, the probes must see the same in both, the wire must carry nothing in the clear, and Arctic must say what the probes saw.
+ * Runs histories in two worlds: on a real cluster, and on plain routers that flush their connections before each round
+ * of probes. After each step, the probes must see the same in both worlds, the wire must carry nothing unencrypted,
+ * and Arctic's own answers must match what the probes saw.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -29,7 +30,7 @@ import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp
 import { clearPackets, type Packet, watchWire } from "./wire.ts";
 
 export interface Options {
-  /** How long a difference may last after a step. Gossip and failover take their time, more so on a busy machine. */
+  /** How long a difference may last after a step. Gossip and failover take time, especially on a busy machine. */
   readonly settleLimitMs: number;
   /** Runs before the clean-up if a history has found a difference. */
   readonly onDifference?: (
@@ -40,7 +41,10 @@ export interface Options {
 
 /** Both worlds of one set-up. */
 export interface Worlds {
-  /** Returns the report of the first step with a difference, for a person. After a report, the worlds are of no more use. */
+  /**
+   * Returns a human-readable report of the first step with a difference. After such a report, the worlds
+   * cannot be reused.
+   */
   play(history: History): Promise<string[]>;
   destroy(): Promise<void>;
 }
@@ -59,9 +63,12 @@ interface Observation {
   readonly connections: Readonly<Record<string, number>>;
 }
 
-/** What one step hands to the next. */
+/** The state that one step passes to the next. */
 interface Progress extends Observation {
-  /** The states since all gateways last worked, the current one last. A gateway that was away may still act on the first. */
+  /**
+   * The states since all gateways last worked, ending with the current state. A gateway that was down may still act on
+   * the first state.
+   */
   readonly states: readonly State[];
   readonly differences: readonly string[];
 }
@@ -72,7 +79,7 @@ interface Check {
   readonly probes: readonly Probe[];
   readonly flows: readonly Probe[];
   readonly expected: Expected;
-  /** What must become of the TCP connections from before the step. */
+  /** What must happen to the TCP connections that were open before the step. */
   readonly fates: readonly { readonly name: string; readonly fate: Fate }[];
   readonly connections: Observation["connections"];
 }
@@ -81,7 +88,10 @@ const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [] };
 const SHOWN_DIFFERENCES = 12;
 const GIVE_WAY_MS = 15_000;
-/** wireguard-go keeps its old source address for 15 s after a move. TCP has backed off meanwhile, and may repeat only after 51 s. */
+/**
+ * wireguard-go keeps its old source address for 15 s after a move. TCP backs off meanwhile, and may not retransmit
+ * until 51 s have passed.
+ */
 const ROAMING_MS = 60_000;
 const FIRST_PAUSE_MS = 800;
 const PAUSE_MS = 150;
@@ -134,7 +144,7 @@ async function clear(stage: Stage, state: State): Promise<void> {
   const working = { ...state, failure: undefined };
   for (const [before, after] of [[state, working] as const, [working, EMPTY] as const]) {
     await moveCables(stage.plain.sites, before, after);
-    // A gateway that has just returned may not be in reach of the first command.
+    // The first command may not yet reach a gateway that has just returned.
     await act(stage, before, { state: after }, true);
   }
 }
@@ -199,8 +209,8 @@ async function playStep(
 }
 
 /**
- * Sends all probes, and repeats those that differ until they agree. If some differed, the step had not reached every gateway, so
- * it does all this once more.
+ * Sends all probes, and repeats the probes that differ until they agree. If any probe differed, the step had not yet
+ * reached every gateway, so the whole procedure runs once more.
  */
 async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): Promise<Omit<Progress, "states">> {
   const { now, probes, flows, fates } = check;
@@ -233,7 +243,7 @@ async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): P
     }
     if (isEqual) [pending, isLastPass, look] = [[...flows, ...probes], true, 1];
     else {
-      // A connection that may end may also go on as it began. Only its successor has to match.
+      // A connection that is allowed to end may also continue unchanged. Only its successor has to match.
       const outdated = pending.filter(
         (one) => one.kind === "tcp" && flows.includes(one) && !fates.some(({ name }) => name === one.name),
       );
@@ -260,7 +270,10 @@ async function wrongAnswersUntil(cluster: Cluster, inquiries: readonly Inquiry[]
   }
 }
 
-/** What the earlier states allow may go on until every gateway has heard of the step. The rest is a difference at once. */
+/**
+ * Packets that the earlier states allow may continue until every gateway has learned of the step. Any other packet
+ * counts as a difference immediately.
+ */
 async function clearPacketsUntil(
   stage: Stage,
   probes: readonly Probe[],
@@ -293,7 +306,7 @@ async function betweenRouters(call: Call, probes: readonly Probe[], quietMs: num
   return [first, await withPairs(paired.toReversed(), false), await withPairs(paired, true)];
 }
 
-/** The field of each outcome that comes last. */
+/** Returns, for each outcome, the field that is set last. */
 const awaitedOf = (probes: readonly Probe[], expected: Expected): [string, string][] =>
   probes.flatMap(({ name }) =>
     expected.every((outcomes) => outcomes[name]) ? [[name, expected[0][name]?.isAnswered ? "isAnswered" : "at"]] : [],

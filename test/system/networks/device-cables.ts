@@ -1,4 +1,7 @@
-/** The devices of the reference. A switch joins each to its gateway's link `arctic-dev`, which has no address, like a tunnel. */
+/**
+ * The devices of the reference world. A switch connects each device to its gateway's interface `arctic-dev`, which,
+ * like a tunnel, has no address.
+ */
 import {
   addressIn,
   DEVICE_LINK,
@@ -40,7 +43,10 @@ export async function cableDevices(sites: Sites, setup: Setup): Promise<void> {
   }
 }
 
-/** A script for a device. It has a full tunnel if a rule leads to the internet, and the phone always has. A deleted one keeps its routes. */
+/**
+ * Returns the script that sets a device's routes. A device has a full tunnel if a rule leads to the internet; the
+ * phone always has a full tunnel. A deleted device keeps its routes.
+ */
 export function deviceRoutes(state: State, name: DeviceName): string {
   const gateway = networkNamed(state, name)?.device?.gateway;
   if (gateway === undefined) return "";
@@ -48,7 +54,10 @@ export function deviceRoutes(state: State, name: DeviceName): string {
   return ip([`route replace default ${via(gateway)}`, ...(isFull ? [] : [`route delete default ${via(gateway)}`])]);
 }
 
-/** Rules for a gateway. As with WireGuard's keys, a device uses only its own addresses, and only while it exists and its gateway works. */
+/**
+ * Returns a gateway's source filter. As with WireGuard's keys, a device may use only its own addresses, and only while
+ * the device exists and its gateway works.
+ */
 export function ownSourcesOnly({ devices, failure }: State, gateway: Gateway): string[] {
   const isAway = failure?.gateway === gateway && failure.kind !== "cut-off";
   const own = isAway ? [] : devices.filter(({ device }) => device?.gateway === gateway);

@@ -1,4 +1,4 @@
-/** The devices of Arctic's world. Each runs wg-quick with the file that the command prints. */
+/** The devices of Arctic's world. Each device runs wg-quick with the file that the CLI prints. */
 import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
 import type { Cluster } from "./cluster.ts";
 import { type DeviceName, isDevice } from "./model/layout.ts";
@@ -8,7 +8,10 @@ import type { Sites } from "./sites.ts";
 export interface Tunnels {
   /** Keeps the file that `devices add` has printed. */
   note(line: string, output: string): void;
-  /** Gives each device its file, and a new one only if Arctic calls it outdated. A deleted device goes on trying with its last one. */
+  /**
+   * Gives each device its file, and replaces the file only if Arctic reports it as outdated. A deleted device keeps
+   * trying with its last file.
+   */
   follow(state: State, cluster: Cluster): Promise<void>;
 }
 

@@ -33,10 +33,13 @@ export interface Situation {
   readonly state: State;
 }
 
-/** What probes see between fresh routers. They differ in which end of a pair of flows sent first: one, the other, or both at once. */
+/**
+ * What the probes see between fresh routers. The three outcomes differ in which end of a pair of flows sent first: one
+ * end, the other end, or both at once.
+ */
 export type Expected = readonly [Outcomes, Outcomes, Outcomes];
 
-/** A question, and the verdict that fits what its probe saw. */
+/** A question, and the verdict that matches what its probe saw. */
 export interface Inquiry {
   readonly probe: Probe;
   readonly question: Question;
@@ -53,11 +56,11 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
   const textIn = (outcomes: Outcomes) =>
     names.map((name) => outcomeText(now, probe, outcomes[name])).join(", and back ");
   const accepted = [...new Set(expected.map(textIn))];
-  // Each direction of a pair may follow another order, as long as no packet is lost by that.
+  // Each direction of a pair may match a different sending order, as long as that loses no packet.
   const arrivesAsInSomeOrder = (name: string) =>
     seen[name] !== undefined &&
     expected.some((outcomes) => outcomeText(now, probe, outcomes[name]) === outcomeText(now, probe, seen[name]));
-  // If the server sends first, its gateway takes the client's packets for answers, which it does not translate.
+  // If the server sends first, its gateway treats the client's packets as replies, and does not translate them.
   const isMasqueraded = (name: string) =>
     outcomeText(now, probe, expected[0][name]).includes("from the gateway") ||
     expected[0][name]?.source?.endsWith(`.${SNAT_NUMBER}`) === true;
@@ -68,7 +71,7 @@ export function differenceOf(now: Situation, probe: Probe, expected: Expected, s
   return `${probe.name}: between routers ${accepted.join(" OR ")}; through Arctic ${textIn(seen)}`;
 }
 
-/** Whether an answer that is on its way during a change passes as a flow of its own. */
+/** Whether a reply that is in flight during a change is allowed as a flow of its own. */
 const isAnswerAllowed = (state: State, { name, from, to: target }: Probe): boolean =>
   name.startsWith("running") &&
   permissionsOf(state).some(
@@ -101,7 +104,10 @@ function ownerOf({ setup, state }: Situation, address: string): string {
   return owners.length === 0 ? address : `the gateway ${owners.map(({ name }) => name).join(" or ")}`;
 }
 
-/** Two worlds that carry nothing would agree, too. The laptop always reaches the machine beside it. */
+/**
+ * Two worlds that carry no traffic would also agree, so the control probes must pass. The laptop always reaches the
+ * machine beside it.
+ */
 export function failedControls(now: Situation, probes: readonly Probe[], [outcomes]: Expected): string[] {
   const neighbour = addressIn(now.state.location.prefix, HOST.main);
   const local = probes.filter(({ to, destination }) => to.type === "local" && destination === neighbour);
@@ -110,7 +116,7 @@ export function failedControls(now: Situation, probes: readonly Probe[], [outcom
   );
 }
 
-/** No host configuration bars the main machines of a and b from each other. */
+/** No host configuration blocks traffic between the main machines of a and b. */
 function controlsBetweenSites({ setup, state }: Situation, probes: readonly Probe[]): Probe[] {
   const isOpen = permissionsOf(state).some(
     ({ from, to, ports }) =>
@@ -126,10 +132,13 @@ function controlsBetweenSites({ setup, state }: Situation, probes: readonly Prob
     .filter(({ kind, source, destination }) => kind !== "stray" && isMain(source) && isMain(destination));
 }
 
-/** `stalls`: it carries nothing more, but may stay open, as it does between routers. */
+/** `stalls` means that the connection carries no more data but may stay open, as it does between routers. */
 export type Fate = "lasts" | "ends" | "stalls";
 
-/** What a step must do to a TCP connection that was open before it. `undefined`: it may last or end. */
+/**
+ * Returns what a step must do to a TCP connection that was open before it, or `undefined` if the
+ * connection may either last or end.
+ */
 export function fateOf(
   flow: Probe,
   before: State,
@@ -140,8 +149,9 @@ export function fateOf(
   if (flow.kind !== "tcp" || was.isAnswered !== true) return undefined;
   const sites = sitesOnPath(flow, before);
   const isFailing = [before, after].some(({ failure }) => failure && sites.includes(siteOf(failure.gateway)));
-  // A connection waits for a gateway that has failed. One that did not pass through Arctic is not Arctic's to end.
-  // If a new service leads its successors into a dead end, the connection's own rule still allows it.
+  // A connection waits for a gateway that has failed. Arctic is not responsible for ending a connection that did not
+  // pass through it. If a new service sends later connections into a dead end, the existing connection's own rule
+  // still allows it.
   const isDiverted = flow.to.type === "served" && after.services.some((name) => !before.services.includes(name));
   // Without the proxy, nothing can reset a connection whose network has gone.
   const losesNetwork = after.networks.length < before.networks.length || after.internet.length < before.internet.length;
@@ -169,14 +179,14 @@ function sitesOnPath({ from, to }: Probe, state: State): Site[] {
   return [...(from === undefined ? [] : [from.site]), ...hub, "lan" in to ? to.lan.site : "b"];
 }
 
-/** False if the client's site has its own way to this public address. */
+/** False if the client's site has its own route to this public address. */
 function isThroughArctic({ from, to, source = "" }: Probe, state: State): boolean {
   return (
     "lan" in to || internetClients(state).some((one) => one.network.name === from?.name && hasAddress(one, source))
   );
 }
 
-/** Draws questions about probes, as many that passed as that failed. */
+/** Draws questions about probes, with equal numbers of probes that passed and probes that failed. */
 export function inquiriesOf(now: Situation, probes: readonly Probe[], seen: Outcomes, seed: number): Inquiry[] {
   const random = createRandom(seed);
   const shuffled = probes.map((probe) => ({ probe, rank: random.next() })).sort((a, b) => a.rank - b.rank);
@@ -203,7 +213,7 @@ function inquiryOf(
   // Only the exit's firewall knows which ports of its public address it forwards.
   if (to.type === "public-address" && port !== PORT.other) return undefined;
   if (command === "access check" && verdict === "fails" && mayFailElsewhere(now, probe, from)) return undefined;
-  // Rules, and so questions, know a client by its mapped address.
+  // Rules, and therefore questions, identify a client by its mapped address.
   const known = networkNamed(state, from.name) === undefined ? from.real : prefixOf(setup, state, from);
   if (setup.hasSameAddresses && known === from.real && from.site !== "b" && from.link === "lan0") return undefined;
   const request = { source: known + source.slice(from.real.length), destination, protocol: kind };
@@ -214,14 +224,16 @@ function inquiryOf(
   };
 }
 
-/** `access check` asks the configuration. It knows neither the hosts' firewalls and routes, nor failures. */
+/**
+ * `access check` consults only the configuration. It knows nothing of the hosts' firewalls and routes, or of failures.
+ */
 function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan): boolean {
   const { to, port } = probe;
   const sites = sitesOnPath(probe, state);
   if (state.failure !== undefined && sites.includes(siteOf(state.failure.gateway))) return true;
   // The other gateway reaches that address over the wire, and the server answers it over the LAN.
   if (to.type === "public-address" && activeGateway(state, "b") !== "b") return true;
-  // The hub sends what is in no network to its default route.
+  // The hub uses its default route for destinations that are not in any network.
   if (to.type === "served" && networkNamed(state, to.lan.name) === undefined) return true;
   const isBetweenFirstLans = to.type === "machine" && from.link === "lan0" && to.lan.link === "lan0";
   return setup.hosts.some(({ name, configuration }) => {
@@ -234,7 +246,8 @@ function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan):
 
 export function wrongAnswerOf({ probe, question, verdict }: Inquiry, answer: Answer | undefined): string | undefined {
   if (answer?.verdict === verdict || answer?.verdict === "unknown") return undefined;
-  // It cannot know the site of a client in no network. It must then name the gateway that it assumes.
+  // `access check` cannot know the site of a client that is not in any network. It must then name the
+  // gateway that it assumes.
   const assumed = /holds only if its packets reach (\w+)/.exec(answer?.text ?? "")?.[1];
   if (verdict === "fails" && assumed !== undefined && assumed !== question.peer) return undefined;
   return `${probe.name} ${verdict}, but ${question.command} on ${question.peer} says: ${answer?.text}`;

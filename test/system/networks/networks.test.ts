@@ -3,7 +3,7 @@ import { missingForWorld } from "../../../packages/dataplane/test/system/support
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { playHistories } from "./run.ts";
 
-/** It has two gateways that fail over, sites with the same addresses, and the internet. */
+/** This seed's history has two gateways that fail over, sites with the same addresses, and internet access. */
 const SEED = 37;
 
 describeUnlessMissing(await missingForWorld(), "networks and rules beside plain routers", () => {

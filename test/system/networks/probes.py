@@ -1,8 +1,8 @@
-"""The clients and servers of all machines in one world. It answers each JSON line on its input with one on its output.
+"""The clients and servers of all machines in one world. Answers each JSON line of input with one line of output.
 
-Its argument maps each machine to its namespace. One process holds the sockets of all, so it sees both ends of a probe.
-A packet's payload names its probe and its round. A probe's outcome says where it arrived, from which address, and whether the
-answer came back.
+The argument maps each machine to its namespace. One process holds the sockets of all machines, so it sees both ends
+of a probe. A packet's payload names its probe and its round. A probe's outcome says where the probe arrived, from
+which address, and whether the answer came back.
 """
 import ctypes, json, os, selectors, socket, struct, sys, time
 
@@ -51,7 +51,7 @@ def note(data, **seen):
 
 
 def draining(handler):
-    """Handles all packets that wait at a socket. With one packet for each tick, a slow machine would never catch up."""
+    """Handles all packets that wait at a socket. At one packet per tick, a slow machine would never catch up."""
     def on_readable(server):
         for _ in range(MAX_PACKETS_PER_EVENT):
             try:
@@ -237,7 +237,7 @@ def begin_round():
 
 
 def run_flows(wanted, patient):
-    """Starts and ends flows. One that stays the same goes on. A patient one never gives up its TCP connection."""
+    """Starts and ends flows. An unchanged flow continues. A patient flow never gives up its TCP connection."""
     for name in [name for name, flow in flows.items() if flow.probe not in wanted]:
         flows.pop(name).close()
     for probe in wanted:
@@ -264,7 +264,7 @@ def observe(probes, awaited, limit_ms):
         handle_events(0.02)
         while awaited and awaited[-1][1] in outcomes.get(awaited[-1][0], ()):
             awaited.pop()
-    # What should not arrive is no slower than what has.
+    # Packets that should not arrive would be no slower than the packets that have arrived.
     ends_at = time.monotonic() + LINGER_S
     while time.monotonic() < ends_at:
         handle_events(0.02)
@@ -274,7 +274,7 @@ def observe(probes, awaited, limit_ms):
 
 
 def fresh(probes, quiet_ms, is_crossing):
-    """Empties connection tracking, and sends the probes in their order. The kernel forwards at once, so silence ends the wait."""
+    """Flushes conntrack, and sends the probes in order. The kernel forwards at once, so silence ends the wait."""
     def send(senders):
         for sender in senders:
             sender.send(may_reconnect=False)
@@ -287,9 +287,10 @@ def fresh(probes, quiet_ms, is_crossing):
             with open_socket(place, socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as netlink:
                 netlink.send(struct.pack("IHHII4x", 20, 1 << 8 | 2, 1, 0, 0))  # IPCTNL_MSG_CT_DELETE without a tuple
     senders = [Sender(probe) for probe in probes]
-    # What two ends see of each other is settled once both have sent.
+    # The addresses that two ends see for each other are fixed once both ends have sent.
     paired = [sender for sender in senders if sender.kind in ("phone", "esp")]
-    # If the first packets cross, each gateway sees its own side's first. A low hop limit ends them behind that gateway.
+    # If the first packets cross, each gateway sees its own side's packet first. A low hop limit makes the packets
+    # expire beyond that gateway.
     for hop_limit in (3, 64) if is_crossing else (64,):
         for sender in paired:
             sender.hop_limit = hop_limit

@@ -27,12 +27,13 @@ export interface Probe {
   /** A running flow keeps its name when its destination gets another address. */
   readonly name: string;
   /**
-   * Servers answer `tcp`, `udp`, `icmp` and `lookups`, which is UDP from ever new ports. A `stray` is an echo reply without a
-   * request, which connection tracking does not follow. `phone` and `esp` come in pairs: both ends send, and neither answers.
+   * Servers answer `tcp`, `udp`, `icmp` and `lookups`, which is UDP from a new port each time. A `stray` is an echo
+   * reply without a request, which conntrack does not track. `phone` and `esp` come in pairs: both ends send, and
+   * neither answers.
    */
   readonly kind: "tcp" | "udp" | "icmp" | "lookups" | "stray" | "phone" | "esp";
   readonly place: Place;
-  /** Absent: the host chooses. */
+  /** If absent, the host chooses the source address. */
   readonly source?: string;
   readonly sourcePort?: number;
   readonly destination: string;
@@ -50,7 +51,7 @@ type Target =
   | { readonly type: "web" | "public-lan" | "public-address" | "local" };
 
 export interface Outcome {
-  /** The machine at which it arrived, and the source that this machine saw. */
+  /** The machine at which the probe arrived, and the source address that this machine saw. */
   readonly at?: Place;
   readonly source?: string;
   readonly isAnswered?: true;
@@ -84,7 +85,10 @@ const DEVICE_FLOWS = [
   ["b", "laptop"],
 ] as const;
 
-/** The prefix by which other sites address a LAN. If it is no network and another LAN has the same addresses, nothing does. */
+/**
+ * Returns the prefix by which other sites address a LAN. If the LAN is not a network and another LAN has the same
+ * addresses, no prefix addresses it.
+ */
 export function prefixOf(setup: Setup, state: State, lan: Lan): string {
   const isShared = lansOf(setup).some(({ name, real }) => name !== lan.name && real === lan.real);
   return isShared || networkNamed(state, lan.name)?.isMapped === true ? lan.mapped : lan.real;
@@ -150,7 +154,7 @@ export function newFlows(setup: Setup, state: State): Probe[] {
           }),
       ),
     );
-  // Without a service that leads on, only the hub's own rights could carry these.
+  // Without an onward service, only the hub's own permissions could carry these probes.
   const throughHub = state.services.includes("direct") || setup.hasSameAddresses ? [] : ["10.71.1.9", "10.201.1.9"];
   const lent = throughHub.flatMap((source) => probesOf({ place: "pc-c", source }, served(setup), FORGED));
   const ofDevices = deviceLansOf(setup).flatMap((device) => {
@@ -158,7 +162,7 @@ export function newFlows(setup: Setup, state: State): Probe[] {
       ({ real, machine }) => familyOf(real) === 4 && machine !== device.machine,
     );
     const client = clientIn(device, HOST.main);
-    // A file of 0.4 routes only the real addresses of the device's own site.
+    // A 0.4 device file routes only the real addresses of the device's own site.
     const forms = (server: Server): Server[] => {
       if (!("lan" in server.to) || server.to.lan.site !== device.site) return [server];
       const { lan } = server.to;
@@ -199,9 +203,9 @@ function localProbes({ deviceGateways }: Setup, { location }: State): Probe[] {
 }
 
 /**
- * False if the laptop would send packets with its tunnel's address on the local network, which no program does by itself. That
- * happens to addresses of the local network, and to addresses that the laptop's file need not route if a site or the home router
- * would take them.
+ * False if the laptop would send packets with its tunnel address on the local network, which no program does by
+ * itself. That happens for destinations in the local network. It also happens for destinations that the laptop's file
+ * need not route, if a site or the home router would accept them.
  */
 function isComparable(setup: Setup, state: State, { place, from, to, destination }: Probe): boolean {
   const { prefix, site } = state.location;
@@ -252,7 +256,7 @@ function probesOf(client: Client, server: Server, traffic: readonly Traffic[]): 
   }));
 }
 
-/** Each pair of LANs has addresses of its own, because connection tracking tells ESP flows apart by nothing else. */
+/** Each pair of LANs has its own addresses, because conntrack distinguishes ESP flows only by address. */
 export function runningFlows({ seed, setup }: History, state: State): Probe[] {
   const firstPort = FIXED_PORTS.first + (seed % 50) * 20;
   const flow = (client: Client, server: Server, traffic: Traffic & Pick<Probe, "sourcePort">, to: string): Probe => ({

@@ -1,4 +1,7 @@
-/** A program that asks a cluster what `arctic access check` and `arctic trace` ask, many times at once. It runs on the wire. */
+/**
+ * A program that sends a cluster the queries of `arctic access check` and `arctic trace`, many at a
+ * time. It runs on the wire.
+ */
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { createClient, type TraceRequest } from "@arctic/agent/client";

@@ -1,6 +1,7 @@
 /**
- * The reference: plain routers with the state's rules in nftables. Each gateway's `arx-0` is a cable to the router `core`, which
- * stands for a provider's private network. The gateways filter and masquerade. The core maps addresses, without state.
+ * The reference: plain routers with the state's rules in nftables. Each gateway's `arx-0` is a cable to
+ * the router `core`, which represents a provider's private network. The gateways filter and masquerade.
+ * The core maps addresses statelessly.
  */
 
 import { cableDevices, deviceRoutes, ownSourcesOnly } from "./device-cables.ts";
@@ -45,13 +46,14 @@ const PUBLIC = { 4: "!= 10.0.0.0/8", 6: "2000::/3" } as const;
 /** Marks the routes and rules that change with the state. */
 const PROTOCOL = "protocol 99";
 /**
- * The core maps a device's requests to its own gateway's networks, too. The gateway tags them with the DSCP, so that the core returns
- * them. It then labels their connections, and marks the replies to send them through the core.
+ * The core also maps a device's requests to the networks of the device's own gateway. The gateway tags these requests
+ * with the DSCP, so that the core sends them back. The gateway then labels their connections, and marks the replies to
+ * route them through the core.
  */
 const FROM_CORE = { dscp: "cs1", label: 5, mark: "0x10000" } as const;
 const FLUSH = FAMILIES.map((family) => `ip -${family} rule flush ${PROTOCOL}`).join("\n");
 
-/** Lays the cables. Returns a function that gives the routers a state. */
+/** Connects the cables. Returns a function that applies a state to the routers. */
 export async function joinByRouters(sites: Sites, setup: Setup): Promise<(state: State) => Promise<void>> {
   await shell(
     sites,
@@ -107,7 +109,7 @@ function cableScript(setup: Setup, gateway: Gateway): string {
   ]);
 }
 
-/** A gateway's own address leads to that gateway, and the rest of a network to the first gateway that works. */
+/** A gateway's own address is routed to that gateway, and the rest of a network to the first working gateway. */
 function coreScript(state: State): string {
   const lookUp = (priority: number, selector: string, gateway: Gateway) =>
     `rule add priority ${priority} ${selector} table ${UPLINK_NUMBER[gateway]} ${PROTOCOL}`;
@@ -189,7 +191,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     to === "internet" ? isMember && site === "b" : isServed(to.network),
   );
   const services = state.services.map((name) => SERVICES[name]);
-  // An entry gives a service's packets the address of its cable, by which the core and the exit know them.
+  // An entry gives a service's packets the address of its cable, by which the core and the exit recognize them.
   const entering = services.some(({ entry }) => entry === host.name) ? [`ip daddr ${SERVED}`] : [];
   const exiting = services.flatMap(({ entry, exit }) => (exit === host.name ? `ip saddr ${cableEnd(entry, 4)}` : []));
   const isOpen = ({ name, link, isMapped }: Network) =>
@@ -217,7 +219,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     const snat = `snat ip to ${addressIn(visiblePrefix(network), OWN_NUMBER[host.name])}`;
     return matches(permission, "0.0.0.0/0").map((match) => `fib saddr type local ${match} ${snat}`);
   });
-  // The answers of a LAN with two gateways may go to the other one.
+  // In a LAN with two gateways, replies may go to the other gateway.
   const hidingDevices = served.filter(
     ({ real, isMasqueraded }) => familyOf(real) === 4 && (isMasqueraded || gatewaysOf(state, site).length > 1),
   );
@@ -281,14 +283,15 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     ]),
     chain("forward", "filter hook forward priority -10", [
       'iifname != "arx-0" oifname != "arx-0" accept',
-      // A router maps addresses by NAT, which cannot translate what it does not track. The core could.
+      // A router maps addresses by NAT, which cannot translate untracked packets. The core's stateless mapping could.
       ...served
         .filter(({ isMapped }) => isMapped)
         .flatMap(({ real }) =>
           ["saddr", "daddr"].map((field) => `ct state invalid ${ipOf(real)} ${field} ${cidrOf(real)} drop`),
         ),
       'iifname != "arx-0" accept',
-      // An exit takes a source of its own networks only in a flow that it tracks. The network's other gateway sends such sources.
+      // An exit accepts a source address from its own networks only in a tracked flow. The network's other gateway
+      // sends packets with such sources.
       ...served
         .filter(({ real }) => familyOf(real) === 4)
         .map(({ real }) => `oifname ${DEVICES} ct state invalid ip saddr ${cidrOf(real)} drop`),
@@ -307,7 +310,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),
       "drop",
     ]),
-    // The host's own source NAT spares what goes to other sites and to devices, as docs/firewalls.md says.
+    // The host's own source NAT skips traffic to other sites and to devices, as docs/firewalls.md says.
     chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
       ...mappedLans.map(
         ({ real, mapped }) =>
@@ -330,7 +333,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       'oifname != "arx-0" accept',
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
-      // Without its namespace, a gateway carries only what comes from its LANs (docs/dataplane.md).
+      // Without the inner namespace, a gateway carries only traffic from its LANs (docs/dataplane.md).
       ...(host.hasNamespace ? [] : ['iifname { "lan0", "guest0" } goto from_lan', "drop"]),
       "goto from_lan",
     ]),

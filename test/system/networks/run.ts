@@ -1,11 +1,14 @@
-/** Plays the histories of many seeds. Those with the same set-up share a cluster. */
+/** Runs the histories of many seeds. Histories with the same set-up share a cluster. */
 import { withCleanup } from "../../support/cleanup.ts";
 import { makeWorlds, type Options, type Worlds } from "./compare.ts";
 import { historyOf, setupNumberOf } from "./model/history.ts";
 
 export interface Result {
   readonly seed: number;
-  /** Empty if the history found no difference. Otherwise it begins with the line that replays it. */
+  /**
+   * Empty if the history found no difference. Otherwise the report begins with the command line that
+   * replays the history.
+   */
   readonly report: readonly string[];
 }
 

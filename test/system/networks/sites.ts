@@ -1,4 +1,7 @@
-/** Builds the layout in namespaces, runs programs there, and does what happens in both worlds: host configurations and failures. */
+/**
+ * Builds the layout in namespaces, runs programs there, and applies what both worlds have in common: host
+ * configurations and failures.
+ */
 
 import { mkdir } from "node:fs/promises";
 import { createInterface } from "node:readline";
@@ -83,7 +86,7 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
   await useCubic(sites, [...MACHINES, ...devicesOf(setup)]);
 }
 
-/** The wire's namespace also holds the switches of all LANs. A port's name is the machine's and the link's. */
+/** The wire's namespace also holds the switches of all LANs. A port is named after its machine and interface. */
 function wireScript(sites: Sites, setup: Setup): string {
   const ports: [Place, link: string, bridge: string][] = [
     ...setup.hosts.flatMap(({ name }): [Place, string, string][] => [
@@ -116,7 +119,8 @@ function wireScript(sites: Sites, setup: Setup): string {
     ...["10.70.0.1/24", "fd70::1/64", WEB[4], WEB[6]].map((address) => `address add ${address} dev internet`),
     `route add ${PUBLIC_ADDRESS} via ${uplinkOf("b")}`,
   ]);
-  // Like a provider, the wire forwards nothing from private addresses. This chain also sees the frames that the wire bridges.
+  // Like a provider, the wire forwards nothing from private addresses. This chain also sees the frames
+  // that the wire bridges.
   return `${links}\nnft 'add table ip provider; add chain ip provider forward { type filter hook forward priority 0; }
     add rule ip provider forward ip saddr ${PUBLIC_ADDRESS} udp sport ${DEVICE_PORT} accept
     add rule ip provider forward oifname "internet" ip saddr != 10.70.0.0/24 drop'`;
@@ -139,7 +143,7 @@ function machineScript(setup: Setup, machine: Place): string {
   return machine === "pc-b" ? `${script}\n${FORWARD}` : script;
 }
 
-/** A NAT router that also stands for the printer beside it. */
+/** A NAT router that also acts as the printer beside it. */
 function homeScript(setup: Setup): string {
   const addresses = [HOME, lookalikeOf(setup)].flatMap(({ prefix }) =>
     [ROUTER, HOST.main].map((number) => `address add ${withLength(addressIn(prefix, number))} dev lan0`),
@@ -156,7 +160,7 @@ const visitorCommands = ({ prefix }: Location): string[] => [
   `route add default via ${addressIn(prefix, ROUTER)} dev wan0 metric 600`,
 ];
 
-/** A device stands for the machines of its LAN, too. */
+/** A device also acts as the machines in its LAN. */
 function deviceScript(setup: Setup, device: DeviceName): string {
   if (device === "laptop") return ip(visitorCommands(HOME));
   const lans = deviceLansOf(setup).filter((lan) => lan.machine === device && !isDevice(lan));
@@ -183,7 +187,10 @@ function gatewayScript(setup: Setup, gateway: Gateway): string {
   ]);
 }
 
-/** Applies a host's configuration. With `isReload`, flushes the ruleset first, and loads only the configuration's rules. */
+/**
+ * Applies a host's configuration. With `isReload`, flushes the ruleset first, and loads only the
+ * configuration's rules.
+ */
 export async function configure(sites: Sites, setup: Setup, host: Host, isReload: boolean): Promise<void> {
   const { setup: once = "", rules = "", daemon }: Configuration = HOST_CONFIGURATIONS[host.configuration];
   const folder = `${sites.folder}/${host.name}-configuration`;
@@ -191,14 +198,15 @@ export async function configure(sites: Sites, setup: Setup, host: Host, isReload
   const lan = connectedLans(setup, host.name)[0]?.real.slice(0, -1);
   const guest = { a: "10.71.9", b: PUBLIC_LAN[4].slice(0, -1), c: "10.71.7" }[siteOf(host.name)];
   const variables = `export LAN=${lan} GUEST=${guest} UPLINK=${uplinkOf(host.name)} DIR=${folder} XTABLES_LOCKFILE=${folder}/lock`;
-  // The configurations open only the ports between data planes. Those with nftables also forward what devices send.
+  // The configurations open only the ports between data planes. The configurations that use nftables also forward
+  // traffic from devices.
   const withAgent = rules
     .replace("tcp dport 61000", `tcp dport { ${AGENT_PORT}, 61000 }`)
     .replace("allow 61000/tcp", `allow ${AGENT_PORT},61000/tcp`)
     .replace("udp dport 51840", `udp dport { ${DEVICE_PORT}, 51840 }`)
     .replace("allow 51840/udp", `allow ${DEVICE_PORT},51840/udp`)
     .replace('iifname "lan0" accept', `iifname { "lan0", "${DEVICE_LINK}" } accept`);
-  // A daemon reloads its own table, and flushes no other.
+  // A daemon reloads its own table, and does not flush other tables.
   if (isReload && daemon !== undefined) return;
   const forwards = host.name === "b" ? PORT_FORWARD : "";
   const visitors = setup.deviceGateways ? VISITOR_NAT : "";
@@ -206,7 +214,10 @@ export async function configure(sites: Sites, setup: Setup, host: Host, isReload
   if (daemon !== undefined) await sites.start(host.name, "sh", "-ec", `${variables}\n${daemon}`).waitFor(/^ready$/m);
 }
 
-/** Moves the laptop, and lets gateways fail and return. Like VRRP, it keeps the shared address of site b on the first gateway that works. */
+/**
+ * Moves the laptop, and makes gateways fail and recover. Like VRRP, keeps the shared address of site b on the first
+ * working gateway.
+ */
 export async function moveCables(sites: Sites, before: State, after: State): Promise<void> {
   if (before.location.text !== after.location.text) {
     await shell(sites, "laptop", "ip -4 address flush dev wan0; ip neighbour flush dev wan0");
@@ -231,7 +242,7 @@ function portCommands({ gateway, kind }: Failure, isBack: boolean): string[] {
   return ["wan0", "lan0", "guest0"].map((link) => `link set ${gateway}.${link} ${isBack ? "up" : "down"}`);
 }
 
-/** As with keepalived, the host does not choose them as its source. */
+/** As with keepalived, the host does not choose the shared addresses as source addresses. */
 const sharedAddresses = (verb: "add" | "delete"): string =>
   ip([
     `address ${verb} 10.71.3.1/24 dev lan0`,
@@ -245,7 +256,7 @@ export type Call = <T>(name: string, ...parameters: unknown[]) => Promise<T>;
 export function callsTo(child: Child): Call {
   const { stdin, stdout } = child.process;
   if (stdin === null || stdout === null) throw new Error("the helper has no pipes");
-  // If the program has ended, the next call says so.
+  // If the program has exited, the next call reports it.
   stdin.on("error", () => {});
   const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   return async (...request) => {

@@ -1,4 +1,4 @@
-/** Notes the packets that gateways send to their uplinks, and finds those that must not travel in the clear. */
+/** Records the packets that gateways send on their uplinks, and finds any that must not travel unencrypted. */
 import { addressIn, familyOf, type Gateway, HOST, type Setup, siteOf, WEB } from "./model/layout.ts";
 import {
   hasAddress,
@@ -18,7 +18,10 @@ export interface Packet {
   readonly protocol: string;
 }
 
-/** Many of the data plane's own probes, and a few packets of the tunnel. So copies begin, and the answers to our probes still arrive. */
+/**
+ * Drops many of the data plane's own probes, but only a few tunnel packets. Packet duplication then starts, and the
+ * replies to the test's probes still arrive.
+ */
 const LOSS = `iifname "c.wan0" meta l4proto udp @th,96,32 0x2112a442 numgen random mod 10 0 drop
   iifname "c.wan0" meta l4proto udp @th,64,32 0x04000000 numgen random mod 200 0 drop`;
 
@@ -49,7 +52,7 @@ export async function watchWire(sites: Sites, setup: Setup): Promise<() => Promi
   };
 }
 
-/** Describes the packets that each of these states forbids: the gateways may have acted on any of them. */
+/** Describes the packets that all of these states forbid, since the gateways may have acted on any of the states. */
 export const clearPackets = (packets: readonly Packet[], states: readonly State[]): string[] =>
   packets
     .filter((packet) => states.every((state) => isForbidden(state, packet)))
@@ -61,7 +64,8 @@ function isForbidden(state: State, { gateway, source, destination }: Packet): bo
   if (!isGateway(state, gateway)) return false;
   if (destination === WEB[familyOf(destination)])
     return internetClients(state).some((one) => one.network.site === siteOf(gateway) && hasAddress(one, source));
-  // Others may use the real addresses of a mapped network, too. So only the gateway's networks must not send there.
+  // Other machines may also use the real addresses of a mapped network. So packets to those addresses are forbidden
+  // only if they come from the gateway's networks, or if the mapped network is at the gateway's own site.
   const isFromNetwork = [...state.networks, ...state.devices].some(
     (one) => one.site === siteOf(gateway) && source.startsWith(one.real),
   );

@@ -1,4 +1,7 @@
-/** A program that reads the dashboard in Chromium. It runs on the wire, and answers each JSON line on its input with one on its output. */
+/**
+ * A program that reads the dashboard in Chromium. It runs on the wire, and answers each JSON line on its input with
+ * one on its output.
+ */
 import { createInterface } from "node:readline";
 import { launchBrowser } from "../../support/browser.ts";
 

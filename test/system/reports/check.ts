@@ -1,6 +1,6 @@
 /**
- * Seeds faults into a real cluster. `status` on every peer, `doctor` and the metrics must name each fault, and no other.
- * The dashboard must display the same problems, states and matrix as the CLI.
+ * Seeds faults into a real cluster. `status` on every peer, `doctor` and the metrics must name each fault, and no
+ * other. The dashboard must display the same problems, states and matrix as the CLI.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
@@ -24,7 +24,7 @@ const HEALTHY = [
   "access allow --from branches --to b",
 ];
 const LIMIT_MS = 90_000;
-/** The data plane's faults count after four seconds, so a quiet cluster is watched for longer. */
+/** A data plane fault is reported only after four seconds, so watch a quiet cluster for longer than that. */
 const QUIET_MS = 6_000;
 
 interface Listed {
@@ -72,7 +72,10 @@ export function seedFaults(
   });
 }
 
-/** The views are read one after the other, so they may differ for a moment. Returns the differences that last until the limit. */
+/**
+ * The views are read one after the other, so they may differ for a moment. Returns the differences that
+ * persist until the timeout.
+ */
 async function lastingDisagreements(tools: Tools, dashboard: Call): Promise<string[]> {
   for (const endsAt = performance.now() + LIMIT_MS; ; await sleep(300)) {
     const found = await disagreements(tools, dashboard);
@@ -80,7 +83,9 @@ async function lastingDisagreements(tools: Tools, dashboard: Call): Promise<stri
   }
 }
 
-/** Waits until all reports have been right for `lastingMs`. Returns those that are still wrong at the limit. */
+/**
+ * Waits until all reports have been correct for `lastingMs`. Returns the reports that are still wrong at the timeout.
+ */
 async function wrongReports(tools: Tools, fault: Pick<SeededFault, "expected" | "silences">, lastingMs: number) {
   const isRight = (found: readonly string[]) =>
     found.length === fault.expected.length &&

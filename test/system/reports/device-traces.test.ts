@@ -4,7 +4,7 @@ import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "../manual/sites.ts";
 
 const PATIENT = { timeout: 60_000, interval: 300 };
-/** One server is at the laptop's gateway, and the other one is at another site. */
+/** One server is behind the laptop's gateway, and the other server is at another site. */
 const SERVERS = { client: "192.168.1", server: "192.168.2" } as const;
 
 describeUnlessMissing(await missingForWorld(), "traces from a laptop agree with what the laptop gets", () => {

@@ -1,4 +1,7 @@
-/** Faults to seed into a healthy cluster, one at a time. The sites a, b and c each have a network, and a rule leads to b. */
+/**
+ * Faults to seed into a healthy cluster, one at a time. The sites a, b and c each have a network, and a
+ * rule leads to b.
+ */
 import type { Cluster } from "../networks/cluster.ts";
 import type { Place } from "../networks/model/layout.ts";
 
@@ -14,11 +17,11 @@ export interface SeededFault {
   readonly expected: readonly string[];
   readonly seed: Action;
   readonly heal: Action;
-  /** What further commands must print meanwhile. */
+  /** What other commands must print while the fault lasts. */
   readonly outputs?: Readonly<Record<string, RegExp>>;
-  /** A peer that cannot be asked meanwhile. */
+  /** A peer that cannot be queried while the fault lasts. */
   readonly silences?: string;
-  /** Its reports follow at once, so the test suite runs it. */
+  /** The fault is reported immediately, so the test suite includes it. */
   readonly isQuick?: true;
 }
 
@@ -32,7 +35,7 @@ const on =
   ({ shell }) =>
     shell(place, script);
 
-/** A wrong configuration. */
+/** Builds a fault that is a configuration mistake. */
 const mistake = (name: string, expected: string, lines: string[], undo: string[]): SeededFault => ({
   name,
   expected: expected === "" ? [] : [expected],
@@ -63,7 +66,7 @@ const stopped = (
   heal: ({ start }) => Promise.all(programs.map((program) => start("c", program))),
 });
 
-/** Only its owner can change a table with this flag, and the table ends with that process. */
+/** A table with this flag can be changed only by the process that owns it, and is deleted when that process exits. */
 const TAKE_TABLE = "add table inet arctic; delete table inet arctic; add table inet arctic { flags owner; }";
 
 const refusedRuleset = (name: string, gateway: "a" | "b", hop: string): SeededFault => {
@@ -240,7 +243,7 @@ export const FAULTS: readonly SeededFault[] = [
     heal: on("wire", "nft delete table bridge fault"),
   },
   {
-    // It comes last, because it cannot be healed.
+    // This fault comes last, because it cannot be undone.
     name: "a gateway is revoked",
     expected: ["network_without_gateway c"],
     silences: "c",

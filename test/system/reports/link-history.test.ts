@@ -15,7 +15,7 @@ describeUnlessMissing(await missingForWorld(), "the link history in a real clust
     return output;
   };
   const arctic = (line: string) => must("site-a", `arctic ${line}`);
-  /** The path as site-a has measured it, and as site-b has. */
+  /** Returns the path as measured by site-a and by site-b. */
   const paths = async (): Promise<readonly SurveyedLink[]> => {
     const peer: { link_history: LinkSurvey } = JSON.parse(
       await arctic("peers get site-b --since 1h --json --timeout 60"),

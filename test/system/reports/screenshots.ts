@@ -1,4 +1,7 @@
-/** `npm run compare -- reports --screenshots` renews the pictures in docs/images, on a real cluster with traffic. */
+/**
+ * `npm run compare -- reports --screenshots` regenerates the screenshots in docs/images from a real
+ * cluster with traffic.
+ */
 import { fileURLToPath } from "node:url";
 import type { Call, Sites } from "../networks/sites.ts";
 import type { Screenshot } from "./browser.ts";

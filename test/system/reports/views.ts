@@ -10,7 +10,7 @@ import type { Tools } from "./faults.ts";
 const VIEWED: Gateway = "b";
 const AT_VIEWED = `--url https://${uplinkOf(VIEWED)}:${AGENT_PORT}`;
 
-/** Opens the dashboard in a browser on the wire. The browser ends with the sites. */
+/** Opens the dashboard in a browser on the wire. The browser exits when the sites are removed. */
 export async function openDashboard(sites: Sites, { run }: Tools): Promise<Call> {
   const { url } = JSON.parse((await run(`dashboard ${AT_VIEWED} --json`)).stdout);
   const program = fileURLToPath(new URL("./browser.ts", import.meta.url));

@@ -1,7 +1,8 @@
 /**
- * Deletes devices, rules, networks and services under running flows, on gateways that masquerade their uplinks. The reference is
- * the same gateways before they have any of these, when they are plain NAT routers. After each deletion, the flows must see what
- * they saw then, and no packet may have left a gateway with another source than its uplink's.
+ * Deletes devices, rules, networks and services while flows are running, on gateways that masquerade their uplinks.
+ * The reference is the same gateways before any of these exist, when they are plain NAT routers. After each deletion,
+ * the flows must see the same as in the reference, and no packet may have left a gateway with a source other than its
+ * uplink's address.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -19,7 +20,7 @@ import { SETUP, SITUATIONS, type Target } from "./situations.ts";
 
 export interface DeletionResult {
   readonly name: string;
-  /** For a person. Empty if Arctic behaved like the routers. */
+  /** Human-readable. Empty if Arctic behaved like the routers. */
   readonly differences: readonly string[];
 }
 
@@ -79,7 +80,7 @@ async function play(sites: Sites): Promise<DeletionResult[]> {
   return results;
 }
 
-/** Forms the cluster. The result brings it into a state. */
+/** Forms the cluster. Returns a function that brings the cluster into a given state. */
 async function operatorOf(sites: Sites): Promise<(state: State) => Promise<void>> {
   const cluster = await formCluster(sites, SETUP);
   const tunnels = tunnelsOf(sites);
@@ -110,7 +111,7 @@ const namesOf = (targets: readonly Target[]): string[] => targets.flatMap(flowsT
 
 const textOf = (source: string | undefined): string => (source === undefined ? "no answer" : `seen as ${source}`);
 
-/** Returns the first look that passes the test, or the last one. */
+/** Polls the flows. Returns the first observation that satisfies `isSettled`, or else the last observation. */
 async function seenUntil(streams: Call, isSettled: (seen: Seen) => boolean | Promise<boolean>): Promise<Seen> {
   const endsAt = performance.now() + SETTLE_LIMIT_MS;
   for (;;) {
@@ -121,7 +122,10 @@ async function seenUntil(streams: Call, isSettled: (seen: Seen) => boolean | Pro
   }
 }
 
-/** Watches the uplinks until packets to all targets have left as a router sends them. By then the gateway has made the change. */
+/**
+ * Watches the uplinks until packets to all targets have left as a router sends them. By then the gateway
+ * has made the change.
+ */
 async function sentUntil(
   sentPackets: () => Promise<Packet[]>,
   targets: readonly Target[],

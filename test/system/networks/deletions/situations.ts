@@ -1,4 +1,4 @@
-/** What an operator deletes while flows from the machine pc-a run, one thing after the other. */
+/** The things that an operator deletes, one after another, while flows from the machine pc-a are running. */
 import { addressIn, deviceLansOf, HOST, type Lan, lansOf, type Place, PORT, type Setup, WEB } from "../model/layout.ts";
 import { EMPTY, INTERNET, type Network, type Rule, type State } from "../model/state.ts";
 

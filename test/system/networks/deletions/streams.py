@@ -1,8 +1,8 @@
-"""Flows that never pause, so that they also send in the moment in which a gateway changes.
+"""Flows that never pause, so that they are sending at the moment when a gateway changes.
 
     streams.py serve ADDRESS:PORT...    answers TCP and UDP with the client's address
-    streams.py                          reads calls as JSON lines: ["start", [[NAME, PROTOCOL, ADDRESS, PORT]...]], ["seen"]
-                                        and ["reconnect", [NAME...]]
+    streams.py                          reads calls as JSON lines: ["start", [[NAME, PROTOCOL, ADDRESS, PORT]...]],
+                                        ["seen"] and ["reconnect", [NAME...]]
 """
 import json
 import socket
@@ -51,7 +51,7 @@ def answer(connection, caller):
 
 
 def exchange(name, sock):
-    """Sends once, and notes the answers that have come meanwhile."""
+    """Sends once, and records the answers that have arrived meanwhile."""
     time.sleep(PAUSE_S)
     try:
         sock.send(b"private words", socket.MSG_DONTWAIT)

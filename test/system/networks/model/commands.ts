@@ -14,12 +14,12 @@ import {
   visiblePrefix,
 } from "./state.ts";
 
-/** New rules come before old ones go, so traffic that both states allow is never refused in between. */
+/** New rules are added before old rules are deleted, so traffic that both states allow is never refused in between. */
 export function commandsBetween(before: State, after: State): string[] {
   const gone = before.rules.filter(({ name }) => !after.rules.some((rule) => rule.name === name));
   const deletion = ({ name }: Rule) => `access delete ${name} --yes`;
   return [
-    // A lost device is locked out before the rules that name it go.
+    // A lost device is locked out before the rules that name it are deleted.
     ...before.devices
       .filter((one) => isDevice(one) && networkNamed(after, one.name) === undefined)
       .map(({ name }) => `devices delete ${name} --yes`),

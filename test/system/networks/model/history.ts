@@ -38,7 +38,7 @@ export interface History {
   readonly steps: readonly Step[];
 }
 
-/** The state after a step, and an event that leaves the state as it is. */
+/** The state after a step, and an event that does not change the state. */
 export interface Step {
   readonly state: State;
   readonly event?: Event;
@@ -50,7 +50,10 @@ export type Event =
 export type Program = "arctic-agent" | "arctic-dataplane";
 type Signal = "SIGTERM" | "SIGKILL";
 
-/** Consecutive seeds have the same set-up, and can share a cluster: its start costs more than a history. */
+/**
+ * Consecutive seeds have the same set-up, so that they can share a cluster. Starting a cluster takes longer than
+ * running a history.
+ */
 export const SEEDS_PER_SETUP = 4;
 const STEPS = 6;
 /** The ports of flows between fixed ports. */
@@ -108,7 +111,7 @@ export function stepText(before: State, { state, event }: Step): string {
 
 interface Dice {
   chance(probability: number): boolean;
-  /** @param values not empty */
+  /** @param values must not be empty. */
   pick<T>(values: readonly T[]): T;
 }
 
@@ -123,7 +126,8 @@ function setupFrom(dice: Dice, hasDevices: boolean): Setup {
   const names = Object.keys(HOST_CONFIGURATIONS) as Host["configuration"][];
   const hosts = GATEWAYS.filter((name) => hasTwin || name !== "b2").map((name): Host => {
     const hasNamespace = name !== withoutNamespace;
-    // Without its namespace a host has no arx-0 for a firewall to name. Two gateways cannot both have the address of `snat`.
+    // Without the inner namespace, a host has no arx-0 for a firewall to name. Two gateways cannot both have the
+    // address of `snat`.
     const fitting = hasNamespace ? names.filter((one) => one !== "snat" || name !== "b2") : ["blank" as const];
     const configuration = dice.chance(0.25) ? "blank" : dice.pick(fitting);
     return { name, configuration, allowHost: dice.pick(["none", "none", "real", "real", "mapped"]), hasNamespace };
@@ -175,7 +179,7 @@ function servicesFrom(dice: Dice, { hasSameAddresses }: Setup): State["services"
   return services.filter((name) => name === "direct" || !hasSameAddresses);
 }
 
-/** A rule between two sites, or nothing if no two have networks of one family. */
+/** Draws a rule between two sites. Returns no rule unless two sites have networks of the same address family. */
 function ruleFrom(dice: Dice, state: State, name: string): Rule[] {
   const pairs = state.networks.flatMap((from) =>
     state.networks
@@ -215,7 +219,7 @@ const addRule: Change = (dice, state) => ({
   state: { ...state, rules: [...state.rules, ...ruleFrom(dice, state, freeRuleName(state))] },
 });
 
-/** A rule from devices or to them. Its other side has networks of any site, other devices, or the internet. */
+/** Adds a rule from or to devices. The rule's other side has networks of any site, other devices, or the internet. */
 const addDeviceRule: Change = (dice, state) => {
   if (state.devices.length === 0) return { state };
   const selectorOf = (one: Network): string =>
@@ -233,7 +237,7 @@ const addDeviceRule: Change = (dice, state) => {
   return { state: { ...state, rules: [...state.rules, rule] } };
 };
 
-/** Adds a device, or the LAN behind one that exists. */
+/** Adds a device, or the LAN behind an existing device. */
 function withDevice(state: State, setup: Setup, name: string): State {
   const added = deviceLansOf(setup)
     .filter((lan) => lan.name === name && (isDevice(lan) || networkNamed(state, lan.machine) !== undefined))
@@ -248,7 +252,10 @@ const addOrDeleteDevice: Change = (dice, state, setup) => {
   return addDeviceRule(dice, withDevice(state, setup, name), setup);
 };
 
-/** A site whose gateway has failed has no way to the laptop's gateway, so the laptop then stays away from the sites. */
+/**
+ * A site whose gateway has failed has no path to the laptop's gateway, so during a failure the laptop
+ * stays away from the sites.
+ */
 const moveLaptop: Change = (dice, state, setup) => {
   const locations = locationsOf(setup).filter(({ site }) => site === undefined || state.failure === undefined);
   return { state: { ...state, location: dice.pick(locations) } };
@@ -290,12 +297,12 @@ const changeOrder: Change = (dice, state, setup) => ({
   state: state.failure === undefined ? { ...state, order: orderFrom(dice, setup) } : state,
 });
 
-/** Only its source peer creates a service. */
+/** Only a service's source peer can create the service. */
 const changeServices: Change = (dice, state, setup) => ({
   state: state.failure === undefined ? { ...state, services: servicesFrom(dice, setup) } : state,
 });
 
-/** One gateway fails at a time, and never a, through which the operator works. */
+/** Only one gateway fails at a time. Gateway a never fails, because the operator works through it. */
 const fail: Change = (dice, state) => {
   if (state.failure !== undefined) return { state };
   const active = activeGateway(state, "b");

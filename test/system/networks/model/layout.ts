@@ -1,11 +1,11 @@
 /**
  * The machines and addresses of the three sites. Both worlds, the routers' and Arctic's, have this layout.
  *
- *     pc-a, guest-a ── a ──┬── b, b2 ── pc-b ── inner      guest-b is in a second LAN of b and b2, with public addresses
- *              pc-c ── c ──┴── wire                        the wire is the internet, and has a web server
+ *     pc-a, guest-a ── a ──┬── b, b2 ── pc-b ── inner   guest-b is in a second LAN of b and b2, with public addresses
+ *              pc-c ── c ──┴── wire                     the wire is the internet, and has a web server
  *
- * The devices `phone` and `kiosk` are on the wire. The `laptop` begins behind the router `home`, and moves (locations.ts). The
- * set-up names the gateways of all three.
+ * The devices `phone` and `kiosk` are on the wire. The `laptop` begins behind the router `home`, and moves
+ * (locations.ts). The set-up names the gateways of all three.
  */
 import { CONFIGURATIONS, type Configuration } from "../../gateway/configurations.ts";
 
@@ -24,7 +24,7 @@ export interface Setup {
   readonly hosts: readonly Host[];
   /** Whether the LANs of a and c have the same addresses. Both are then always mapped. */
   readonly hasSameAddresses: boolean;
-  /** Whether the uplink of c loses packets, so that c sends copies. */
+  /** Whether the uplink of c loses packets, so that c duplicates packets. */
   readonly isLossy: boolean;
   /** The gateway of each device. Absent if the histories have no devices. */
   readonly deviceGateways?: Readonly<Record<DeviceName, Gateway>>;
@@ -33,22 +33,22 @@ export interface Setup {
 export interface Host {
   readonly name: Gateway;
   readonly configuration: keyof typeof HOST_CONFIGURATIONS;
-  /** The addresses of its first LAN that its `exit_allow_host` lists. */
+  /** Which addresses of the host's first LAN its `exit_allow_host` lists. */
   readonly allowHost: "none" | "real" | "mapped";
   readonly hasNamespace: boolean;
 }
 
-/** A LAN in one family. An address is a prefix and a host number. */
+/** A LAN in one address family. An address consists of a prefix and a host number. */
 export interface Lan {
   readonly name: string;
   readonly site: Site;
   readonly machine: Place;
-  /** The gateway's link that leads there. */
+  /** The gateway's interface that leads to this LAN. */
   readonly link: "lan0" | "guest0" | typeof DEVICE_LINK;
   readonly real: string;
-  /** Its prefix with `--as`. */
+  /** The LAN's prefix when it is mapped with `--as`. */
   readonly mapped: string;
-  /** Present for a device, whose one address has the number `HOST.main`, and for the LAN behind it. */
+  /** Present for a device, whose only address has the number `HOST.main`, and for the LAN behind a device. */
   readonly device?: { readonly name: DeviceName; readonly gateway: Gateway };
 }
 
@@ -62,7 +62,7 @@ export const FLOW_ADDRESSES = 5;
 export const ROUTER = 1;
 export const OWN_NUMBER = { a: 1, b: 3, b2: 4, c: 1 } as const;
 export const UPLINK_NUMBER = { a: 11, b: 13, b2: 14, c: 12 } as const;
-/** Every firewall bars the port `barred`. The public address of b forwards the port `other` to pc-b. */
+/** Every firewall blocks the port `barred`. The public address of b forwards the port `other` to pc-b. */
 export const PORT = { main: 7000, other: 7001, barred: 9002 } as const;
 export const WEB = { 4: "198.51.100.10", 6: "2001:db8:ff::10" } as const;
 export const PUBLIC_LAN = { 4: "192.0.2.", 6: "2001:db8:3::" } as const;

@@ -1,4 +1,4 @@
-/** The places to which the laptop is carried, with its tunnel on. */
+/** The locations that the laptop moves between while its tunnel is up. */
 import { connectedLans, type Setup, type Site, siteOf } from "./layout.ts";
 
 export interface Location {
@@ -7,7 +7,7 @@ export interface Location {
   readonly bridge: string;
   /** The prefix of the local network. It has a router, and a machine with the number `HOST.main`. */
   readonly prefix: string;
-  /** Present in a LAN of the company. */
+  /** Present if the location is one of the company's LANs. */
   readonly site?: Site;
 }
 
@@ -16,13 +16,15 @@ export const VISITOR = 60;
 
 export const HOME: Location = { text: "at home", bridge: "lan-home", prefix: "192.168.77." };
 
-/** Behind the home's router, with the addresses of the LAN of the laptop's gateway. */
+/** A location behind the home router that has the same addresses as the LAN of the laptop's gateway. */
 export function lookalikeOf(setup: Setup): Location {
   const prefix = firstLanOf(setup, siteOf(setup.deviceGateways?.laptop ?? "a"));
   return { ...HOME, text: `at a home with the addresses ${prefix}0/24`, prefix };
 }
 
-/** A gateway whose own VPN takes all its traffic leads no visitor to the internet, so its site is left out. */
+/**
+ * If a gateway's own VPN takes all its traffic, visitors there cannot reach the internet, so that site is left out.
+ */
 export function locationsOf(setup: Setup): Location[] {
   const gateway = setup.deviceGateways?.laptop;
   if (gateway === undefined) return [HOME];

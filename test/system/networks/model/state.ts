@@ -1,4 +1,7 @@
-/** What the operator has configured, and which gateway has failed. This follows docs/access.md, and uses none of the product's code. */
+/**
+ * What the operator has configured, and which gateway has failed. This follows docs/access.md, and uses none of the
+ * product's code.
+ */
 import {
   cidrOf,
   type Family,
@@ -37,18 +40,21 @@ export interface Rule {
   readonly name: string;
   readonly from: readonly string[];
   readonly to: readonly string[];
-  /** As the flag `--ports` takes them. */
+  /** In the format of the flag `--ports`. */
   readonly ports: string;
   readonly isProxied: boolean;
 }
 
-/** `unplugged`: all its cables. `crashed`: its programs end, too. `cut-off`: the switch drops its frames, and its carrier stays. */
+/**
+ * `unplugged`: all the gateway's cables are pulled. `crashed`: its programs also exit. `cut-off`: the switch drops its
+ * frames, but its carrier stays up.
+ */
 export interface Failure {
   readonly gateway: Gateway;
   readonly kind: "unplugged" | "crashed" | "cut-off";
 }
 
-/** Both lead to the same addresses at b, so together they make a hub of a. */
+/** Both services lead to the same addresses at b, so together they make gateway a a hub. */
 export const SERVICES = { direct: { entry: "a", exit: "b" }, "to-hub": { entry: "c", exit: "a" } } as const;
 export type ServiceName = keyof typeof SERVICES;
 
@@ -68,7 +74,7 @@ export const EMPTY: State = {
   location: HOME,
 };
 
-/** A network, or its part. */
+/** A network, or a part of a network. */
 export interface Selection {
   readonly network: Network;
   readonly isPart: boolean;
@@ -90,7 +96,7 @@ export const gatewaysOf = (state: State, site: Site): readonly Gateway[] => (sit
 export const groupOf = ({ device, site }: Lan): string | undefined =>
   device === undefined ? (site === "b" ? undefined : BRANCHES) : device.name === "kiosk" ? undefined : STAFF;
 
-/** The gateway that carries a site's traffic: the first that works. */
+/** Returns the gateway that carries a site's traffic, which is the first working gateway. */
 export function activeGateway(state: State, site: Site): Gateway {
   return gatewaysOf(state, site).find((name) => name !== state.failure?.gateway) ?? gatewaysOf(state, site)[0] ?? site;
 }
@@ -107,7 +113,7 @@ export function isGateway(state: State, gateway: Gateway): boolean {
   return hasDevice || (hasNetwork && gatewaysOf(state, site).includes(gateway));
 }
 
-/** The LANs that an item of a rule's side stands for. */
+/** Returns the LANs that one item of a rule's `from` or `to` selects. */
 export function select({ networks, devices }: State, selector: string): Selection[] {
   return [...networks, ...devices].flatMap((network): Selection[] => {
     if (selector === partOf(visiblePrefix(network)) && !isDevice(network)) return [{ network, isPart: true }];
@@ -116,7 +122,7 @@ export function select({ networks, devices }: State, selector: string): Selectio
   });
 }
 
-/** Whether each item of the rule stands for something. */
+/** Whether every item of the rule selects something. */
 export const isResolved = (state: State, { from, to }: Rule): boolean =>
   [...from, ...to].every(
     (selector) => select(state, selector).length > 0 || state.internet.some((family) => INTERNET[family] === selector),
@@ -139,7 +145,7 @@ export function permissionsOf(state: State): Permission[] {
   );
 }
 
-/** The clients that have lost their site's own way to the internet. */
+/** Returns the clients that no longer use their site's own route to the internet. */
 export const internetClients = (state: State): Selection[] =>
   permissionsOf(state).flatMap(({ from, to }) => (to === "internet" ? [from] : []));
 
