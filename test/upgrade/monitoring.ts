@@ -18,7 +18,7 @@ export async function expectMonitoringBesideRelease({ run, world, old, upgraded 
   for (const agent of [upgraded, old]) {
     await expectAnswer(agent, "top", PARTIAL_RESULT, isOutdated);
     await expectAnswer(agent, "flows --since 1h", PARTIAL_RESULT, isOutdated);
-    await expectAnswer(agent, `peers get ${old.name} --since 1h`, 0, isOutdated);
+    await expectAnswer(agent, `peers get ${old.name} --since 1h`, 0, new RegExp(`${old.name}.*upgrade`));
     await expectAnswer(agent, "status", 0, new RegExp(`${old.name} +up`));
   }
   await expectAnswer(upgraded, `top --peer ${upgraded.name} --json`, 0, /"state": "answered"/);

@@ -36,7 +36,7 @@ it("posts over HTTPS only to a receiver whose certificate is trusted and names i
   for (const [identity, authority] of [
     [misnamed, misnamed],
     [unknown, trusted],
-  ]) {
+  ] as const) {
     setDefaultCACertificates([authority.certificate]);
     const impostor = await startReceiver(identity);
     expect((await post(impostor.url)).failure?.reason).toContain("the receiver's certificate is not trusted");
