@@ -10,9 +10,9 @@ import {
 } from "../addresses/cidr.ts";
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
 import type { HostFacts } from "./gateway-report.ts";
-import type { Leg } from "./legs.ts";
+import { joinsNetworks, type Leg } from "./legs.ts";
 import { policyWithinSite } from "./mapped-addresses.ts";
-import type { RouteMatch } from "./match.ts";
+import type { RouteKind, RouteMatch } from "./match.ts";
 import type { PlanRoute } from "./plan.ts";
 import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
 
@@ -71,21 +71,19 @@ export function decide(table: RouteTable, flow: Flow, host: HostFacts): Verdict 
 function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const { source, destination } = flow;
   const seen = { ...flow, source: atOtherSites(table, source) };
-  const rules = table.rulesFor(seen);
   // As in a routing table, a connected network wins unless the route is more specific.
   const own =
     host.connected.longestAround(single(destination)) ?? table.devices.find((one) => isInCidr(one, destination));
   // A device's traffic within this site also matches a route to the internet, but must stay here.
-  const mayLeave = rules.length > 0 && !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
+  const mayLeave = !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
   const mayUseService = !isMappedForDevice(table, flow);
-  const [first, ...others] = table.matcher("entry")(
-    flow,
-    ({ byRules, destinationLength = 0 }) =>
-      (byRules ? mayLeave : mayUseService) && (own?.prefix ?? -1) < destinationLength,
-  );
+  const isUsable = ({ ports, destinationLength = 0 }: RouteKind): boolean =>
+    (ports === "all" ? mayUseService : mayLeave) && (own?.prefix ?? -1) < destinationLength;
+  const { routes, rules } = table.lookUp("entry", flow, isUsable);
+  const [first, ...others] = routes;
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
-  const reason = leg.refuse ?? (leg.byRules ? faultAt(source, host) : undefined);
+  const reason = leg.refuse ?? (joinsNetworks(leg) ? faultAt(source, host) : undefined);
   if (reason !== undefined) return refused(reason, leg);
   return carried([leg, ...others.map(legOf)], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
 }
@@ -176,9 +174,9 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
 
 function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, host: HostFacts): Verdict {
   const key = from.serviceId ?? from.peerId ?? "exit";
-  const rules = table.rulesFor(flow);
+  const { routes, rules } = table.lookUp(key, flow);
   const real = { ...flow, destination: atThisSite(table, flow.destination) };
-  const routed = from.byInterface ? [] : table.matcher(key)(flow, ({ byRules }) => !byRules || rules.length > 0);
+  const routed = from.byInterface ? [] : routes;
   const isOnInterface = ({ interface: own }: Leg): boolean =>
     own !== undefined && (own.networks.length === 0 || own.networks.some((cidr) => isIn(cidr, flow.source)));
   const mayUseInterface = routed.length === 0 && from.byInterface !== false;
@@ -191,8 +189,8 @@ function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, 
   const reason =
     leg.refuse ??
     checkSource(table, flow, leg, host) ??
-    checkDestination(table, flow, real, leg.byRules === true, host) ??
-    (leg.byRules ? checkNetwork(table, real.destination, host) : undefined);
+    checkDestination(table, flow, real, joinsNetworks(leg), host) ??
+    (joinsNetworks(leg) ? checkNetwork(table, real.destination, host) : undefined);
   return reason === undefined ? carried([leg, ...others], routed[0]?.route, real, rules) : refused(reason, leg);
 }
 
@@ -217,7 +215,7 @@ function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): 
   const isOfSite = isOwn(table, source);
   if (sources.length === 0 && leg.fullyTransparent && (isOfSite || host.isNeighbour(source)))
     return `${text(source)} lies in a network of this host, and exit_sources does not name it`;
-  if (isOfSite && table.matcher("entry")(flow, ({ byRules }) => byRules).length > 0)
+  if (isOfSite && table.isBetweenNetworks("entry", flow))
     return `${text(source)} lies in a network of this host, whose rules do not apply to traffic from other sites`;
   return undefined;
 }
@@ -226,7 +224,7 @@ function checkDestination(
   table: RouteTable,
   flow: Flow,
   real: Flow,
-  byRules: boolean,
+  isIntoNetwork: boolean,
   host: HostFacts,
 ): string | undefined {
   const { destination } = flow;
@@ -244,9 +242,9 @@ function checkDestination(
     );
     if (isOpen) return undefined;
     const cluster = host.clusterPorts?.includes(flow.port ?? 0) ? `, port ${flow.port} the cluster's own` : "";
-    if (!byRules || !host.portForwards.includes(text(destination)))
+    if (!isIntoNetwork || !host.portForwards.includes(text(destination)))
       return `the destination ${text(destination)} is this host itself${cluster}: exit_allow_host there opens it`;
-  } else if (byRules && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
+  } else if (isIntoNetwork && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
     return `${text(destination)} is another gateway of this network, which decides about its own addresses`;
   const isAllowed = allow.length === 0 || allow.some((cidr) => isIn(cidr, destination));
   return isAllowed ? undefined : `this host's exit_allow does not name ${text(destination)}`;

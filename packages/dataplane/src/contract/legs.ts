@@ -59,6 +59,12 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
   });
 }
 
+/**
+ * Whether a leg joins named networks. Both of its gateways then know the addresses of its clients and servers, unlike
+ * the ends of a service.
+ */
+export const joinsNetworks = (leg: Leg): boolean => leg.byRules === true;
+
 /** Returns the leg in a form that a draining 0.3 worker can also read. */
 export const forFormerWorker = (leg: Leg): Leg & { isFiltered?: boolean | undefined } => ({
   ...leg,

@@ -14,7 +14,7 @@ export interface RoutedService {
   readonly isOut?: boolean;
   /** The path's round-trip time. It decides between exits of equal priority. */
   readonly roundTripMs?: number;
-  /** Whether the service's routes match only traffic that access rules allow. */
+  /** Whether the routes join named networks, and so get their ports from the access rules. */
   readonly byRules?: boolean;
 }
 
@@ -29,11 +29,20 @@ export interface RouteMatch<S extends RoutedService> {
   readonly route: PlanRoute;
 }
 
+/**
+ * The protocols and ports that a route carries: `all`, or those that the access rules have `allowed` between a
+ * connection's addresses. Routes share the rules, because a copy for each route would grow with every pair of networks.
+ */
+export type RoutePorts = "all" | "allowed";
+
+export const portsOfRoutes = ({ byRules }: RoutedService): RoutePorts => (byRules === true ? "allowed" : "all");
+
 export interface RankedRoute<S extends RoutedService> extends RouteMatch<S>, RouteNetworks {}
 
 interface RouteNetworks {
   readonly family: 4 | 6;
   readonly class: RouteClass;
+  readonly ports: RoutePorts;
   /** The class and the prefix lengths, combined into one number. A smaller number is more specific. */
   readonly place: number;
   /** The network addresses as text. */
@@ -51,6 +60,8 @@ const CLASS_ORDER: Readonly<Record<RouteClass, number>> = { source_and_destinati
 export interface RouteKind {
   /** Undefined if the routes do not restrict the destination. */
   readonly destinationLength: number | undefined;
+  readonly ports: RoutePorts;
+  /** @deprecated Use `ports`. */
   readonly byRules: boolean;
 }
 
@@ -67,13 +78,13 @@ export type Matcher<S extends RoutedService> = (
  * Routes between the same networks are alternatives. They are ordered by: a usable exit, higher priority, having a
  * weight, shorter round-trip time, older service, and lower route id.
  *
- * A rule's route ranks by its destination alone, after the services' routes to that destination. Routes that have no
- * network, mix two families or are not in canonical form never match and are left out.
+ * A route with the rules' ports ranks by its destination alone, after the routes with all ports to that destination.
+ * Routes that have no network, mix two families or are not in canonical form never match and are left out.
  */
 export function rankRoutes<S extends RoutedService>(services: readonly S[]): RankedRoute<S>[] {
   const ranked = services.flatMap((service) =>
     service.routes.flatMap((route): RankedRoute<S>[] => {
-      const networks = networksOf(route, service.byRules === true);
+      const networks = networksOf(route, portsOfRoutes(service));
       return networks === undefined ? [] : [{ service, route, ...networks }];
     }),
   );
@@ -142,7 +153,7 @@ function orderFor<S extends RoutedService>(
   return own === undefined || own === all[0] ? all : [own, ...all.filter((one) => one !== own)];
 }
 
-function networksOf(route: PlanRoute, byRules: boolean): RouteNetworks | undefined {
+function networksOf(route: PlanRoute, ports: RoutePorts): RouteNetworks | undefined {
   const source = route.source_cidr === undefined ? undefined : parseCidr(route.source_cidr);
   const destination = route.dest_cidr === undefined ? undefined : parseCidr(route.dest_cidr);
   if (source === undefined && route.source_cidr !== undefined) return undefined;
@@ -150,27 +161,33 @@ function networksOf(route: PlanRoute, byRules: boolean): RouteNetworks | undefin
   if (source !== undefined && destination !== undefined && source.family !== destination.family) return undefined;
   const family = (source ?? destination)?.family;
   if (family === undefined) return undefined;
-  const routeClass =
-    source === undefined || byRules ? "destination" : destination === undefined ? "source" : "source_and_destination";
+  const routeClass = ports === "all" ? classOf(source, destination) : "destination";
   return {
     family,
     class: routeClass,
-    place: placeOf(routeClass, source, destination, byRules),
+    ports,
+    place: placeOf(routeClass, source, destination, ports),
     key: keyText(destination?.network, source?.network),
     source,
     destination,
   };
 }
 
-/** By class, then the longer destination, then services before rules, then the longer source. */
+function classOf(source: Cidr | undefined, destination: Cidr | undefined): RouteClass {
+  if (source === undefined) return "destination";
+  return destination === undefined ? "source" : "source_and_destination";
+}
+
+/** Orders by class, then the longer destination, then routes with all ports, then the longer source. */
 function placeOf(
   routeClass: RouteClass,
   source: Cidr | undefined,
   destination: Cidr | undefined,
-  byRules: boolean,
+  ports: RoutePorts,
 ): number {
   const shortness = (cidr: Cidr | undefined): number => 128 - (cidr?.prefix ?? -1);
-  return ((CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 2 + Number(byRules)) * 256 + shortness(source);
+  const portsOrder = ports === "all" ? 0 : 1;
+  return ((CLASS_ORDER[routeClass] * 256 + shortness(destination)) * 2 + portsOrder) * 256 + shortness(source);
 }
 
 const keyText = (destination: bigint | undefined, source: bigint | undefined): string => `${destination} ${source}`;
@@ -209,7 +226,7 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
   const tablesByPlace = { 4: new Map<number, Table<S>>(), 6: new Map<number, Table<S>>() };
   const tables: Table<S>[] = [];
   for (const alternatives of alternativesIn(ranked)) {
-    const [{ family, place, key, source, destination, service: first }] = alternatives;
+    const [{ family, place, key, source, destination, ports }] = alternatives;
     let table = tablesByPlace[family].get(place);
     if (table === undefined) {
       const destinationLength = destination?.prefix;
@@ -218,7 +235,8 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
         family,
         destinationLength,
         sourceLength,
-        byRules: first.byRules === true,
+        ports,
+        byRules: ports === "allowed",
         alternativesByKey: new Map(),
       };
       tablesByPlace[family].set(place, table);

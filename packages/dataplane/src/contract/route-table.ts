@@ -1,13 +1,22 @@
 import { contains, isMatch, type Match, overlaps, type Traffic } from "@arctic/core/match";
 import { type Cidr, formatCidr, type IpAddress, isInCidr, moved, Prefixes, parseCidr } from "../addresses/cidr.ts";
 import type { ExitReports } from "./exit-report.ts";
-import { type Leg, legsOf, rulesOf } from "./legs.ts";
-import { type Matcher, matcherOf, type RankedRoute, rankRoutes } from "./match.ts";
+import { joinsNetworks, type Leg, legsOf, rulesOf } from "./legs.ts";
+import {
+  type Matcher,
+  matcherOf,
+  type Packet,
+  portsOfRoutes,
+  type RankedRoute,
+  type RouteKind,
+  type RouteMatch,
+  rankRoutes,
+} from "./match.ts";
 import type { NetworkPlan, PlanAccess, PlanDevices, PlanRoute } from "./plan.ts";
 
 /**
- * The ordered routes of one host, from both services and rules. A route has a match and a leg, and the leg has the
- * exit, the translation and the limit. `decide` reads this table, and the kernel's ruleset is generated from it.
+ * The ordered routes of one host, from both services and rules. A route has addresses, ports and a leg, and the leg
+ * has the exit, the translation and the limit. `decide` reads this table, and the kernel's ruleset is generated from it.
  *
  * Packets from this site carry real addresses. Packets in tunnels and links carry mapped addresses.
  */
@@ -24,6 +33,13 @@ export interface OwnNetwork {
   readonly seen: Cidr;
   /** Present if the network has other gateways: their real addresses. */
   readonly twins?: readonly string[] | undefined;
+}
+
+export interface Lookup {
+  /** The routes whose addresses and ports match, with the preferred route first. */
+  readonly routes: readonly RouteMatch<Leg>[];
+  /** The rules that allow the connection, whichever route carries it. */
+  readonly rules: readonly Rule[];
 }
 
 export interface RouteTableInput {
@@ -102,6 +118,34 @@ export class RouteTable {
     return matcher;
   }
 
+  /** The exit legs of services. The host has no routes to their clients. */
+  get serviceExits(): Leg[] {
+    return this.legsBy("exit").filter((leg) => !joinsNetworks(leg));
+  }
+
+  /** The entry routes that carry every protocol and port. */
+  get unfilteredEntries(): RankedRoute<Leg>[] {
+    return this.routes("entry").filter(({ ports }) => ports === "all");
+  }
+
+  /** Finds the routes of a connection. It has a real source at the entry, and mapped addresses at an exit. */
+  lookUp(key: string, traffic: Traffic, isUsable?: (kind: RouteKind) => boolean): Lookup {
+    const seen = key === "entry" ? { ...traffic, source: atOtherSites(this, traffic.source) } : traffic;
+    const rules = this.rulesFor(seen);
+    const hasPort = ({ ports }: RouteKind): boolean => ports === "all" || rules.length > 0;
+    return { rules, routes: this.matcher(key)(traffic, (kind) => hasPort(kind) && isUsable?.(kind) !== false) };
+  }
+
+  /** Whether a leg's routes carry the protocol and port of a connection, given in mapped addresses. */
+  carriesPort(leg: Leg, traffic: Traffic): boolean {
+    return portsOfRoutes(leg) === "all" || this.rulesFor(traffic).length > 0;
+  }
+
+  /** Whether a route between named networks has these addresses, whatever its ports are. */
+  isBetweenNetworks(key: string, packet: Packet): boolean {
+    return this.matcher(key)(packet, ({ ports }) => ports === "allowed").length > 0;
+  }
+
   /** The rules that allow a connection, given in mapped addresses. */
   rulesFor(traffic: Traffic): Rule[] {
     if (this.rules.length === 0) return [];
@@ -126,8 +170,8 @@ export class RouteTable {
     // A service that names real addresses, or that leads outside the networks, keeps the real addresses.
     const isMapping = (route: PlanRoute) => around(route, "real") === undefined && this.#leadsIntoNetwork(route);
     const isIntoMapped = leg.role === "exit" && routes.some((route) => around(route, "seen") !== undefined);
-    if (leg.byRules || isIntoMapped || (leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping)))
-      this.mappingLegs.add(result);
+    const isFromMapped = leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping);
+    if (joinsNetworks(leg) || isIntoMapped || isFromMapped) this.mappingLegs.add(result);
     return result;
   }
 

@@ -10,6 +10,7 @@ import {
   type Verdict,
 } from "../contract/decide.ts";
 import type { Hop, Trace, TraceRequest } from "../contract/inspection.ts";
+import { joinsNetworks } from "../contract/legs.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
 import type { ProbeOutcome } from "../pegasus/contract.ts";
@@ -238,7 +239,7 @@ async function exitHops(
   if (verdict.type !== "carried")
     return [failing("exit", `${verdict.reason}. Change the service, the access rules or this host's exit policy`)];
   const server = verdict.destination;
-  if (verdict.legs[0].byRules && context.host.portForwards.includes(formatAddress(server)))
+  if (joinsNetworks(verdict.legs[0]) && context.host.portForwards.includes(formatAddress(server)))
     return [unknown("exit", `not tested: this host's NAT decides which ports of ${formatAddress(server)} it forwards`)];
   const exit = context.hasVeth
     ? await exitHop({ ...connection, destination: server }, context)

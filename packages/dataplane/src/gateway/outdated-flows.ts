@@ -2,7 +2,7 @@ import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
 import { decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
-import type { Leg } from "../contract/legs.ts";
+import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { TrackedFlow, Tuple } from "../linux/netlink/conntrack.ts";
 import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../planning/mark.ts";
@@ -76,8 +76,7 @@ function isCurrentForDevice({ original, reply }: TrackedFlow, { table }: FlowCon
 function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, isOnlyNat: boolean): boolean {
   const { original, reply, zone } = entry;
   if (leg.role === "entry" && leg.interface !== undefined) return true;
-  const isBetweenNetworks = table.matcher(leg.peerId)(original, ({ byRules }) => byRules).length > 0;
-  if (zone !== 0 && isBetweenNetworks) return false;
+  if (zone !== 0 && table.isBetweenNetworks(leg.peerId, original)) return false;
   const carries = (sent: Tuple, answered: Tuple): boolean => {
     const from = leg.role === "exit" ? { from: { peerId: leg.peerId } } : {};
     const verdict = decide(table, { ...sent, ...from }, host);
@@ -135,7 +134,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
       const legs = legsFor(original);
       // A server may answer a service's client from another port.
       const request = legs.length === 0 ? decide(table, reply, host) : undefined;
-      if (request?.type === "carried" && !request.legs[0].byRules) return false;
+      if (request?.type === "carried" && !joinsNetworks(request.legs[0])) return false;
       return isTreatedOtherwise(legs, entry.hasLabel(LABEL.masqueraded));
     }
     if (wasCaptured) {

@@ -28,17 +28,20 @@ const ICMP_ERRORS_PER_SECOND = 20;
  */
 const isKeyOf = (map: string, key: string): string => `meta mark set ${key} map @${map} meta mark set 0`;
 
+/** The maps whose routes get their ports from the access rules. */
+const filteredMaps = (maps: readonly MatchMap[]): MatchMap[] => maps.filter(({ ports }) => ports === "allowed");
+
 /** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
 export function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
   const lookUp = (map: MatchMap, prefix = "exit"): string =>
-    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.byRules ? "jump rule_exit" : "goto exit_allowed"}`;
+    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.ports === "all" ? "goto exit_allowed" : "jump rule_exit"}`;
   const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
-  const toInternet = ruleset.exitMaps.filter(({ byRules, destinationLength }) => byRules && destinationLength === 0);
+  const toInternet = filteredMaps(ruleset.exitMaps).filter(({ destinationLength }) => destinationLength === 0);
   // The rules of this site's networks do not apply to packets that come from another site.
-  const borrowed = ruleset.entryMaps
-    .filter(({ byRules }) => byRules)
-    .map((map) => `${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`);
+  const borrowed = filteredMaps(ruleset.entryMaps).map(
+    (map) => `${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`,
+  );
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     outsideOf(direction, networks).map((match) => `${match} goto exit_denied`);
   return [
@@ -129,8 +132,8 @@ export function outsideOf(direction: "saddr" | "daddr", networks: readonly strin
 
 /** Accepts a server's answer from another port. If a rule allows it anyway, it is masqueraded like any flow of that rule. */
 function answerChains({ exitMaps, access }: Ruleset): Chain[] {
-  const masquerading = exitMaps
-    .filter(({ byRules, family, destinationLength }) => byRules && family === 4 && destinationLength !== 0)
+  const masquerading = filteredMaps(exitMaps)
+    .filter(({ family, destinationLength }) => family === 4 && destinationLength !== 0)
     .map((map) => `meta mark set iifname . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`);
   // The request may have used another gateway, or a leg that no longer exists. The answer then needs a route of its
   // own.
@@ -154,9 +157,7 @@ export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
 
 /** Matches the packets that another gateway sends from its network to one of this host's networks. */
 export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
-  exitMaps
-    .filter(({ byRules }) => byRules)
-    .map((map) => isKeyOf(mapName("exit", map), `iifname . ${keyExpression(map)}`));
+  filteredMaps(exitMaps).map((map) => isKeyOf(mapName("exit", map), `iifname . ${keyExpression(map)}`));
 
 /**
  * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's mark for

@@ -146,7 +146,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
         "fib daddr type { local, broadcast, anycast, multicast } return",
         ...deviceMappingRules(ruleset).captured,
         ...ruleset.entryMaps.map(
-          (map) => `${entryLookup(ruleset, map)} ${map.byRules ? "jump rule_entry" : "goto captured"}`,
+          (map) => `${entryLookup(ruleset, map)} ${map.ports === "all" ? "goto captured" : "jump rule_entry"}`,
         ),
         "ct mark @exit_flows goto replies",
         ...denyRest(ruleset),

@@ -66,7 +66,7 @@ export function addressIn(side: "saddr" | "daddr", networks: readonly Cidr[]): s
   return [...byFamily].map(([family, own]) => `${FAMILY[family].ip} ${side} { ${own.map(formatCidr).join(", ")} }`);
 }
 
-type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength" | "byRules">;
+type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength"> & Partial<Pick<MatchMap, "ports">>;
 
 /**
  * Converts a match map to an nft map. All its elements have the same prefix lengths, so a rule masks the packet's
@@ -126,7 +126,7 @@ function maskedAddress(family: 4 | 6, side: "saddr" | "daddr", length: number): 
 export function mapName(prefix: string, map: MapShape): string {
   const source = map.sourceLength === undefined ? "" : `_s${map.sourceLength}`;
   const destination = map.destinationLength === undefined ? "" : `_d${map.destinationLength}`;
-  return `${prefix}${map.family}${source}${destination}${map.byRules ? "_by_rules" : ""}`;
+  return `${prefix}${map.family}${source}${destination}${map.ports === "allowed" ? "_by_rules" : ""}`;
 }
 
 /**

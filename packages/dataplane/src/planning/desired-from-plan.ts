@@ -2,7 +2,7 @@ import { without } from "@arctic/core/match";
 import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { hostFactsOf } from "../contract/gateway-report.ts";
-import type { Leg } from "../contract/legs.ts";
+import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { inBothForms, policyWithinSite, realRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { atOtherSites, type RouteTable, routeTableOf } from "../contract/route-table.ts";
@@ -198,8 +198,8 @@ function rulesetFrom(
       ...table.networks.map(({ real }) => real),
     ],
     exitPolicy: inBothForms(table, config.exitPolicy),
-    access: plan.access === undefined && !table.legs.some(({ byRules }) => byRules) ? undefined : accessOf(table, site),
-    ruleMarks: marksWhere(({ byRules }) => byRules),
+    access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site) : undefined,
+    ruleMarks: marksWhere(joinsNetworks),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
     deviceMapping: deviceMappingOf(table, config),
@@ -220,7 +220,7 @@ function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKern
     .flatMap((one) => (isHostAddress(one) ? [] : single(atOtherSites(table, one))));
   const isToInternet = table
     .routes("exit")
-    .some(({ service, destination }) => service.byRules && destination?.prefix === 0);
+    .some(({ ports, destination }) => ports === "allowed" && destination?.prefix === 0);
   const named = table.networks.map(({ seen }) => seen);
   return {
     real: realRules(table),

@@ -1,7 +1,7 @@
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
 import type { Site } from "../contract/gateway-report.ts";
-import type { Leg } from "../contract/legs.ts";
+import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
 import type { ServiceFault } from "./desired.ts";
 import type { HostConfig, HostInfo, HostRoute } from "./host-info.ts";
@@ -87,11 +87,11 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
   const faults = new Map(table.networks.map((network) => [formatCidr(network.real), faultOf(network)]));
   const ofLegs = table.legs.flatMap((leg): ServiceFault[] => {
     const { serviceId, role, routes: all } = leg;
-    if (leg.byRules && all.length === 0) return [{ serviceId, part: "exit", reason: NO_NAMESPACE.reason }];
+    if (joinsNetworks(leg) && all.length === 0) return [{ serviceId, part: "exit", reason: NO_NAMESPACE.reason }];
     if (role === "entry") return [];
     const named = (one: Cidr) => table.networks.find(({ real }) => overlaps(real, one) && real.prefix <= one.prefix);
     const losses = realDestinations(leg, table).map((one) => {
-      const network = leg.byRules ? named(one) : undefined;
+      const network = joinsNetworks(leg) ? named(one) : undefined;
       return network === undefined ? lossOf(one) : faults.get(formatCidr(network.real));
     });
     const reason = losses.includes(undefined) ? undefined : losses[0]?.reason;

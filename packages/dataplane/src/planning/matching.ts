@@ -41,10 +41,10 @@ export function matchMaps<S extends RoutedService>(
     const { mark, link } = marksOf(all[0]);
     return { ...all[0], link, mark: new Set(slots).size < 2 ? (slots[0] ?? mark) : markFor(slots, shared) };
   });
-  const interfaceNetworks = [...marksByLeg].flatMap(([service, { mark, link, interfaceNetworks: texts = [] }]) =>
+  const interfaceNetworks = [...marksByLeg.values()].flatMap(({ mark, link, interfaceNetworks: texts = [] }) =>
     texts
       .flatMap((text) => networkOf(text) ?? [])
-      .map((source): Candidate => ({ service, mark, link, family: source.family, class: "source", source })),
+      .map((source): Candidate => ({ mark, link, family: source.family, class: "source", ports: "all", source })),
   );
   const builders = new Map<string, Builder>();
   for (const route of routes) if (route.class === "source_and_destination") add(builders, "route", route);
@@ -70,23 +70,18 @@ interface Builder {
   readonly elementsByKey: Map<string, MatchElement>;
 }
 
-type Candidate = Pick<RankedRoute<RoutedService>, "service" | "family" | "class" | "source" | "destination"> & {
+type Candidate = Pick<RankedRoute<RoutedService>, "family" | "class" | "ports" | "source" | "destination"> & {
   readonly mark: number;
   readonly link: string | undefined;
 };
 
 /** Adds the candidate to the map for its prefix lengths, unless that map already has an element with the same key. */
 function add(builders: Map<string, Builder>, group: "route" | "interface", candidate: Candidate): void {
-  const { service, family, source, destination, mark, link } = candidate;
+  const { family, ports, source, destination, mark, link } = candidate;
   const lengths = { sourceLength: source?.prefix, destinationLength: destination?.prefix };
-  const name = [group, family, lengths.destinationLength, lengths.sourceLength, service.byRules === true].join(" ");
+  const name = [group, family, lengths.destinationLength, lengths.sourceLength, ports].join(" ");
   const builder = builders.get(name) ?? {
-    head: {
-      family,
-      class: candidate.class,
-      ...lengths,
-      ...(service.byRules === true ? { byRules: true as const } : {}),
-    },
+    head: { family, class: candidate.class, ports, ...lengths },
     elementsByKey: new Map<string, MatchElement>(),
   };
   builders.set(name, builder);

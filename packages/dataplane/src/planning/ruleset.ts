@@ -1,5 +1,5 @@
 import type { Cidr } from "../addresses/cidr.ts";
-import type { RouteClass } from "../contract/match.ts";
+import type { RouteClass, RoutePorts } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 import type { OwnNetwork, Rule } from "../contract/route-table.ts";
 
@@ -82,8 +82,7 @@ export interface MatchMap {
   readonly class: RouteClass;
   readonly sourceLength: number | undefined;
   readonly destinationLength: number | undefined;
-  /** Whether the map's elements apply only to packets that access rules allow. */
-  readonly byRules?: true;
+  readonly ports: RoutePorts;
   readonly elements: readonly MatchElement[];
 }
 

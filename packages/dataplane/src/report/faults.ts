@@ -1,5 +1,5 @@
 import type { HostFault } from "../contract/inspection.ts";
-import { legsOf } from "../contract/legs.ts";
+import { joinsNetworks, legsOf } from "../contract/legs.ts";
 import { type Observed, pathFaults } from "./service-state.ts";
 
 /**
@@ -21,7 +21,7 @@ export function faultsFrom(observed: Observed): HostFault[] {
     ].map((fault) => ({ ...fault, peer_id }));
   });
   // Report these faults only for the legs of rules, because a service's own state already names them.
-  const peerByLeg = new Map(live.flatMap(({ byRules, serviceId, peerId }) => (byRules ? [[serviceId, peerId]] : [])));
+  const peerByLeg = new Map(live.filter(joinsNetworks).map(({ serviceId, peerId }) => [serviceId, peerId]));
   const ofLegs = kernel.desired.faults.flatMap(({ serviceId, part, reason: detail }): HostFault[] => {
     const peer_id = peerByLeg.get(serviceId);
     if (peer_id === undefined || part === "exit" || detail === missingWireguard) return [];

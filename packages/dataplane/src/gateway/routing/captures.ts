@@ -71,9 +71,8 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
     return destination === undefined ? [] : { source: parseCidr(source_cidr), destination };
   });
   const foreign = ofRules.flatMap(({ source, destination }) => (source === undefined ? destination : []));
-  const ofServices = table.routes("entry").filter(({ service }) => !service.byRules);
   const all = [
-    ...ofServices.map(({ family, source, destination = everything(family) }) => ({
+    ...table.unfilteredEntries.map(({ family, source, destination = everything(family) }) => ({
       source: source?.prefix === 0 ? undefined : source,
       destination,
     })),

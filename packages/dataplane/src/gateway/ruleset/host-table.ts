@@ -47,7 +47,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const devicePort = hasDevices ? (config.devicePort ?? 0) : undefined;
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
-    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table.legs, routes), ...deviceTunnelSteps(captures)] },
+    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
     RETURN_PATH,
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
@@ -55,7 +55,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     tunnelFragmentParts(config),
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
   ];
-  if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.legs, routes, captures));
+  if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.serviceExits, routes, captures));
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
@@ -77,7 +77,7 @@ export const relayTable = (config: HostConfig): TableParts => staged([{ sets: []
 export function keptTable(table: RouteTable): TableParts | undefined {
   const parts = [
     ...(needsReturnPath(table) ? [RETURN_PATH] : []),
-    ...(table.legsBy("exit").some(({ byRules }) => !byRules) ? [ANSWER_GUARD] : []),
+    ...(table.serviceExits.length > 0 ? [ANSWER_GUARD] : []),
     ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
   ];
   return parts.length === 0 ? undefined : staged(parts);

@@ -51,10 +51,7 @@ function datagramRules(table: RouteTable): Match[] {
 }
 
 const serviceRoutes = (table: RouteTable): Match[] =>
-  table
-    .routes("entry")
-    .filter(({ service }) => !service.byRules)
-    .map(({ family, source = everything(family), destination = everything(family) }) => ({
-      sources: [source],
-      destinations: [destination],
-    }));
+  table.unfilteredEntries.map(({ family, source = everything(family), destination = everything(family) }) => ({
+    sources: [source],
+    destinations: [destination],
+  }));

@@ -1,6 +1,7 @@
 import { contains, without } from "@arctic/core/match";
 import { type Cidr, formatCidr, parseCidr } from "../../addresses/cidr.ts";
 import type { Leg } from "../../contract/legs.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, type Chain, expiring, FAMILIES, FAMILY, setOf } from "../../nftables/nft-objects.ts";
 import { type HostRoute, uplinksOf } from "../../planning/host-info.ts";
@@ -27,12 +28,12 @@ interface Ends {
 const IS_KNOWN = "ct state established,related";
 
 /** Drops the packets of exits that would leave through an uplink because they have no conntrack entry. */
-export function replyGuard(legs: readonly Leg[], routes: readonly HostRoute[]): Chain[] {
+export function replyGuard(table: RouteTable, routes: readonly HostRoute[]): Chain[] {
   const uplinks = uplinksOf({ routes });
-  const exits = legs.filter(({ role }) => role === "exit");
+  const exits = table.legsBy("exit");
   if (exits.length === 0 || uplinks.size === 0) return [];
-  const isHub = exits.length < legs.length;
-  const services = exits.filter(({ byRules }) => !byRules);
+  const isHub = exits.length < table.legs.length;
+  const services = table.serviceExits;
   const transparent = services.filter(({ fullyTransparent }) => fullyTransparent).flatMap(endsOf);
   // A hub keeps the client's address in either mode.
   const throughHub = isHub ? services.filter(({ fullyTransparent }) => !fullyTransparent).flatMap(endsOf) : [];
@@ -66,13 +67,11 @@ export function replyGuard(legs: readonly Leg[], routes: readonly HostRoute[]): 
  * set records the client and the server of each request for which conntrack has seen no reply.
  */
 export function untrackedReturnParts(
-  legs: readonly Leg[],
+  serviceExits: readonly Leg[],
   routes: readonly HostRoute[],
   captures: Captures,
 ): TableParts {
-  const services = legs.filter(
-    ({ role, byRules, fullyTransparent }) => role === "exit" && !byRules && fullyTransparent,
-  );
+  const services = serviceExits.filter(({ fullyTransparent }) => fullyTransparent);
   if (services.length === 0) return { sets: [], chains: [] };
   const toNamedClients = new Set(services.flatMap(endsOf).flatMap((ends) => toUnroutedClients(ends, routes)));
   const remembered = FAMILIES.map(

@@ -1,4 +1,5 @@
 import type net from "node:net";
+import { joinsNetworks } from "../../contract/legs.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
@@ -236,10 +237,10 @@ class PendingConnection {
  * network's gateway, a timeout or an unreachable destination is final too: the cause may be the gateway's firewall,
  * which another gateway must not bypass.
  */
-const isFinal = (code: ResetCode, { byRules }: PegasusService): boolean =>
+const isFinal = (code: ResetCode, service: PegasusService): boolean =>
   code === "connect_refused" ||
   code === "not_admitted" ||
-  (byRules === true && (code === "connect_timeout" || code === "connect_unreachable"));
+  (joinsNetworks(service) && (code === "connect_timeout" || code === "connect_unreachable"));
 
 const keyOf = ({ source, destination }: Opening): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");

@@ -92,7 +92,7 @@ export class EntryRoutes {
     return (
       now?.peerId === service.peerId &&
       now.refuse === undefined &&
-      (!now.byRules || this.#table.rulesFor({ ...traffic, protocol: PROTOCOLS.tcp }).length > 0) &&
+      this.#table.carriesPort(now, { ...traffic, protocol: PROTOCOLS.tcp }) &&
       atThisSite(before.#table, source.address).value === atThisSite(this.#table, source.address).value &&
       now.fullyTransparent === service.fullyTransparent
     );
