@@ -145,7 +145,7 @@ export class LossRepair {
     if (this.#timer !== undefined && this.#timer.dueAt <= dueAt) return;
     clearTimeout(this.#timer?.handle);
     // A timer that fires a fraction of a millisecond early would have to be set again.
-    this.#timer = { handle: setTimeout(() => this.#tick(), Math.ceil(dueAt - now) + 1).unref(), dueAt };
+    this.#timer = { handle: setTimeout(() => this.#tick(), Math.max(0, Math.ceil(dueAt - now)) + 1).unref(), dueAt };
   }
 
   /** Sends the path's due probes, and schedules the next. */

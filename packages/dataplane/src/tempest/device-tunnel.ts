@@ -64,10 +64,11 @@ export class DeviceTunnel {
   async follow(devices: PlanDevices | undefined): Promise<void> {
     const { wireguard, missing, state, port, onDue } = this.#options;
     const ends = ({ expires_at }: PlanDevices["peers"][number]) => (expires_at ? Date.parse(expires_at) : Infinity);
-    const live = devices?.peers.filter((peer) => ends(peer) > Date.now()) ?? [];
+    const now = Date.now();
+    const live = devices?.peers.filter((peer) => ends(peer) > now) ?? [];
     clearTimeout(this.#timer);
     if (live.length > 0)
-      this.#timer = setTimeout(onDue, Math.min(MAX_DELAY_MS, ...live.map((one) => ends(one) - Date.now()))).unref();
+      this.#timer = setTimeout(onDue, Math.min(MAX_DELAY_MS, ...live.map((one) => ends(one) - now))).unref();
     this.error = devices && missing;
     if (wireguard === undefined) return;
     try {
