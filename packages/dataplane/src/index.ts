@@ -1,4 +1,5 @@
 export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
+export { connectDataplane, type ObservedChange } from "./compat/exports/watch.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
 export { decide, type Flow, type Verdict } from "./contract/decide.ts";
 export {
@@ -28,7 +29,6 @@ export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./contr
 export { UPLINK_STATES, type UplinkObservation } from "./contract/uplinks.ts";
 export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
-export { connectDataplane, type ObservedChange } from "./deprecated.ts";
 export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";
 export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
 export {

@@ -1,7 +1,7 @@
+import { removeFormerPolicies } from "./compat/kernel/xfrm-policies.ts";
 import { HERE, type InnerNamespace } from "./linux/namespace.ts";
 import { kernelChangeWatch } from "./linux/netlink/change-watch.ts";
 import { kernelConntrack } from "./linux/netlink/conntrack.ts";
-import { removeFormerPolicies } from "./linux/netlink/former-policies.ts";
 import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { kernelTableReader } from "./linux/netlink/nft-table.ts";

@@ -65,12 +65,6 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
  */
 export const joinsNetworks = (leg: Leg): boolean => leg.byRules === true;
 
-/** Returns the leg in a form that a draining 0.3 worker can also read. */
-export const forFormerWorker = (leg: Leg): Leg & { isFiltered?: boolean | undefined } => ({
-  ...leg,
-  isFiltered: leg.byRules,
-});
-
 /** Returns the plan's rules. Rules that name the same address set share one array. */
 export function rulesOf({ access }: Pick<NetworkPlan, "access">) {
   const sets = access?.address_sets.map((set) => set.flatMap((text) => parseCidr(text) ?? [])) ?? [];

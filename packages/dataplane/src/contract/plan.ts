@@ -220,7 +220,7 @@ export const deviceReportSchema = z.object({
   port,
   /** Present if this host cannot serve devices: the human-readable remedy. */
   missing: z.string().optional(),
-  /** Whether a plan may have `device_endpoints` and `sees_mapped`. A 0.4 data plane refuses them. */
+  /** Whether a plan may have `device_endpoints` and `sees_mapped`. Absent before 0.5. */
   has_device_path: z.boolean().optional(),
   peers: z.array(
     z.object({
@@ -233,7 +233,7 @@ export const deviceReportSchema = z.object({
   ),
   /** Whether the plan's devices may have `is_shared`. Absent before 0.5. */
   can_share: z.boolean().optional(),
-  /** Whether the plan and its peers may have `is_metered`. An older data plane refuses the field. */
+  /** Whether the plan and its peers may have `is_metered`. Absent before 0.5. */
   knows_metered: z.boolean().optional(),
   /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),

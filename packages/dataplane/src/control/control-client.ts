@@ -7,7 +7,10 @@ import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
-/** The agent's end of the control socket. Calls reject with `ControlError` if refused, and with `Error` if the connection is lost. */
+/**
+ * The agent's end of the control socket. Calls reject with `ControlError` if refused, and with `Error` if the connection
+ * is lost. A data plane refuses a request that it does not know with `INVALID_REQUEST`.
+ */
 export interface DataplaneClient {
   ping(): Promise<void>;
   identity(): Promise<DataplaneIdentity>;
@@ -20,21 +23,20 @@ export interface DataplaneClient {
   /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   /**
-   * Sends the other gateways' probe results, and returns this gateway's report. A 0.3 data plane refuses this request.
+   * Sends the other gateways' probe results, and returns this gateway's report. Absent before 0.4.
    */
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
-  /** The loss on the path to each peer, and the cost of repairing it. A 0.3 data plane refuses this request. */
+  /** The loss on the path to each peer, and the cost of repairing it. Absent before 0.4. */
   repairs(): Promise<PathRepair[]>;
-  /** This host's faults, each with its code. A 0.3 data plane refuses this request. */
+  /** This host's faults, each with its code. Absent before 0.4. */
   faults(): Promise<HostFault[]>;
   /**
-   * The state of this host's devices. The request may include the host's key for devices. A 0.3 data plane refuses this
-   * request.
+   * The state of this host's devices. The request may include the host's key for devices. Absent before 0.4.
    */
   devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
-  /** Measures the users' traffic for the requested time. An older data plane refuses it with `INVALID_REQUEST`. */
+  /** Measures the users' traffic for the requested time. Absent before 0.5. */
   top(request: TopRequest): Promise<TopReport>;
-  /** Searches the flow log. An older data plane refuses it with `INVALID_REQUEST`. */
+  /** Searches the flow log. Absent before 0.5. */
   flows(query: FlowQuery): Promise<FlowSearch>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;

@@ -1,5 +1,6 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
+import { wasMappedOnHost } from "../compat/kernel/host-mapping.ts";
 import { decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
@@ -129,8 +130,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     if (entry.hasLabel(LABEL.fromVeth)) {
       // A server has answered a device from another port.
       if (isLedIntoMapped(reply, context)) return false;
-      // Version 0.3 mapped addresses on the host.
-      if (!isSame(atThisSite(table, original.destination), original.destination)) return true;
+      if (wasMappedOnHost(table, original)) return true;
       const legs = legsFor(original);
       // A server may answer a service's client from another port.
       const request = legs.length === 0 ? decide(table, reply, host) : undefined;

@@ -137,7 +137,7 @@ export class PathLoss {
   noteTunnel(bytes: number, now: number): void {
     this.#seenAt.tunnel = now;
     this.#noteTraffic(bytes, now);
-    // A 0.3 peer does not count the tunnel's packets, so only a burst can find their loss.
+    // If the peer does not count the tunnel's packets, only a burst can find their loss.
     const { latest } = this.#history;
     if (latest !== undefined && latest.counts === undefined) this.#suspect(now);
   }

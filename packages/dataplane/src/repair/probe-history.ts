@@ -7,7 +7,7 @@ export interface ProbeAnswer {
   readonly number: number;
   /** The round-trip time. */
   readonly delayMs: number;
-  /** Undefined for a 0.3 peer, which counts nothing. */
+  /** Absent before 0.4. */
   readonly counts: ProbeCounts | undefined;
 }
 

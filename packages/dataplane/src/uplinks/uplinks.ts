@@ -80,8 +80,7 @@ export class Uplinks {
     // Do not answer probes on a standby uplink, so that peers do not keep it busy.
     this.#probes = new UdpProbes({
       answersAt: (address) => !this.#standby.some(({ addresses }) => addresses.includes(address)),
-      // Report a metered site as a backup. An older peer does not know about metered sites, but sends no duplicates to
-      // a backup.
+      // Report a metered site as a backup, because no peer sends duplicates to a backup.
       countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() || this.#isMetered }),
     });
     this.#table = new QuickTable(options, UPLINKS_TABLE, STEERING_HOOK);
@@ -136,7 +135,7 @@ export class Uplinks {
   }
 
   /**
-   * Sends a probe on the best uplink, unless that uplink is a backup. A peer newer than 0.3 answers with its counts.
+   * Sends a probe on the best uplink, unless that uplink is a backup. The answer may have the peer's counts.
    */
   measure(request: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
     const from = sourceFor(this.usable[0], request.to.address);

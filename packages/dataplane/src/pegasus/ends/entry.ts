@@ -21,7 +21,7 @@ import { Splice } from "../splice/splice.ts";
 import { CaptureServers } from "./capture-server.ts";
 import { ConnectFirst } from "./connect-first.ts";
 import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
-import { signalProxyOnly, TUNNELS_TCP_SINCE } from "./excess-signals.ts";
+import { signalProxyOnly } from "./excess-signals.ts";
 import { Failover } from "./failover.ts";
 import { FTP_PORT } from "./ftp.ts";
 import { renewEvidence, revokeEvidence } from "./kernel-signals.ts";
@@ -179,8 +179,8 @@ export class Entry {
     if (packet === undefined) return;
     this.#options.shares.report(packet.source.address, "rate");
     const peerId = this.#routes.peerOfMark(mark);
-    const version = peerId === undefined ? undefined : this.#options.linksOf(peerId)?.session?.version;
-    if (version !== undefined && version < TUNNELS_TCP_SINCE) signalProxyOnly(packet.source.address, mark);
+    const session = peerId === undefined ? undefined : this.#options.linksOf(peerId)?.session;
+    if (session?.capabilities?.acceptsTunnelledTcp === false) signalProxyOnly(packet.source.address, mark);
   }
 
   #roomAt({ peerId }: PegasusService): RoomAtPeer {

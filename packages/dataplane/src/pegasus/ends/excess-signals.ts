@@ -5,9 +5,6 @@ import { sendPacket } from "./syn-packet.ts";
 
 /** The packets with which a worker fills the sets of nftables/excess-chains.ts. These packets never leave the host. */
 
-/** The first version of the link protocol whose exits accept any allowed TCP from the tunnel. */
-export const TUNNELS_TCP_SINCE = 5;
-
 /** Makes the kernel keep the client's new connections away from Pegasus for a few seconds. */
 export function signalExcess(client: IpAddress): void {
   sendSignal(SIGNAL_PROTOCOL.excess, client, TPROXY_MARK);

@@ -1,3 +1,4 @@
+import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { encodeReturn } from "./frame.ts";
@@ -14,8 +15,8 @@ export interface PeerLink extends ByteSink {
   readonly isRelayed: boolean;
   /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
-  /** The version of the link protocol. */
-  readonly version: 2 | 3 | 4 | 5;
+  /** What the other side can do. */
+  readonly capabilities: LinkCapabilities;
   /** Whether the link has lost a packet in either direction. */
   readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;
@@ -106,7 +107,8 @@ export class Lane implements MuxChannel {
   /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */
   warmUp(): void {
     const isCold = this.role === "bulk" && this.channel.written < WARM_UP_BYTES;
-    if (!isCold || !this.isReady || this.link?.version === 2 || this.baseRoundTripMs < LONG_PATH_MS) return;
+    const takesPadding = this.link?.capabilities.hasSegments !== false;
+    if (!isCold || !this.isReady || !takesPadding || this.baseRoundTripMs < LONG_PATH_MS) return;
     const room = Math.min(this.writeBytes, WARM_UP_BYTES - this.channel.written);
     const bytes = Math.ceil(room / PADDING.length) * PADDING.length;
     this.write([Buffer.alloc(bytes, PADDING)], bytes);
@@ -131,7 +133,7 @@ export class Lane implements MuxChannel {
     this.measure();
     this.heardAt = this.#clock.nowMs();
     // Another link may have delivered more bytes since the other side reported `received`.
-    this.channel.join(link, link.version === 2 ? received : Math.max(received, this.channel.acknowledged));
+    this.channel.join(link, link.capabilities.hasSegments ? Math.max(received, this.channel.acknowledged) : received);
   }
 
   /** Sends the unacknowledged bytes, and all further bytes, over another lane's link. */

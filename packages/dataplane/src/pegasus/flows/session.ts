@@ -1,3 +1,4 @@
+import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import { type OpenRequest, ProtocolError } from "./frame.ts";
@@ -43,7 +44,7 @@ export class Session {
   readonly #laneByNumber = new Map<number, Lane>();
   #lanes: readonly Lane[] = [];
   readonly #first: Lane;
-  #version: PeerLink["version"] | undefined;
+  #capabilities: LinkCapabilities | undefined;
   /** The time from which silent links are closed. Undefined if the session has never had a second uplink. */
   #watchedFrom: number | undefined;
   #cancelEnd: (() => void) | undefined;
@@ -102,9 +103,9 @@ export class Session {
     return this.#lanes.some(({ link }) => link !== undefined);
   }
 
-  /** Undefined before the first link. */
-  get version(): PeerLink["version"] | undefined {
-    return this.#version;
+  /** What the other side can do. Undefined before the first link. */
+  get capabilities(): LinkCapabilities | undefined {
+    return this.#capabilities;
   }
 
   /** Closes the channel's link, if it has one. Returns how many bytes have arrived: the next link continues there. */
@@ -119,19 +120,18 @@ export class Session {
    * @throws ProtocolError if `received` is outside the possible range.
    */
   join(at: number, link: PeerLink, received: number): Receiver {
-    if (this.#version === undefined) this.#begin(link.version);
+    const { hasSegments, usesSeveralUplinks } = this.#capabilities ?? this.#begin(link.capabilities);
     const lane = this.#lane(at);
     this.leave(at);
     this.#guarded(() => lane.join(link, received));
     this.#receivedAt = lane.heardAt;
     this.#cancelEnd?.();
     this.#cancelEnd = undefined;
-    if (at > 1 && lane.role === "bulk" && this.#version !== 2 && this.#watchedFrom === undefined) this.#beginWatching();
+    if (at > 1 && lane.role === "bulk" && usesSeveralUplinks && this.#watchedFrom === undefined) this.#beginWatching();
     this.#rearrange();
-    const receive: Receiver =
-      this.#version === 2
-        ? (chunk) => lane.channel.receive(chunk)
-        : segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes));
+    const receive: Receiver = hasSegments
+      ? segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes))
+      : (chunk) => lane.channel.receive(chunk);
     return (chunk) => {
       if (lane.link !== link) return;
       lane.heardAt = this.#options.clock.nowMs();
@@ -174,12 +174,17 @@ export class Session {
     return true;
   }
 
-  #begin(version: PeerLink["version"]): void {
-    this.#version = version;
-    if (version === 2) return;
-    for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
+  /** Adopts the capabilities of the first link for the whole session, and returns them. */
+  #begin(capabilities: LinkCapabilities): LinkCapabilities {
+    this.#capabilities = capabilities;
+    if (capabilities.hasSegments) for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
+    if (capabilities.hasLivenessFrames) this.mux.useLivenessFrames();
+    if (capabilities.poolsCredit) this.#poolCredit();
+    return capabilities;
+  }
+
+  #poolCredit(): void {
     this.mux.usePool();
-    if (version >= 5) this.mux.useLivenessFrames();
     const returnCredit = (): void => {
       this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, returnCredit);
       this.mux.returnUnusedCredit();
@@ -257,7 +262,8 @@ export class Session {
     const wanted = Math.floor(this.mux.takeMessageSenders() / SENDERS_PER_CHANNEL);
     const had = this.#lanes.filter(({ role }) => role === "messages").length;
     const channels = Math.min(wanted, MAX_CHANNELS - FIRST_MESSAGE_CHANNEL);
-    if (onCrowded === undefined || (this.#version ?? 0) < 4 || channels <= Math.max(1, had)) return;
+    if (onCrowded === undefined || this.#capabilities?.hasMessageChannels !== true || channels <= Math.max(1, had))
+      return;
     if (this.#first.baseRoundTripMs >= SHORT_PATH_MS && this.#first.link?.hasLostPackets === true)
       clock.after(0, () => this.#isClosed || onCrowded(channels));
   }
@@ -301,7 +307,7 @@ export class Session {
       },
       onWaiting: () => this.#watchSoon(),
     });
-    if (this.#version !== undefined && this.#version !== 2) lane.channel.number = at;
+    if (this.#capabilities?.hasSegments === true) lane.channel.number = at;
     if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(TIMERS.lineWatchMs);
     this.#laneByNumber.set(at, lane);
     this.#lanes = [...this.#lanes, lane];

@@ -1,4 +1,5 @@
 import type { TLSSocket } from "node:tls";
+import { capabilitiesOf, LINK_VERSIONS } from "../../compat/pegasus/link-capabilities.ts";
 import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
 import { fdOf } from "./node-internals.ts";
@@ -9,9 +10,11 @@ import { TlsLink } from "./tls-link.ts";
 
 /** The newest version first. */
 export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
-  link: [5, 4, 3, 2].map((version) => `arctic-pegasus/${version}`),
-  reverse: [5, 4, 3, 2].map((version) => `arctic-pegasus-reverse/${version}`),
-  line: [5, 4, 3].map((version) => `arctic-pegasus-line/${version}`),
+  link: LINK_VERSIONS.map((version) => `arctic-pegasus/${version}`),
+  reverse: LINK_VERSIONS.map((version) => `arctic-pegasus-reverse/${version}`),
+  line: LINK_VERSIONS.filter((version) => capabilitiesOf(version).usesSeveralUplinks).map(
+    (version) => `arctic-pegasus-line/${version}`,
+  ),
 };
 
 /** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */

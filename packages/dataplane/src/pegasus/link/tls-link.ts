@@ -1,4 +1,5 @@
 import type { TLSSocket } from "node:tls";
+import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
 import { ProtocolError } from "../flows/frame.ts";
@@ -59,7 +60,7 @@ export interface LinkOptions extends LinkHandlers {
 
 export class TlsLink implements PeerLink {
   readonly fingerprint: string;
-  readonly version: PeerLink["version"];
+  readonly capabilities: LinkCapabilities;
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
@@ -92,7 +93,8 @@ export class TlsLink implements PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
-    this.version = ([2, 3, 4] as const).find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`)) ?? 5;
+    const version = LINK_VERSIONS.find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`));
+    this.capabilities = capabilitiesOf(version ?? LINK_VERSIONS[0]);
     this.localAddress = withoutMapping(options.socket.localAddress);
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;

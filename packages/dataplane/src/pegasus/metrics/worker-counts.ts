@@ -42,13 +42,13 @@ export const workerCountsSchema = z.object({
       }),
     )
     .readonly(),
-  /** Absent in the counts of a 0.4 worker. */
+  /** Absent before 0.5. */
   servedLinks: z
     .array(z.object({ peerId: z.string(), open: count, relayId: text.exactOptional() }))
     .readonly()
     .exactOptional(),
   unmatched: z.object({ flows: count, last: lastSchema.exactOptional() }),
-  /** Absent in the counts of a 0.4 worker. */
+  /** Absent before 0.5. */
   excessClients: z
     .array(z.object({ address: text, resource: z.enum(SHARED_RESOURCES), at: z.number() }))
     .exactOptional(),

@@ -128,8 +128,7 @@ export class PeerLinks {
   useUplinks(uplinks: readonly PegasusUplink[] = []): void {
     const before = this.#uplinkBySlot;
     this.#uplinks = uplinks.length === 0 ? [ROUTED] : uplinks;
-    // Version 2 cannot move data away from a dead uplink, so it uses only the best uplink.
-    const used = this.#session.version === 2 ? this.#uplinks.slice(0, 1) : this.#uplinks;
+    const used = this.#usesSeveralUplinks ? this.#uplinks : this.#uplinks.slice(0, 1);
     const isTaken = (at: number) => this.#slots[at]?.state !== "unused";
     this.#uplinkBySlot = assignUplinks(before, used, this.#messageChannels, isTaken);
     for (const [at, uplink] of this.#uplinkBySlot.entries())
@@ -156,14 +155,18 @@ export class PeerLinks {
   }
 
   /** The state of the session for {@link ExitWatch}. Undefined while the first channel has no link. */
-  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux" | "version"> | undefined {
+  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux" | "capabilities"> | undefined {
     return this.#session.isUp ? this.#session : undefined;
   }
 
-  /** Whether no flow needs the links, and this host can open them again by itself. Version 2 would dial back at once. */
+  get #usesSeveralUplinks(): boolean {
+    return this.#session.capabilities?.usesSeveralUplinks !== false;
+  }
+
+  /** Whether no flow needs the links, and this host can open them again by itself. */
   get isIdle(): boolean {
     const isOwn = (slot: LinkSlot) => slot.state === "up" && slot.socket.address !== undefined;
-    return this.#session.version !== 2 && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
+    return this.#session.capabilities?.letsLinksRest !== false && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
   }
 
   /**
@@ -266,7 +269,7 @@ export class PeerLinks {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
     const isFree = ({ state }: LinkSlot, at: number) =>
       state === "unused" && !this.#uplinkBySlot[at] && roleOf(at) === "bulk";
-    const isLine = socket.kind === "line" && this.#hasJoined && this.#session.version !== 2;
+    const isLine = socket.kind === "line" && this.#hasJoined && this.#usesSeveralUplinks;
     const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;

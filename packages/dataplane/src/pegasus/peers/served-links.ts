@@ -135,7 +135,9 @@ export class ServedLinks {
   lacksLine(fingerprint: string, addresses: readonly string[]): boolean {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
     const isOnLine = (link: PeerLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
-    return !this.#isResting(fingerprint) && !links.some((link) => link.version === 2 || isOnLine(link));
+    return (
+      !this.#isResting(fingerprint) && !links.some((link) => !link.capabilities.usesSeveralUplinks || isOnLine(link))
+    );
   }
 
   #isResting(fingerprint: string): boolean {

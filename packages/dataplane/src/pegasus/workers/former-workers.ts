@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { basename, join } from "node:path";
-import { forFormerWorker } from "../../contract/legs.ts";
+import { forFormerWorker } from "../../compat/pegasus/worker-plan.ts";
 import { createLineReader } from "../../control/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
@@ -24,7 +24,7 @@ export function newSocketPath(folder: string, hasInnerNamespace: boolean): strin
   return join(folder, `${hasInnerNamespace ? "inside" : "worker"}-${randomBytes(4).toString("hex")}.sock`);
 }
 
-/** Whether workers may have connections in the host's own namespace, as 0.2 workers do. */
+/** Whether workers may have connections in the host's own namespace, because they had no inner namespace. */
 export async function hasWorkersInHostNamespace(folder: string): Promise<boolean> {
   const names = await readdir(folder).catch(() => []);
   return names.some((name) => SOCKET_NAME.exec(name)?.[1] === "worker");
@@ -148,7 +148,7 @@ function sendsOn(socket: Socket): () => boolean {
   };
 }
 
-/** The process id of the worker whose last argument is the name of this socket. A 0.2 worker has no such argument. */
+/** The process id of the worker whose last argument is the name of this socket. Undefined if no process has it. */
 async function findWorker(socketName: string): Promise<number | undefined> {
   for (const pid of (await readdir("/proc")).map(Number).filter(Number.isInteger)) {
     try {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { removeFormerPolicies } from "../../../src/linux/netlink/former-policies.ts";
+import { removeFormerPolicies } from "../../../src/compat/kernel/xfrm-policies.ts";
 import { startPair } from "../support/pair.ts";
 import { routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";

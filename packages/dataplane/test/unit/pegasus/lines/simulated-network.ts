@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { capabilitiesOf, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
 import type { PeerLink, Receiver } from "../../../../src/pegasus/flows/lane.ts";
 import type { AuthenticatedSocket, LinkHandlers, LinkKind } from "../../../../src/pegasus/peers/network.ts";
@@ -57,7 +58,7 @@ export interface Wire {
   readonly freeAt: number[];
   readonly count: { bytes: number };
   readonly kind: LinkKind;
-  readonly version: PeerLink["version"];
+  readonly version: LinkVersion;
   /** Of the entry and of the exit. */
   readonly addresses: readonly [string, string];
 }
@@ -101,7 +102,7 @@ export function connectionPair(wire: Wire) {
       remoteAddress,
       isRelayed: false,
       segments: { sent: 0, resent: 0 },
-      version: wire.version,
+      capabilities: capabilitiesOf(wire.version),
       roundTripMs: line.roundTripMs,
       writeBytes: 32 * 1024,
       hasLostPackets: line.isLost !== undefined,

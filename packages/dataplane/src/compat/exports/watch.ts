@@ -1,6 +1,6 @@
-/** Deprecated exports from version 0.1. */
-import type { Observation } from "./contract/plan.ts";
-import { connectDataplane as connect, type DataplaneClient } from "./control/control-client.ts";
+/** Keeps the control client's `watch` from release 0.1. */
+import type { Observation } from "../../contract/plan.ts";
+import { connectDataplane as connect, type DataplaneClient } from "../../control/control-client.ts";
 
 /** @deprecated The ids of the services and peers whose state has changed. Compare the results of `observe`. */
 export interface ObservedChange {

@@ -1,7 +1,14 @@
-import { attribute, attributesFrom, changeByNetlink, NLM_F_DUMP, NLM_F_REQUEST, requestNetlink } from "./netlink.ts";
+import {
+  attribute,
+  attributesFrom,
+  changeByNetlink,
+  NLM_F_DUMP,
+  NLM_F_REQUEST,
+  requestNetlink,
+} from "../../linux/netlink/netlink.ts";
 
 /**
- * Removes the XFRM policies with which version 0.2 blocked forwarded packets (linux/xfrm.h). `ip xfrm` cannot select them: it
+ * Removes the XFRM policies with which release 0.2 blocked forwarded packets (linux/xfrm.h). `ip xfrm` cannot select them: it
  * omits a mark whose value is 0.
  */
 
