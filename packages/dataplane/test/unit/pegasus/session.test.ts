@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
+import { capabilitiesOf } from "../../../src/compat/pegasus/link-capabilities.ts";
 import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
@@ -21,7 +22,7 @@ test("a session without a link ends after 10 minutes", () => {
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  const link = { version: 4, write: () => {}, close: () => {} } as unknown as PeerLink;
+  const link = { capabilities: capabilitiesOf(4), write: () => {}, close: () => {} } as unknown as PeerLink;
   session.join(0, link, 0);
   vi.advanceTimersByTime(2 * TIMERS.sessionResumeMs);
   expect([session.isUp, reasons]).toEqual([true, []]);
@@ -50,7 +51,7 @@ test("links that open and end again do not keep an unused session alive", () => 
 
 test("a new link counts as an answer", () => {
   const session = new Session({ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} });
-  session.join(0, { version: 4, write: () => {}, close: () => {} } as unknown as PeerLink, 0);
+  session.join(0, { capabilities: capabilitiesOf(4), write: () => {}, close: () => {} } as unknown as PeerLink, 0);
   expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });
@@ -76,7 +77,7 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
     sent += bytes.length;
     queueMicrotask(written);
   };
-  const link = { writeBytes: 256 * 1024, version: 2, roundTripMs: 1, write, close: () => {} };
+  const link = { writeBytes: 256 * 1024, capabilities: capabilitiesOf(2), roundTripMs: 1, write, close: () => {} };
   const [receive] = Array.from({ length: 2 }, (_, at) => session.join(at, { ...link } as unknown as PeerLink, 0));
   const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
   receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));

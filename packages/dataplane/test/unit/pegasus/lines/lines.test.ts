@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
 import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
 import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
@@ -189,7 +190,7 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       onClosed: () => {},
     });
     const link = {
-      version: 5,
+      capabilities: capabilitiesOf(5),
       roundTripMs: 1,
       writeBytes: 1000,
       write: () => {},
