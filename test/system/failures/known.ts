@@ -29,7 +29,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       state === SLOW_KEEPALIVE.state && routers?.outcome === TIMEOUT && arctic?.outcome === TIMEOUT,
   },
   {
-    text: "If the far end has forgotten a connection, the near end gets a reset even if it only listens.",
+    text: "If the far end has forgotten a connection, the near end gets a reset even if it sends nothing.",
     explains: ({ how }, { routers, arctic }) => {
       if (routers === undefined || arctic?.outcome !== "reset") return false;
       // Behind routers, a timeout can expire before the application's next packet reaches the rebooted machine.
@@ -37,7 +37,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     },
   },
   {
-    text: "A gateway's reboot, or the end of its workers, resets the open TCP connections.",
+    text: "Open TCP connections are reset if a gateway reboots or its worker processes are killed.",
     explains: (failure, cell) => replacesWorkers(failure) && !isAttempt(cell) && hasNoticedLoss(cell),
   },
   {
