@@ -8,19 +8,29 @@ const coreOrder = [
   "license",
   "registry",
   "kinds",
+  "compat",
   "trust",
   "access",
   "gossip",
   "node",
   "host",
+  "compat/exports",
 ];
+/** A layer includes its subfolders, except `compat`, whose subfolder is a layer of its own. */
+const filesOf = (layer) => (layer === "compat" ? "compat/[^/]+$" : `${layer}/`);
 const coreLayers = coreOrder.map((layer, index) => ({
   name: `core-${layer}-imports-only-lower-layers`,
   comment:
     "Inside core, a folder imports only folders before it in this list, so that each can be read without later ones.",
   severity: "error",
-  from: { path: `^packages/core/src/${layer}/` },
-  to: { path: "^packages/core/src/", pathNot: `^packages/core/src/(${coreOrder.slice(0, index + 1).join("|")})/` },
+  from: { path: `^packages/core/src/${filesOf(layer)}` },
+  to: {
+    path: "^packages/core/src/",
+    pathNot: `^packages/core/src/(${coreOrder
+      .slice(0, index + 1)
+      .map(filesOf)
+      .join("|")})`,
+  },
 }));
 
 module.exports = {

@@ -55,7 +55,6 @@ export {
   type GatewayRecords,
   type Gateways,
   gatewaysFrom,
-  hasFeature,
   hostRoutesInto,
   isFollower,
   rulesAsCarried,
@@ -91,4 +90,5 @@ export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from ".
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
+export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
 export { policySubjectOf } from "./kinds/policy.ts";

@@ -1,10 +1,6 @@
 export type { Rejection, RejectionCode } from "./base/rejection.ts";
 export type { Result } from "./base/result.ts";
 export { type Millis, msFromRfc3339, type Now, rfc3339FromMs } from "./base/time.ts";
-export type { Crypto } from "./crypto/crypto.ts";
-export { nobleCrypto, sha256 } from "./crypto/noble-crypto.ts";
-export type { NodeCryptoModule } from "./crypto/node-crypto.ts";
-export { verifySignature } from "./crypto/strict-ed25519.ts";
 export {
   type AcceptedSecret,
   countingCredential,
@@ -22,7 +18,11 @@ export {
   type SecretName,
   type SharedRecords,
   type SignatureCheck,
-} from "./deprecated.ts";
+} from "./compat/exports/deprecated.ts";
+export type { Crypto } from "./crypto/crypto.ts";
+export { nobleCrypto, sha256 } from "./crypto/noble-crypto.ts";
+export type { NodeCryptoModule } from "./crypto/node-crypto.ts";
+export { verifySignature } from "./crypto/strict-ed25519.ts";
 export { base64urlFromBytes, bytesFromBase64url } from "./encoding/base64url.ts";
 export { canonicalJson } from "./encoding/canonical-json.ts";
 export { type Cidr, type IpAddress, isInCidr, parseAddress, parseCidr } from "./encoding/cidr.ts";

@@ -87,9 +87,9 @@ export function deviceSettingsFrom(signed: unknown): DeviceSettings {
 }
 
 /**
- * Splits a device into its record's value and the notes (the other fields of the record's body). A 0.4 peer discards a
- * value with an unknown field or an empty `dns`, but it ignores the note `file`. Keeping both in one record makes an
- * edit atomic.
+ * Splits a device into its record's value and the notes (the other fields of the record's body). The file's settings,
+ * including an empty `dns`, are in the note `file`, so that a peer that does not know them still accepts the value.
+ * Keeping both in one record makes an edit atomic.
  */
 export function signedPartsOfDevice(device: Omit<Device, "name">): { value: object; notes: object | undefined } {
   const { routes, dns, search_domains, mtu, ...rest } = device;

@@ -1,4 +1,6 @@
-/** Applies networks and rules to a cluster's actual gateways, with their versions, addresses and faults. */
+/** Applies networks and rules to a cluster's actual gateways, with their capabilities, addresses and faults. */
+
+import { capabilitiesOf, isAgentWithoutFeatures } from "../compat/capabilities.ts";
 import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
@@ -13,12 +15,9 @@ export interface Gateway {
   readonly problem?: string | undefined;
   /** True if the gateway was invited and has not joined yet. */
   readonly isAwaited?: boolean;
-  /** True if the gateway drops TCP that arrives through the tunnel, as 0.3 does. */
+  /** True if the gateway drops TCP that arrives through the tunnel. */
   readonly needsProxy: boolean;
-  /**
-   * True if all devices of a gateway share one service from or to this peer. A 0.3 peer derives one service for each
-   * device.
-   */
+  /** True if all devices of a gateway share one service from or to this peer. Otherwise each device has its own. */
   readonly knowsDevices?: boolean;
   /** The addresses of each of the gateway's interfaces, with their prefix lengths. */
   readonly links: readonly { readonly addresses: readonly string[] }[];
@@ -49,29 +48,12 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
 }
 
 /**
- * True if a peer's record lists the feature.
- *
- * - `access`: the peer supports networks, rules and approvals.
- * - `gateway`: it reports on its site, and accepts TCP from the tunnel.
- * - `names`: it supports renamed networks.
- * - `devices`: it supports devices.
- * - `revocations`: it enforces removals.
- */
-export function hasFeature(
-  body: PeerBody | undefined,
-  feature: "access" | "gateway" | "names" | "devices" | "revocations",
-): boolean {
-  const { features } = (body ?? {}) as { readonly features?: unknown };
-  return Array.isArray(features) && features.includes(feature);
-}
-
-/**
  * True for a member that embeds core and runs no agent. Its record has an empty `agent_version`, or shows in another way that no
- * agent wrote it: agents have a certificate, and list their features since version 0.3.
+ * agent wrote it: agents have a certificate, and list their features.
  */
 export function isFollower(body: PeerBody | undefined): boolean {
   if (body === undefined || "features" in body || body.pegasus !== undefined || body.tunnel !== undefined) return false;
-  return !/^0\.[0-2]\./.test(body.agent_version) || /^0+$/.test(body.tls_fingerprint);
+  return !isAgentWithoutFeatures(body);
 }
 
 function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): Gateway {
@@ -90,12 +72,9 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
       problem: `the gateway ${name} runs no agent: name another one with arctic networks update --peer`,
     };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
-  const problem = hasFeature(body, "access")
-    ? undefined
-    : `the gateway ${name} does not know networks: upgrade Arctic there`;
-  // A peer cannot announce the feature before it has a data plane.
-  const needsProxy = body.pegasus !== undefined && !hasFeature(body, "gateway");
-  return { name, problem, needsProxy, knowsDevices: hasFeature(body, "devices"), links, faults };
+  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices } = capabilitiesOf(body);
+  const problem = knowsNetworks ? undefined : `the gateway ${name} does not know networks: upgrade Arctic there`;
+  return { name, problem, needsProxy: !acceptsTunnelledTcp, knowsDevices, links, faults };
 }
 
 function announcedBy({ addresses }: PeerBody): string[] {

@@ -1,6 +1,7 @@
 /** Computes the networks, devices, rules and approvals in force from operators' policy records. */
 
 import type { Millis } from "../base/time.ts";
+import { withoutDeviceNetworks } from "../compat/device-networks.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
@@ -10,7 +11,6 @@ import { issueRecord, type LiveRecord, type SignedRecord, VERSION_PER_MS, versio
 import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
-
 import {
   type Device,
   type DeviceSettings,
@@ -24,7 +24,6 @@ import {
 } from "./devices.ts";
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
-
 import { namesShape, presentNames, withNames } from "./names.ts";
 import {
   type Approval,
@@ -88,8 +87,8 @@ export class Policy {
   /** Sorted by name. */
   readonly rules: readonly (Rule & Authored)[];
   /**
-   * Whether services need an approval. In a cluster founded before 0.3, they need none until an operator turns
-   * approvals on.
+   * Whether services need an approval. Unless `foundClosedCluster` founded the cluster, they need none until an
+   * operator turns approvals on.
    */
   readonly requiresApproval: boolean;
   readonly #names: Versions;
@@ -104,8 +103,7 @@ export class Policy {
   /** @param now the time against which devices expire. If omitted, no device counts as expired. */
   constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
     this.#now = now;
-    // Skip the records that describe a device as a network. They exist only for 0.3 peers.
-    const records = registry.live("policy").filter(({ body }) => body.for_device !== true);
+    const records = withoutDeviceNetworks(registry.live("policy"));
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
     this.#versions = new Versions(edits.filter(({ record }) => this.#hasTrueNames(record)));
@@ -280,7 +278,7 @@ export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">,
 /**
  * Signs a subject's new value, or its deletion if there is no value. `by.after` is {@link Policy.changedAt} of the
  * subject. Any operator with the scope may replace or delete another operator's record.
- * @param notes further fields of the body, which 0.3 peers ignore
+ * @param notes further fields of the body, which a peer ignores if it does not know them
  * @param basis from {@link Policy.basisFor}. A record without a basis replaces all earlier records, but never
  * reinstates a key.
  */
@@ -293,8 +291,7 @@ export function signPolicy(
 ): SignedRecord {
   const { crypto, operator, customerId, now, after = 0, batch } = by;
   const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
-  // A 0.2 peer keeps only the 256 lowest ids of an owner. The stamp decreases over time, so these are the latest
-  // records.
+  // The stamp decreases over time, so a peer that keeps only the lowest ids of an owner keeps the latest records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
   const content = {
     body: policyBody(value, notes),
@@ -305,9 +302,9 @@ export function signPolicy(
 }
 
 /**
- * Signs a record that makes a rule's TCP bypass the proxy and use the tunnel. It is a separate record because 0.3 peers
- * discard a rule with an unknown field. It refers to the rule's record by signature, so no other rule of the same name
- * inherits the setting.
+ * Signs a record that makes a rule's TCP bypass the proxy and use the tunnel. It is a separate record, so that a peer
+ * that does not know the setting still accepts the rule. It refers to the rule's record by signature, so no other rule of
+ * the same name inherits the setting.
  */
 export function signNoProxy(by: Decider, rule: SignedRecord): SignedRecord {
   const name = policySubjectOf(rule.id).slice("rule:".length);

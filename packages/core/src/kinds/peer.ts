@@ -14,7 +14,7 @@ const peerShape = object({
   is_relay: optional(boolean),
   /** Whether the peer's site pays for each byte. Both ends of its links then send less while they are idle. */
   is_metered: optional(boolean),
-  /** The cluster that the peer belongs to. Peers before version 0.2 omit this field. */
+  /** The cluster that the peer belongs to. Absent before 0.2. */
   cluster_id: optional(idOf("clu")),
   /** WireGuard public key (32 bytes, base64url) and UDP port. Absent without a data plane. */
   tunnel: optional(object({ public_key: key32, port })),

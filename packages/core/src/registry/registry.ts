@@ -21,8 +21,8 @@ export interface RegistryEntry extends Hashed {
    */
   readonly isUnderstood: boolean;
   /**
-   * True for a record that receivers refuse as malformed. Versions up to 0.4 stored such writes. The record stays readable, but
-   * it is neither hashed nor sent.
+   * True for a record that receivers refuse as malformed. The record stays readable, but it is neither hashed nor sent.
+   * Only releases before 0.5 stored such writes.
    */
   readonly isLocal: boolean;
 }

@@ -1,6 +1,6 @@
 /**
  * The basis of a policy record lists the records and removals that its author had seen. It is a signed field beside the
- * body, which 0.4 peers store and forward without reading it.
+ * body, so a peer that does not read it still stores and forwards it.
  */
 import { isJsonObject } from "../../encoding/json.ts";
 import type { ClientId } from "../../identity/id.ts";
@@ -28,7 +28,7 @@ export interface Edit {
   readonly subject: string;
   readonly record: LiveRecord;
   readonly author: ClientId;
-  /** Undefined if the record was signed by, or through, a release before 0.5. */
+  /** Absent if the record was signed by, or through, a release before 0.5. */
   readonly basis: Basis | undefined;
 }
 

@@ -43,8 +43,8 @@ export class Removals {
   }
 
   /**
-   * Adds the deletions and key changes that releases before 0.5 made without signing a removal. They last only as long as
-   * their records do. `edits` must be in ascending order.
+   * Adds the deletions and key changes of records without a basis, whose authors sign no removal. They last only as long
+   * as their records do. `edits` must be in ascending order.
    */
   inferFrom(edits: readonly Edit[]): void {
     const keyBySubject = new Map<string, string | undefined>();
@@ -68,7 +68,8 @@ export class Removals {
     const ofSubject = this.#versionsOf(subject);
     const ofKey = key === undefined ? [] : this.#versionsOf(keyTarget(key));
     if (basis !== undefined) return !covers(basis.removals, ofSubject) || !covers(basis.key_removals, ofKey);
-    // An older release cannot say what it has seen. It may use a deleted name again, but it cannot reinstate a key.
+    // Without a basis, it is unknown what the author had seen. The edit may use a deleted name again, but it cannot
+    // reinstate a key.
     return (
       ofSubject.some(([, version]) => version >= record.version) || (key !== undefined && this.hasSignedRemoval(key))
     );

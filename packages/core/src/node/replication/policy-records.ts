@@ -1,7 +1,7 @@
-import { hasFeature } from "../../access/gateways.ts";
 import { authorOf, editsFrom } from "../../access/policy.ts";
 import { Removals } from "../../access/versions/removals.ts";
 import * as LIMITS from "../../base/limits.ts";
+import { capabilitiesOf } from "../../compat/capabilities.ts";
 import type { PeerBody } from "../../kinds/peer.ts";
 import { policySubjectOf } from "../../kinds/policy.ts";
 import type { SignedRecord } from "../../registry/record.ts";
@@ -45,13 +45,13 @@ export class PolicyRecords {
 
   /**
    * Returns the void records, which must not erase the earlier version that is in force. Returns none while the cluster
-   * has a 0.4 member: that member erases the earlier version anyway, and the digests would never agree unless this peer
-   * does the same.
+   * has a member that does not enforce revocations: that member erases the earlier version anyway, and the digests would
+   * never agree unless this peer does the same.
    */
   #voidRecords(): ReadonlySet<SignedRecord> {
     const { registry, authority } = this.#state;
-    const bodies = registry.live("peer").map(({ body }) => body as unknown as PeerBody);
-    if (bodies.some((body) => hasFeature(body, "access") && !hasFeature(body, "revocations"))) return new Set();
+    const peers = registry.live("peer").map(({ body }) => capabilitiesOf(body as unknown as PeerBody));
+    if (peers.some((peer) => peer.knowsNetworks && !peer.enforcesRevocations)) return new Set();
     const edits = editsFrom(registry.live("policy"), authority.clients);
     const removals = new Removals(edits);
     return new Set(edits.filter((edit) => removals.voids(edit)).map(({ record }) => record));

@@ -17,7 +17,7 @@ export interface Link {
   readonly handshakeMs: number;
   /** The voucher that the other side showed when it dialled. */
   readonly voucher: Voucher | undefined;
-  /** Identifies the run of the other side's process. Older versions send it only in heartbeats. */
+  /** Identifies the run of the other side's process. It may arrive only with a heartbeat. */
   readonly boot: string | undefined;
   /** The latest heartbeat from the other side. Written by `Heartbeats` only. */
   heartbeat: ReceivedHeartbeat | undefined;

@@ -2,25 +2,25 @@
  * The API of version 0.1, implemented on the current core. In 0.1 every peer could admit and revoke other peers. Here,
  * a node that is created with the old options founds a cluster, and is the operator of that cluster only.
  */
-import { LIMITS as PRESENT_LIMITS } from "./base/public-limits.ts";
-import type { Rejection } from "./base/rejection.ts";
-import type { Millis } from "./base/time.ts";
-import type { Crypto } from "./crypto/crypto.ts";
-import { type NodeCryptoModule, cryptoFromNode as presentCryptoFromNode } from "./crypto/node-crypto.ts";
-import { base64urlFromBytes } from "./encoding/base64url.ts";
-import { decodeMessage } from "./gossip/message.ts";
-import { type ClientId, type ClusterId, isId, mintedAt, type PeerId, type RotationId } from "./identity/id.ts";
-import { operatorKeyFrom } from "./identity/identity.ts";
-import { kindTable as presentKindTable } from "./kinds/kinds.ts";
-import type { ClusterNode, NodeOptions, Step } from "./node/contract/cluster-node.ts";
-import type { Effect } from "./node/contract/effect.ts";
-import type { Address, Input, LinkId } from "./node/contract/input.ts";
-import type { ClusterView, RegistryView } from "./node/contract/view.ts";
-import { createClusterNode as createPresentNode } from "./node/node.ts";
-import type { KindDefinition, KindTable } from "./registry/kind.ts";
-import { isTombstone, type SignedRecord, versionAt } from "./registry/record.ts";
-import { DECISION_KINDS } from "./trust/decision.ts";
-import { admitPeer, type Decider, foundCluster, revoke } from "./trust/sign-decision.ts";
+import { LIMITS as PRESENT_LIMITS } from "../../base/public-limits.ts";
+import type { Rejection } from "../../base/rejection.ts";
+import type { Millis } from "../../base/time.ts";
+import type { Crypto } from "../../crypto/crypto.ts";
+import { type NodeCryptoModule, cryptoFromNode as presentCryptoFromNode } from "../../crypto/node-crypto.ts";
+import { base64urlFromBytes } from "../../encoding/base64url.ts";
+import { decodeMessage } from "../../gossip/message.ts";
+import { type ClientId, type ClusterId, isId, mintedAt, type PeerId, type RotationId } from "../../identity/id.ts";
+import { operatorKeyFrom } from "../../identity/identity.ts";
+import { kindTable as presentKindTable } from "../../kinds/kinds.ts";
+import type { ClusterNode, NodeOptions, Step } from "../../node/contract/cluster-node.ts";
+import type { Effect } from "../../node/contract/effect.ts";
+import type { Address, Input, LinkId } from "../../node/contract/input.ts";
+import type { ClusterView, RegistryView } from "../../node/contract/view.ts";
+import { createClusterNode as createPresentNode } from "../../node/node.ts";
+import type { KindDefinition, KindTable } from "../../registry/kind.ts";
+import { isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
+import { DECISION_KINDS } from "../../trust/decision.ts";
+import { admitPeer, type Decider, foundCluster, revoke } from "../../trust/sign-decision.ts";
 
 /** The limits that an embedder may need. Units are in the names. */
 export const LIMITS = {

@@ -1,0 +1,63 @@
+/**
+ * Serves peers of 0.2 to 0.4: says what a peer can do. Other code asks for a capability, and never for a version or a
+ * feature. A capability can be deleted once the releases before it are no longer supported.
+ */
+import type { PeerBody } from "../kinds/peer.ts";
+
+/** The abilities that some supported release lacks. */
+export interface Capabilities {
+  /** Since 0.3. The peer applies networks, rules and approvals. */
+  readonly knowsNetworks: boolean;
+  /** Since 0.4, for agent and data plane. The peer reports on its site, and reads the reports of other gateways. */
+  readonly reportsSite: boolean;
+  /** Since 0.4, for agent and data plane. The peer accepts TCP that arrives through the tunnel. */
+  readonly acceptsTunnelledTcp: boolean;
+  /** Since 0.4. The peer follows a network to its new name. */
+  readonly knowsRenames: boolean;
+  /** Since 0.4. The peer publishes its faults with codes. A 0.3 peer publishes only some, as sentences. */
+  readonly reportsFaultCodes: boolean;
+  /** Since 0.4. All devices of a gateway share one service from or to the peer. A 0.3 peer derives one for each device. */
+  readonly knowsDevices: boolean;
+  /** Since 0.5. The peer enforces removals. A 0.4 peer follows the latest record of each subject. */
+  readonly enforcesRevocations: boolean;
+  /** Since 0.5. The peer sends a device's traffic to the gateway that has its session. */
+  readonly followsFailovers: boolean;
+}
+
+/** Returns what a peer can do, according to its own record. A peer without a record has no capabilities. */
+export function capabilitiesOf(body: PeerBody | undefined): Capabilities {
+  const features = featuresIn(body);
+  // A peer cannot announce `gateway` before it has a data plane, so its absence says nothing until then.
+  const awaitsDataplane = body !== undefined && body.pegasus === undefined;
+  return {
+    knowsNetworks: features.includes("access"),
+    reportsSite: features.includes("gateway"),
+    acceptsTunnelledTcp: features.includes("gateway") || awaitsDataplane,
+    knowsRenames: features.includes("names"),
+    reportsFaultCodes: features.includes("names"),
+    knowsDevices: features.includes("devices"),
+    enforcesRevocations: features.includes("revocations"),
+    followsFailovers: features.includes("revocations"),
+  };
+}
+
+/**
+ * True if a peer's record lists the feature.
+ * @deprecated Use `capabilitiesOf`.
+ */
+export function hasFeature(
+  body: PeerBody | undefined,
+  feature: "access" | "gateway" | "names" | "devices" | "revocations",
+): boolean {
+  return featuresIn(body).includes(feature);
+}
+
+/** True for the record of an agent before 0.3. Such an agent lists no features, but it has a certificate. */
+export function isAgentWithoutFeatures({ agent_version, tls_fingerprint }: PeerBody): boolean {
+  return /^0\.[0-2]\./.test(agent_version) && !/^0+$/.test(tls_fingerprint);
+}
+
+function featuresIn(body: PeerBody | undefined): readonly unknown[] {
+  const { features } = (body ?? {}) as { readonly features?: unknown };
+  return Array.isArray(features) ? features : [];
+}
