@@ -8,7 +8,7 @@ type Link = Report["links"][number];
 export type Path = Link & { readonly reporter_id: string };
 
 /**
- * The conditions in order of preference. Loss may be measured at only one end, and agents before 0.5 report no
+ * The conditions in order of preference. Loss may be measured at only one end, and a link may have no
  * condition.
  */
 const PREFERRED: readonly Link["condition"][] = ["lossy", "busy", "idle", "broken", undefined];

@@ -99,7 +99,7 @@ async function traced(
   { peers, networks: named, devices, reportByPeer }: State,
   typed: (field: string) => string | undefined,
 ): Promise<Traced> {
-  // Resolve device names here: the client's address determines the entry gateway, and a 0.4 gateway does not accept
+  // Resolve device names here: the client's address determines the entry gateway, and not every gateway accepts
   // names.
   const addressIn = (field: string) =>
     devices.find(({ name }) => name === typed(field)?.toLowerCase())?.address ?? typed(field);

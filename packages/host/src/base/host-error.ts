@@ -21,7 +21,7 @@ export type JoinFailure =
   | "used"
   /** The invite, or the member that created it, was removed. */
   | "withdrawn"
-  /** A member answered, but gave no reason. Members running 0.4 or older do not give reasons. */
+  /** A member answered, but gave no reason. Members before 0.5 give none. */
   | "refused";
 
 /** An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so. */

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { StoreError } from "@arctic/core/host";
 import { damagedError, HostError, reasonOf } from "../base/host-error.ts";
+import { hasChecksum, usesLog } from "../compat/old-store-file.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 import { type Database, databaseOpener, inTransaction, inUseError, isBusy, isDamaged } from "./database.ts";
 import { lockFile } from "./file-lock.ts";
@@ -69,15 +70,14 @@ class StoreFile {
     const database = open(path);
     this.#database = database;
     try {
-      // Version 0.2 uses a write-ahead log and stores no sum.
-      const hasSum = this.#valueOf("PRAGMA journal_mode") !== "wal" && this.#valueOf(HAS_CHECKSUM) === 1;
+      const hasSum = hasChecksum((sql) => this.#valueOf(sql));
       if (!hasSum && this.#valueOf("PRAGMA quick_check(1)") !== "ok") throw damagedError(path, "its pages do not fit");
       this.#checked = this.read();
       this.#sum = sumOf(this.#checked);
       if (hasSum && this.#sum !== this.#valueOf(READ_SUM)) throw damagedError(path, "its checksum does not match");
       database.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; PRAGMA synchronous = FULL`);
-      // Write the sum before switching the journal mode. After a crash in between, the next start still treats the file
-      // as a 0.2 file.
+      // Write the sum before switching the journal mode. After a crash in between, the next start writes the sum
+      // again.
       if (!hasSum) inTransaction(database, () => writeSum(database, this.#sum));
       database.exec("PRAGMA journal_mode = TRUNCATE");
     } catch (error) {
@@ -124,7 +124,6 @@ class StoreFile {
   }
 }
 
-const HAS_CHECKSUM = "SELECT count(*) FROM sqlite_master WHERE name = 'checksum'";
 const READ_SUM = "SELECT sum FROM checksum";
 
 /** Creates a file with its first entries. The file gets its final name only once it is complete. */
@@ -182,11 +181,6 @@ function sumOf(entries: ReadonlyMap<string, string>): number {
 /** Returns an entry's checksum. Hints are excluded, because the device can work without a damaged hint. */
 function checksumOf(key: string, text: string | undefined): number {
   return text === undefined || String(key).startsWith(HINT_PREFIX) ? 0 : crc32(`${key} ${text}`);
-}
-
-/** True if byte 18 of the file's header indicates WAL mode. SQLite would apply a stray log to a file in any mode. */
-function usesLog(path: string): boolean {
-  return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
 }
 
 /** Resolves the symbolic links in a name, even if the target does not exist yet. */

@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import { isIPv6 } from "node:net";
@@ -6,6 +5,7 @@ import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
 import { HostError } from "../base/host-error.ts";
+import { guessCluster } from "../compat/old-nodes.ts";
 import { type Acceptor, type Listener, pipeOf, type SocketLike } from "./pipe.ts";
 import { SUBPROTOCOL } from "./web-socket.ts";
 
@@ -107,10 +107,7 @@ function createRouter(server: Server): Router {
       return;
     }
     const asked = new URLSearchParams(request.url?.split("?")[1]).get("cluster");
-    // A 0.4 node does not name its cluster, so pick a cluster at random. If the choice is wrong, the handshake fails
-    // and the node redials until it reaches its own cluster.
-    const clusters = [...upgradeByCluster.keys()];
-    const upgrade = upgradeByCluster.get(asked ?? clusters[randomInt(clusters.length)] ?? "");
+    const upgrade = upgradeByCluster.get(asked ?? guessCluster([...upgradeByCluster.keys()]));
     if (upgrade === undefined) stream.destroy();
     else upgrade(request, stream, head);
   };

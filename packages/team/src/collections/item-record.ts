@@ -7,6 +7,7 @@ import {
   type LiveRecord,
   versionAt,
 } from "@arctic/core";
+import { rankOfOldRecord } from "../compat/old-devices.ts";
 import { compareStamps, type Stamp } from "./change.ts";
 
 /**
@@ -55,7 +56,7 @@ export function bodyOf({ count, at, era }: Stamp, over: number, value?: JsonValu
   }
 }
 
-/** Reads a record's stamp. Version 0.2 writes only a count, which then also serves as the time. */
+/** Reads a record's stamp. If the body has no time, the count also serves as the time. */
 export function stampOf({ body }: LiveRecord): Stamp {
   const count = numberOr(0, body.count);
   const at = Math.min(numberOr(count, body.at), count);
@@ -65,11 +66,9 @@ export function stampOf({ body }: LiveRecord): Stamp {
 /**
  * Returns a record's rank among the records with the same device, kind and id. A device keeps the record with the
  * highest stamp, regardless of which was signed last, so a restored device cannot undo changes that it has forgotten.
- * Version 0.2 keeps the highest version.
  */
 export function rankOf(record: LiveRecord): Stamp {
-  const at = versionAt(record.version);
-  return "at" in record.body ? stampOf(record) : { era: at, at, count: at };
+  return rankOfOldRecord(record) ?? stampOf(record);
 }
 
 export function compareRanks(a: LiveRecord, b: LiveRecord): number {

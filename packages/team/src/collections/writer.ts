@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue, LiveRecord } from "@arctic/core";
 import { TeamError } from "../base/team-error.ts";
+import { ENVELOPE_BYTES } from "../compat/old-devices.ts";
 import { compareStamps, type Stamp, stampAfter, winnerOf } from "./change.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
 import { bodyOf, isDeletion, kindNameOf, rankOf, valueIn } from "./item-record.ts";
@@ -20,8 +21,6 @@ export interface WriterHost {
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
 }
 
-/** A record may be this much longer than `maxBytes`. 0.2 devices refuse longer records. */
-const ENVELOPE_BYTES = 1_000;
 /** The signed bytes of a record besides its kind, id and body. */
 const HEAD_BYTES = 216;
 

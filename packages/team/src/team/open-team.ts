@@ -4,6 +4,7 @@ import { TeamError, withTeamErrors } from "../base/team-error.ts";
 import { type CollectionHost, openCollection } from "../collections/collection.ts";
 import { kindsOf, RELAY_RULES } from "../collections/item-record.ts";
 import { type Collections, checkCollection, optionsOf } from "../collections/schema.ts";
+import type { HideableMethod } from "../compat/old-devices.ts";
 import type { Team, TeamMethods, TeamOptions } from "./contract.ts";
 import { memberOf, membersOf } from "./members.ts";
 
@@ -51,11 +52,8 @@ function allKindsOf(collections: Collections): readonly KindDefinition[] {
   });
 }
 
-/**
- * The names that a collection cannot use. `backup` is exempt, because version 0.2 allowed a collection with that name.
- * Such a collection hides the method.
- */
-const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup">, true>> = {
+/** The names that a collection cannot use. */
+const METHODS: Readonly<Record<Exclude<keyof TeamMethods, HideableMethod>, true>> = {
   me: true,
   device: true,
   invite: true,

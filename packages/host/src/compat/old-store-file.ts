@@ -1,0 +1,18 @@
+/** Recognises the SQLite files of 0.2, which use a write-ahead log and store no checksum. */
+import * as fs from "node:fs";
+
+/**
+ * False for a 0.2 file. A file in WAL mode counts as a 0.2 file even if it has a sum, because its conversion was
+ * interrupted.
+ * @param query returns the first value of a query's result
+ */
+export function hasChecksum(query: (sql: string) => unknown): boolean {
+  return query("PRAGMA journal_mode") !== "wal" && query(HAS_CHECKSUM) === 1;
+}
+
+const HAS_CHECKSUM = "SELECT count(*) FROM sqlite_master WHERE name = 'checksum'";
+
+/** True if byte 18 of the file's header indicates WAL mode. SQLite would apply a stray log to a file in any mode. */
+export function usesLog(path: string): boolean {
+  return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
+}
