@@ -2,6 +2,7 @@
 
 import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import { capabilitiesOfAgent, emptyIfUnknown, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
@@ -17,7 +18,6 @@ import {
   valueOfDefaults,
   valueOfFailover,
 } from "./schema/device.ts";
-
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
 import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
@@ -80,22 +80,14 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ...direct,
       ifMatch: extra.ifMatch,
     });
-  /**
-   * Returns false for the errors of a 0.2 agent, which has no approvals, and of a 0.1 credential, which cannot sign.
-   */
+  /** Returns false if the agent or the credential does not support approvals. Throws all other errors. */
   const ignoreIfUnsupported = async (error: unknown): Promise<false> => {
-    if (!(error instanceof ApiError)) throw error;
-    const isOldAgent = () =>
-      call("getAccess", {}, direct).then(
-        () => false,
-        ({ code }) => code === "NOT_FOUND",
-      );
-    if (error.code === "NOT_FOUND" ? await isOldAgent() : error.code === "FORBIDDEN" && session.isOldClient)
-      return false;
+    const getAccess = () => call("getAccess", {}, direct);
+    if (error instanceof ApiError && (await lacksApprovals(error.code, session.hasStandIn, getAccess))) return false;
     throw error;
   };
-  const knowsRevocations = async (): Promise<boolean> =>
-    (await call("getAccess", {}, { ...direct, peer: extra.peer })).peers_without_revocations !== undefined;
+  const agentCapabilities = async () =>
+    capabilitiesOfAgent(await call("getAccess", {}, { ...direct, peer: extra.peer }));
   const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
 
   /** Sends a request that changes a service, and then approves the settings that the request names. */
@@ -150,14 +142,14 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       body: DeviceInput,
       { reinstate }: { readonly reinstate?: boolean | undefined } = {},
     ) => {
-      // Agents before 0.5 do not track revoked keys, and refuse the parameter.
-      const query = reinstate !== undefined && (await knowsRevocations()) ? { reinstate } : {};
+      // An agent that does not track revoked keys refuses the parameter.
+      const query = reinstate !== undefined && (await agentCapabilities()).enforcesRevocations ? { reinstate } : {};
       return signed("putDevice", { params: { name }, query, body }, (facts) =>
         deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
       );
     },
     listRevokedKeys: (query: QueryOf<"listRevokedKeys"> = {}) => call("listRevokedKeys", { query }),
-    /** All pages of `listRevokedKeys`. Empty if the agent is older than 0.5. */
+    /** All pages of `listRevokedKeys`. Empty before 0.5. */
     allRevokedKeys: (): Promise<RevokedKey[]> =>
       allPages(
         (query) => call("listRevokedKeys", { query }),
@@ -187,7 +179,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ),
 
     listFailovers: () => call("listFailovers"),
-    /** The groups of gateways between which devices fail over. Empty if the agent is older than 0.5. */
+    /** The groups of gateways between which devices fail over. Empty before 0.5. */
     allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
     /**
      * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent
@@ -215,10 +207,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Checks whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
-    /** Returns the allowed access between each pair of networks, groups and devices. Requires agent 0.5 or later. */
+    /** Returns the allowed access between each pair of networks, groups and devices. Agents before 0.5 refuse it. */
     getAccessMatrix: (query: QueryOf<"getAccessMatrix"> = {}) => call("getAccessMatrix", { query }),
     listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
-    /** Returns whether each device is connected. The answering peer asks the gateways. Requires agent 0.5 or later. */
+    /** Returns whether each device is connected. The answering peer asks the gateways. Agents before 0.5 refuse it. */
     allDeviceStates: (): Promise<DeviceState[]> =>
       allPages(
         (query) => call("listDeviceStates", { query }),
@@ -226,7 +218,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       ),
 
     listConflicts: (query: QueryOf<"listConflicts"> = {}) => call("listConflicts", { query }),
-    /** All pages of `listConflicts`. Empty if the agent is older than 0.5. */
+    /** All pages of `listConflicts`. Empty before 0.5. */
     allConflicts: (): Promise<Conflict[]> =>
       allPages(
         (query) => call("listConflicts", { query }),
@@ -255,7 +247,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
       const parts = { params: { service_id } };
       if (!isEnded) return call("deleteService", parts);
-      // The service has ended even if this call fails. It is for a 0.2 source, which does not delete its record itself.
+      // The service has ended even if this call fails. It is for a source that does not know approvals, and so keeps its record.
       await call("deleteService", parts).catch((error: unknown) => {
         if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
       });
@@ -279,11 +271,6 @@ function signAll(by: Decider, statements: readonly Statement[]): SignedRecord[] 
   const records: SignedRecord[] = [];
   for (const statement of statements) records.push(signStatement(by, statement, records));
   return records;
-}
-
-function emptyIfUnknown(error: unknown): never[] {
-  if (error instanceof ApiError && error.code === "NOT_FOUND") return [];
-  throw error;
 }
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */

@@ -4,8 +4,6 @@ import {
   type ClientId,
   cryptoFromNode,
   type Decider,
-  isId,
-  mintedAt,
   msFromRfc3339,
   type OperatorKeyId,
   operatorKeyFrom,
@@ -19,7 +17,8 @@ import {
 import { accessMethods } from "./access.ts";
 import { systemClock } from "./base/clock.ts";
 import { type ChangesOptions, followChanges, type ResourceChange, type Resources, type SyncState } from "./changes.ts";
-import { refounded, type UpgradedClient } from "./cluster-upgrade.ts";
+import { refounded, type UpgradedClient } from "./compat/cluster-upgrade.ts";
+import { idToRevoke, oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
 import { ApiError } from "./http/error.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
@@ -31,7 +30,7 @@ import { type BodyOf, OPERATIONS, type OperationName, type QueryOf, type ReplyOf
 import type { Peer } from "./schema/peer.ts";
 import type { Service } from "./schema/service.ts";
 import { createNamedClient } from "./signing/named-client.ts";
-import { createSecret, oldHashOf, proofOfOldHash } from "./signing/secret.ts";
+import { createSecret } from "./signing/secret.ts";
 
 /**
  * An API client with one method for each route. Methods throw ApiError (the agent refused), ConnectionError (no answer)
@@ -132,7 +131,7 @@ function clientOver(session: Session, extra: CallHeaders) {
      */
     reopen: (body: BodyOf<"reopen"> = {}) => call("reopen", { body }),
 
-    /** Returns the cluster's problems and the state of each site, network and service. Requires agent 0.5 or later. */
+    /** Returns the cluster's problems and the state of each site, network and service. Agents before 0.5 refuse it. */
     getOverview: () => call("getOverview"),
     /** The peer's report about itself. `host` also checks its host, and `texts` adds rules and logs. */
     getReport: (detail?: QueryOf<"getReport">["detail"]) => call("getReport", { query: { detail } }),
@@ -195,7 +194,7 @@ function clientOver(session: Session, extra: CallHeaders) {
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
     /**
-     * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer. A 0.1 query object
+     * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer. A query object
      * passed in place of `reason` is ignored.
      */
     deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
@@ -260,11 +259,8 @@ function clientOver(session: Session, extra: CallHeaders) {
     /** Revokes a credential. Its decisions up to `decisions_until` (default: now) remain valid. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
-      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) => {
-        // A 0.1 credential is revoked through its stand-in, whose id has the same timestamp.
-        const isStandIn = isId("cli", id) && mintedAt(id) === mintedAt(clientId);
-        return revoke(by, isStandIn ? id : clientId, "revoked by an operator", until);
-      };
+      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) =>
+        revoke(by, idToRevoke(clientId, id), "revoked by an operator", until);
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
     },
 
@@ -274,12 +270,12 @@ function clientOver(session: Session, extra: CallHeaders) {
     getIdentity: () => call("getIdentity"),
     getStatus: () => call("getStatus"),
     initCluster: (body: BodyOf<"initCluster"> = {}) => call("initCluster", { body }),
-    /** The peers that the agent knew under 0.1. The request does not contain the secret. */
+    /** The peers that the agent knew before 0.2. The request does not contain the secret. */
     surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
       call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
     /**
-     * Makes the peer at the endpoint a member again after an upgrade from 0.1. The peer receives the secret, and uses
-     * it to confirm the peers, credentials and revocations that it knew. `peers` and `ended` add the members and
+     * Makes the peer at the endpoint a member again, if its cluster is from before 0.2. The peer receives the secret, and
+     * uses it to confirm the peers, credentials and revocations that it knew. `peers` and `ended` add the members and
      * revocations that other peers know.
      */
     upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>

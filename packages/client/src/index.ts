@@ -4,8 +4,8 @@ export type { ClientId, License, PeerId, ServiceId, SignedRecord } from "@arctic
 export { parseScope, ROLES, SCOPES, type Scope, scopeName } from "@arctic/core";
 export type { ChangesOptions, ResourceChange, Resources, SyncState } from "./changes.ts";
 export { type Client, createClient, type FoundPeer, type OnSecret } from "./client.ts";
-export { type UpgradedClient, upgradedClientId } from "./cluster-upgrade.ts";
-export type { DeletedPeer, KeptToken, TokenStore } from "./http/deprecated.ts";
+export { type UpgradedClient, upgradedClientId } from "./compat/cluster-upgrade.ts";
+export type { DeletedPeer, KeptToken, TokenStore } from "./compat/deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./http/endpoint.ts";
 export { ApiError, ConnectionError, type ErrorCode, TlsMismatchError } from "./http/error.ts";
 export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./http/opening.ts";

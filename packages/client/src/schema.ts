@@ -1,8 +1,9 @@
 /** The routes of the API with the schemas of their requests and replies. The agent serves the same table. */
+
+export * from "./compat/schema/deprecated-fields.ts";
 export * from "./schema/access.ts";
 export * from "./schema/bootstrap.ts";
 export * from "./schema/cluster.ts";
-export * from "./schema/common/deprecated-fields.ts";
 export * from "./schema/common/fields.ts";
 export * from "./schema/common/operation.ts";
 export * from "./schema/common/problem.ts";

@@ -1,4 +1,5 @@
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
+import type { TokenStore } from "../compat/deprecated.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
 import { problemSchema } from "../schema/common/problem.ts";
@@ -9,7 +10,6 @@ import { OPERATIONS, TOKEN_PATH } from "../schema/operations.ts";
 import { STREAM_TTL_SECONDS } from "../signing/sign-token.ts";
 import { type RequestToSign, Signer } from "../signing/signer.ts";
 import { ConnectionPool, type WireReply } from "./connection.ts";
-import type { TokenStore } from "./deprecated.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
@@ -147,8 +147,8 @@ export class Session {
     return this.#signer !== undefined;
   }
 
-  get isOldClient(): boolean {
-    return this.#signer?.isOld === true;
+  get hasStandIn(): boolean {
+    return this.#signer?.hasStandIn === true;
   }
 
   /** For the few requests that hand the secret to the agent. Throws a TypeError if the caller has none. */
@@ -320,7 +320,7 @@ export class Session {
   }
 }
 
-/** A signer may need two adjustments: first to a 0.1 credential, and then to the agent's clock. */
+/** A signer may need two adjustments: first to an upgraded credential, and then to the agent's clock. */
 const ADJUSTMENTS = 2;
 
 const NO_EXTRA: CallHeaders = { peer: undefined, idempotencyKey: undefined };

@@ -2,7 +2,7 @@ import type { DeviceWithTunnel, IssuedFile } from "../schema/device.ts";
 
 /**
  * Returns the content of the WireGuard file that is built from this reply. Throws a TypeError if the reply lacks the
- * necessary fields, as a 0.4 agent's reply does.
+ * necessary fields.
  */
 export function issuedFileOf({ name, public_key, address, tunnel }: DeviceWithTunnel): IssuedFile {
   if (tunnel?.mtu === undefined)

@@ -1,6 +1,6 @@
 import * as z from "zod";
+import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
-import { OLD_FIELDS } from "./common/deprecated-fields.ts";
 import {
   clientId,
   clusterId,

@@ -1,6 +1,6 @@
 import { type ClientId, type PeerId, parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
-import { OLD_FIELDS } from "./common/deprecated-fields.ts";
+import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import {
   bytes32,
   clientId,

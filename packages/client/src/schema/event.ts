@@ -1,6 +1,6 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
-import { OLD_FIELDS } from "./common/deprecated-fields.ts";
+import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, serviceId } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { licenseStateSchema } from "./license.ts";
@@ -78,7 +78,7 @@ const changeSchema = z.object({
   revoked: z.string().optional(),
   /** Present if a service that ended with its source peer lacked an approval. */
   was_blocked: z.boolean().optional(),
-  /** The rule had `proxy: false`. `before` omits that field, because the 0.3 CLI could not roll back to it. */
+  /** The rule had `proxy: false`. `before` omits that field, because a CLI before 0.4 cannot roll back to it. */
   was_unproxied: z.boolean().optional(),
 });
 export type Change = z.infer<typeof changeSchema>;

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { OLD_FIELDS } from "./common/deprecated-fields.ts";
+import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import {
   address,
   apiAccess,

@@ -10,13 +10,3 @@ export function createSecret(crypto: Pick<Crypto, "randomBytes">): string {
 export function hashSecret(secret: string): Uint8Array {
   return new Uint8Array(createHash("sha256").update(secret, "utf8").digest());
 }
-
-/** Returns the hash that 0.1 stored for a secret. Every 0.1 peer knows this hash, so it must not grant any access. */
-export function oldHashOf(secret: string): string {
-  return base64urlFromBytes(hashSecret(secret));
-}
-
-/** Proves that a client or an agent knows the hash of a 0.1 secret, without revealing the hash. */
-export function proofOfOldHash(prover: "client" | "agent", hash: string): string {
-  return oldHashOf(`arctic/old-secret/${prover}\u0000${hash}`);
-}

@@ -26,7 +26,7 @@ export interface TokenTerms {
   readonly peer?: PeerId | undefined;
   /** The command that the request is a step of. It is in the token because relays would not forward a header. */
   readonly batch?: string | undefined;
-  /** The secret of a 0.1 credential. Peers have no key for such a credential, only the hash of this secret. */
+  /** The secret of a credential from before 0.2. Peers have no key for it, only the hash of this secret. */
   readonly oldSecret?: string | undefined;
 }
 

@@ -4,13 +4,12 @@ import {
   type CustomerId,
   cryptoFromNode,
   type Decider,
-  mintedAt,
   type OperatorKey,
   operatorKeyFrom,
   type PeerId,
 } from "@arctic/core";
 import { systemClock } from "../base/clock.ts";
-import { oldHashOf, proofOfOldHash } from "./secret.ts";
+import { signerChangeFor } from "../compat/old-credentials.ts";
 import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "./sign-token.ts";
 
 export interface RequestToSign {
@@ -29,7 +28,7 @@ export class Signer {
   readonly #crypto = cryptoFromNode(nodeCrypto);
   readonly #secret: string;
   #operator: OperatorKey;
-  #isOld = false;
+  #hasStandIn = false;
   /** The agent's clock minus ours, if the difference is too large for a token. */
   #skewMs = 0;
 
@@ -45,7 +44,7 @@ export class Signer {
   tokenFor({ method, path, body, peer, id, ttlSeconds = REQUEST_TTL_SECONDS }: RequestToSign): string {
     const tokenId = id ?? createRequestId(this.#crypto);
     const terms = { tokenId, ttlSeconds, request: requestDigest(method, path, body), peer, batch: this.#batch };
-    const oldSecret = this.#isOld ? this.#secret : undefined;
+    const oldSecret = this.#hasStandIn ? this.#secret : undefined;
     return signToken(this.#crypto, this.#operator, { ...terms, oldSecret }, this.#now());
   }
 
@@ -53,9 +52,9 @@ export class Signer {
     return { crypto: this.#crypto, operator: this.#operator, customerId, now: this.#now(), batch: this.#batch };
   }
 
-  /** True once an agent has proven that this credential is from 0.1. */
-  get isOld(): boolean {
-    return this.#isOld;
+  /** True once an agent has proven that it knows this credential only through a stand-in. */
+  get hasStandIn(): boolean {
+    return this.#hasStandIn;
   }
 
   /** Adjusts to the agent's clock. Returns false if that changes nothing. */
@@ -67,19 +66,12 @@ export class Signer {
     return hasChanged;
   }
 
-  /**
-   * Adapts to a 0.1 credential, based on the details of a refusal. Returns false if the details do not apply. The
-   * secret is sent only to an agent that proves that it holds the secret's hash, and agents never get the hash of a
-   * later secret.
-   */
+  /** Adapts to the details of a refused token. Returns false if they do not apply. */
   adjustToUpgrade(details: unknown): boolean {
-    // An id that commits to its key is from 0.2 or later.
-    if (this.#operator.keyId === this.#operator.clientId) return false;
-    const { client_id, old_secret_proof } = (details ?? {}) as Readonly<Record<string, unknown>>;
-    const upgraded = operatorKeyFrom(this.#crypto, this.#secret, { now: mintedAt(this.#operator.clientId) });
-    if (client_id === upgraded.clientId) this.#operator = upgraded;
-    else if (old_secret_proof === proofOfOldHash("agent", oldHashOf(this.#secret))) this.#isOld = true;
-    else return false;
+    const change = signerChangeFor(this.#crypto, this.#operator, this.#secret, details);
+    if (change === undefined) return false;
+    if (change.type === "new_id") this.#operator = change.operator;
+    else this.#hasStandIn = true;
     return true;
   }
 

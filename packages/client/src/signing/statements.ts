@@ -8,8 +8,6 @@ import {
   type Basis,
   firstNamesFor,
   keyTarget,
-  lanNameOf,
-  networksOfDevice,
   noProxyValue,
   policySubjectOf,
   removalSubject,
@@ -20,6 +18,7 @@ import {
   withNames,
 } from "@arctic/core/access";
 import * as z from "zod";
+import { deviceNetworkStatements } from "../compat/device-networks.ts";
 import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
 import { type DeviceInput, valueOfDevice } from "../schema/device.ts";
@@ -39,7 +38,7 @@ export interface Statement {
 
 const removalVector = z.record(z.string(), z.int()).optional();
 
-/** The versions and removals that the agent holds. Agents before 0.5 do not send this. */
+/** The versions and removals that the agent holds. Absent before 0.5. */
 const knowledgeSchema = z.object({
   origin: peerId,
   basis_by_subject: z.record(
@@ -108,20 +107,11 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
   ];
 }
 
-/**
- * Returns a device's statements. Without a body, they delete the device. 0.3 peers do not support devices, so the
- * device's networks are also written as ordinary network records.
- */
+/** Returns a device's statements. Without a body, they delete the device. */
 export function deviceStatements(name: string, body: DeviceInput | undefined, facts: SigningFacts): Statement[] {
   const value = body && valueOfDevice(body, body.address ?? facts.address ?? "");
-  const networks = value === undefined ? [] : networksOfDevice({ ...value, name });
-  const names = new Set([name, ...networks.map((one) => one.name), ...(facts.had_network ? [lanNameOf(name)] : [])]);
-  const forOldPeers = [...names].map((one): Statement => {
-    const network = networks.find((own) => own.name === one);
-    const input = network && { cidr: network.cidr, peer_ids: [...network.peer_ids], groups: [...network.groups] };
-    return { subject: `network:${one}`, value: input && valueOfNetwork(input), notes: { for_device: true } };
-  });
-  return [{ subject: `device:${name}`, ...(value ? signedPartsOfDevice(value) : { value }) }, ...forOldPeers];
+  const asNetworks = deviceNetworkStatements(name, value, facts.had_network === true);
+  return [{ subject: `device:${name}`, ...(value ? signedPartsOfDevice(value) : { value }) }, ...asNetworks];
 }
 
 /** The statements that sign the kept version of a conflict again. */

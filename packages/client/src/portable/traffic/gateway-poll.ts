@@ -101,7 +101,7 @@ export function gatewayStatuses<T, Details extends object>(
   replies: readonly GatewayReply<T>[],
   detailsOf: (value: T) => Details,
 ): (GatewayStatus & Partial<Details>)[] {
-  // An old agent refuses to relay a route that it does not know, so only an answer proves the called agent up to date.
+  // An agent refuses to relay a route that it does not know, so only an answer proves the called agent up to date.
   const isRelayCurrent = replies.some(({ state }) => state === "answered");
   return replies.map((reply) => {
     const status = { peer_id: reply.peer.id, name: reply.peer.name, state: reply.state };

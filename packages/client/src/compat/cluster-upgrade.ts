@@ -1,3 +1,4 @@
+/** Builds the requests that upgrade a 0.1 cluster. */
 import * as nodeCrypto from "node:crypto";
 import {
   admitPeer,
@@ -10,8 +11,8 @@ import {
   type PeerId,
   revoke,
 } from "@arctic/core";
-import { systemClock } from "./base/clock.ts";
-import type { OldPeer } from "./schema/cluster.ts";
+import { systemClock } from "../base/clock.ts";
+import type { OldPeer } from "../schema/cluster.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 

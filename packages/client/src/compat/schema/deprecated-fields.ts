@@ -1,6 +1,6 @@
 /**
  * The deprecated fields of the 0.1 API. They are optional in replies, because 0.2.0 agents do not send them. The
- * agent's `resources/deprecated.ts` computes their values.
+ * agent's `compat/api/deprecated-fields.ts` computes their values.
  */
 import { type ClientId, type ClusterId, isId, type LicenseId, type PeerId } from "@arctic/core";
 import * as z from "zod";
