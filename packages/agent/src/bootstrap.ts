@@ -25,7 +25,8 @@ import {
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
-import { AGENT_VERSION, FEATURES } from "./host/version.ts";
+import { FEATURES } from "./compat/features.ts";
+import { AGENT_VERSION } from "./host/version.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
 import type { Change, LocalMetadata, Store } from "./store/store.ts";
 
@@ -72,14 +73,14 @@ export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], d
 export function bootstrapPeer(
   parts: BootstrapParts,
   license: License,
-  request: Bootstrap & { readonly isOldClient: boolean },
+  request: Bootstrap & { readonly signsApprovals: boolean },
   now: Millis,
 ): NewPeer {
   const { crypto } = parts;
   const identity = createIdentity(crypto, now);
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
-  const found = request.isOldClient ? foundCluster : foundClosedCluster;
+  const found = request.signsApprovals ? foundClosedCluster : foundCluster;
   const founding = found({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
   const metadata = {
     ...metadataOf(identity, license, founding.clusterId, now),

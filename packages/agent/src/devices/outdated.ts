@@ -40,8 +40,8 @@ export function outdatedReasons(issued: IssuedFile, fresh: FreshFile, address: s
 }
 
 /**
- * Returns a digest of what a device needs from its file. A 0.4 file has exact routes, so every network counts, even
- * without a rule.
+ * Returns a digest of what a device needs from its file. An unrecorded file has exact routes, so every network counts,
+ * even without a rule.
  */
 export function revisionOf(fresh: FreshFile): string {
   const { gateway, endpoint, dns, searchDomains, mtu, networks, routes } = fresh;

@@ -1,5 +1,6 @@
 import { wireguardPublicKey } from "@arctic/core/access";
-import type { DataplaneClient } from "@arctic/dataplane";
+import type { DataplaneClient, DeviceReport } from "@arctic/dataplane";
+import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
 import type { Clock } from "../host/clock.ts";
 import type { AnnouncedKeys, GatewayKeyState } from "./gateway-keys.ts";
 import { HeardDevices } from "./heard-devices.ts";
@@ -10,17 +11,13 @@ type Link = Pick<DataplaneClient, "devices">;
 export class DeviceSync {
   /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
   service: { readonly public_key: string; readonly port: number } | undefined;
-  /** Whether the data plane accepts a plan with the fields that `planWithoutDevicePath` removes. */
-  hasDevicePath = false;
-  /** Whether the data plane accepts a plan with `is_metered`. */
-  knowsMetered = false;
+  /** The data plane's answer to the last key. It shows the data plane's capabilities. */
+  report: DeviceReport | undefined;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
   readonly #heard = new HeardDevices();
   /** The keys as of the data plane's last answer. */
   #offered: GatewayKeyState | undefined;
-  /** False if the data plane is too old for a failover. */
-  #canShare = false;
 
   constructor(keys: () => GatewayKeyState, clock: Pick<Clock, "now">) {
     this.#keys = keys;
@@ -45,8 +42,7 @@ export class DeviceSync {
   reset(): void {
     this.#offered = undefined;
     this.service = undefined;
-    this.hasDevicePath = false;
-    this.knowsMetered = false;
+    this.report = undefined;
   }
 
   /**
@@ -59,9 +55,7 @@ export class DeviceSync {
     const report = await link.devices({ private_key: keys.privateKey.toString("base64url") }).catch(() => undefined);
     if (report === undefined) return false;
     this.#offered = keys;
-    this.#canShare = report.can_share === true;
-    this.hasDevicePath = report.has_device_path === true;
-    this.knowsMetered = report.knows_metered === true;
+    this.report = report;
     this.service =
       report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;
     return true;
@@ -70,5 +64,9 @@ export class DeviceSync {
   async watch(link: Link): Promise<void> {
     const report = this.isShared ? await link.devices({}).catch(() => undefined) : undefined;
     if (report !== undefined) this.#heard.note(report, this.#clock.now());
+  }
+
+  get #canShare(): boolean {
+    return capabilitiesOfDataplane({ devices: this.report }).canShareKey;
   }
 }

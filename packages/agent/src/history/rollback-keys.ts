@@ -52,7 +52,7 @@ export function withoutRevokedKeys(
     if (moving.has(key)) return [{ ...step, reinstates: true }];
     const removal = changes.find(({ before, after }) => before?.public_key === key && after?.public_key !== key);
     if (removal === undefined) return [step];
-    // A 0.4 agent or CLI signs no revocation, so a removal in the history also counts as a revocation.
+    // Not every agent or CLI signs a revocation, so a removal in the history also counts as a revocation.
     const seen = { public_key: key, device: name, revoked_at: signedAt(removal), revoked_by: removal.by_name };
     const another = revokedKeys.find(
       ({ public_key, revoked_at }) => public_key === key && Date.parse(revoked_at) !== Date.parse(seen.revoked_at),

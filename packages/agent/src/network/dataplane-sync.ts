@@ -1,23 +1,27 @@
 import type { PeerId } from "@arctic/core";
-import {
-  ControlError,
-  type DataplaneClient,
-  type DataplaneIdentity,
-  type GatewayReport,
-  type HostFault,
-  type NetworkPlan,
-  type Observation,
-  type PathRepair,
-  type ProbedMachines,
-  type ServiceObservation,
-  type UplinkObservation,
+import type {
+  DataplaneClient,
+  DataplaneIdentity,
+  GatewayReport,
+  HostFault,
+  NetworkPlan,
+  Observation,
+  PathRepair,
+  ProbedMachines,
+  ServiceObservation,
+  UplinkObservation,
 } from "@arctic/dataplane";
+import {
+  capabilitiesOfDataplane,
+  type DataplaneCapabilities,
+  isUnknownCall,
+  supportedPlan,
+} from "../compat/dataplane.ts";
 import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
-import { planForOldDataplane, planWithoutDevicePath, planWithoutMetered } from "./plan-from-access.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -33,11 +37,8 @@ export interface DataplaneSyncOptions {
   readonly twins: () => readonly ProbedMachines[];
   readonly clock: Clock;
   readonly log: Log;
-  /**
-   * Called with the data plane's public keys after each connect, and when they change. `isOld` is true for a 0.3 data
-   * plane.
-   */
-  readonly onIdentity: (identity: DataplaneIdentity, isOld: boolean) => void;
+  /** Called with the data plane's public keys after each connect, and when they change. */
+  readonly onIdentity: (identity: DataplaneIdentity, capabilities: DataplaneCapabilities) => void;
   readonly devices?: DeviceSync;
   /** Called when the state of services may have changed. */
   readonly onObserved: () => void;
@@ -76,7 +77,7 @@ const REAPPLY_EVERY_POLLS = 60;
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
   #link: DataplaneLink | undefined;
-  /** The data plane's last report on this site. `unsupported` for a 0.3 data plane. */
+  /** The data plane's last report on this site. `unsupported` if it does not know the call. */
   #gateway: GatewayReport | "unsupported" | undefined;
   #status: DataplaneStatus = { type: "absent", reason: "the agent has not reached arctic-dataplane yet" };
   #observationById = new Map<string, ServiceObservation>();
@@ -209,7 +210,7 @@ export class DataplaneSync {
     const { clock } = this.#options;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const plan = this.#supportedPlan();
+      const plan = supportedPlan(this.#options.plan(), this.#capabilities);
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();
@@ -219,7 +220,7 @@ export class DataplaneSync {
       this.#updateObservation(await this.#applyOrObserve(link, plan, text).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
-      const faults = this.#gateway === "unsupported" ? [] : await link.faults().catch(() => []);
+      const faults = this.#capabilities.reportsSite ? await link.faults().catch(() => []) : [];
       this.#faults.update(faults, this.#options.clock.elapsedMs());
     } catch (error) {
       this.#refused(link, messageOf(error));
@@ -228,13 +229,8 @@ export class DataplaneSync {
     this.#scheduleWithin(this.#pollEveryMs);
   }
 
-  /** The plan without the fields that an older data plane would refuse. */
-  #supportedPlan(): NetworkPlan {
-    const { devices } = this.#options;
-    let plan = this.#options.plan();
-    if (devices?.knowsMetered !== true) plan = planWithoutMetered(plan);
-    if (devices?.hasDevicePath !== true) plan = planWithoutDevicePath(plan);
-    return this.#gateway === "unsupported" ? planForOldDataplane(plan) : plan;
+  get #capabilities(): DataplaneCapabilities {
+    return capabilitiesOfDataplane({ gateway: this.#gateway, devices: this.#options.devices?.report });
   }
 
   get #pollEveryMs(): number {
@@ -261,25 +257,23 @@ export class DataplaneSync {
 
   /** Returns true if the keys in this peer's record may have changed. */
   async #offerDeviceKey(link: DataplaneLink): Promise<boolean> {
-    return this.#gateway !== "unsupported" && (await this.#options.devices?.offerKey(link)) === true;
+    return this.#capabilities.reportsSite && (await this.#options.devices?.offerKey(link)) === true;
   }
 
   #announce(): void {
-    if (this.#status.type === "connected")
-      this.#options.onIdentity(this.#status.identity, this.#gateway === "unsupported");
+    if (this.#status.type === "connected") this.#options.onIdentity(this.#status.identity, this.#capabilities);
   }
 
   /** Fetches the gateway report. A failure keeps the last report, and must not prevent the plan from being applied. */
   async #askGateway(link: DataplaneLink): Promise<void> {
-    if (this.#gateway === "unsupported") return;
+    if (!this.#capabilities.reportsSite) return;
     this.#gateway = await link.gateway({ twins: this.#options.twins() }).catch((error: unknown) => {
-      const isUnknownCall = error instanceof ControlError && error.code === "INVALID_REQUEST";
-      return this.#gateway ?? (isUnknownCall ? "unsupported" : undefined);
+      return this.#gateway ?? (isUnknownCall(error) ? "unsupported" : undefined);
     });
   }
 
   async #askRepairs(link: DataplaneLink): Promise<void> {
-    const repairs = this.#gateway === "unsupported" ? [] : await link.repairs().catch(() => []);
+    const repairs = this.#capabilities.reportsSite ? await link.repairs().catch(() => []) : [];
     if (this.#link === link) this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
   }
 

@@ -24,7 +24,7 @@ import {
   usualRange,
 } from "@arctic/core/access";
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
-import type { NetworkPlan, PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
+import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
@@ -56,27 +56,6 @@ export function planFromAccess(access: Access, self: PeerId, gateways: Gateways 
 
 const UNREPORTED = { name: "", needsProxy: false, links: [], faults: [] };
 
-/** Returns the plan without the fields that a 0.3 data plane refuses. */
-export function planForOldDataplane({ access, ...plan }: NetworkPlan): NetworkPlan {
-  if (access === undefined) return plan;
-  const { address_sets, captured } = access;
-  const matches = access.matches.map(({ proxy: _, ...match }) => match);
-  const networks = access.networks.map(({ twin_addresses: _, ...network }) => network);
-  return { ...plan, access: { address_sets, matches, captured, networks } };
-}
-
-/** The plan without the fields that a data plane refuses unless it reports `has_device_path`. */
-export function planWithoutDevicePath({ device_endpoints: _, ...plan }: NetworkPlan): NetworkPlan {
-  if (plan.access?.devices === undefined) return plan;
-  const peers = plan.access.devices.peers.map(({ sees_mapped: _, ...peer }) => peer);
-  return { ...plan, access: { ...plan.access, devices: { ...plan.access.devices, peers } } };
-}
-
-/** The plan without the fields that a data plane refuses unless it reports `knows_metered`. */
-export function planWithoutMetered({ is_metered: _, ...plan }: NetworkPlan): NetworkPlan {
-  return { ...plan, peers: plan.peers.map(({ is_metered: _, ...peer }) => peer) };
-}
-
 /** Returns the part of the plan for this host's devices, or `undefined` if it has no devices. */
 export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
   const { access, devices = [], deviceRange } = policy;
@@ -107,7 +86,7 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
 /**
  * Whether a device's routes reach the mapped addresses of each network whose real addresses they reach, so that it can
  * reply to clients there.
- * @param routes the routes in the device's recorded file. 0.4 files are not recorded, and route only the real
+ * @param routes the routes in the device's recorded file. A file that is not recorded routes only the real
  * addresses.
  */
 function routesMappedAddresses(routes: readonly string[] | undefined, networks: readonly Site[]): boolean {
@@ -211,7 +190,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
           hostRoutes.push({ service, route: { ...route, dest_cidr } });
       }
   // Add host routes, so that each gateway decides about its own addresses. They come last, so that the other routes
-  // keep the ids that 0.3 gives them.
+  // have the same ids on a peer that derives no host routes.
   for (const { service, route } of hostRoutes) service.routes.push({ route_id: service.routes.length + 1, ...route });
   return [...serviceById.values()];
 }

@@ -1,5 +1,5 @@
 /**
- * The access matrix that the CLI and the dashboard display. The agent computes it. If the agent is older than 0.5, the CLI calls
+ * The access matrix that the CLI and the dashboard display. The agent computes it. If the agent cannot deliver it, the CLI calls
  * the same function with that agent's lists.
  */
 import type { AccessMatrix, AccessVerdict, MatrixQuery, Service } from "@arctic/client/schema";

@@ -1,8 +1,9 @@
 /**
- * The states that `arctic status` and the dashboard display. The agent computes them. If the agent is older than 0.5, the CLI
+ * The states that `arctic status` and the dashboard display. The agent computes them. If the agent cannot deliver them, the CLI
  * calls the same function with that agent's lists. Pure.
  */
 import type { Network, Overview, Peer, Report } from "@arctic/client/schema";
+import { hasUnknownUse } from "../compat/old-reports.ts";
 import { isAgent } from "../history/configuration.ts";
 import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
 
@@ -78,15 +79,14 @@ function siteOf(peer: Peer, link: Link | undefined, peers: readonly Peer[]): Ove
 }
 
 /**
- * Describes a path with no reported link. It may still be in use: the tunnel needs no link, and data planes before 0.5
- * do not report links that the other end opened.
+ * Describes a path with no reported link. It may still be in use: the tunnel needs no link, and not every data plane
+ * reports links that the other end opened.
  */
 function unlinkedText({ state }: Peer, link: Link | undefined): string {
-  const { condition, flows_open = 0, bytes_sent = 0, bytes_received = 0 } = link ?? {};
+  const { condition, flows_open = 0 } = link ?? {};
   if (condition === "busy" || condition === "lossy" || (flows_open > 0 && condition !== "broken")) return "in use";
   if (state === "unreachable") return "none from here";
-  // An agent before 0.5 does not say whether its counters still grow.
-  return condition === undefined && bytes_sent + bytes_received > 0 ? "unknown" : "unused";
+  return hasUnknownUse(link) ? "unknown" : "unused";
 }
 
 function worstFirst<T extends { readonly name: string; readonly state: string }>(items: readonly T[]): T[] {

@@ -1,6 +1,6 @@
 /** The record in which a host tells all peers what its data plane knows about its site. */
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
-import { hasFeature, SESSION_CLAIMS } from "@arctic/core/access";
+import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
 import type { RecordOwner } from "./own-record.ts";
@@ -43,7 +43,7 @@ export function reportBodyOf<T>(peer: Reader, kind: string, id: PeerId, schema: 
 
 /** Returns a peer's gossiped report. The stale report of a downgraded peer is ignored. */
 export function gatewayReportOf(peer: Reader, id: PeerId): GatewayRecord | undefined {
-  return hasFeature(peer.bodyOf(id), "gateway")
+  return capabilitiesOf(peer.bodyOf(id)).reportsSite
     ? reportBodyOf(peer, GATEWAY_REPORT, id, gatewayReportSchema)
     : undefined;
 }

@@ -22,6 +22,7 @@ import {
 } from "@arctic/core";
 import { isFollower, type Policy } from "@arctic/core/access";
 import { Driver, type StoreError } from "@arctic/core/host";
+import { awaitsUpgrade, upgradedMetadata } from "../compat/old-decisions.ts";
 import { DeviceSync } from "../failover/device-sync.ts";
 import { GatewayKeys, keySourceOf } from "../failover/gateway-keys.ts";
 import type { Clock } from "../host/clock.ts";
@@ -125,8 +126,13 @@ export class LocalPeer {
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity, isOld) =>
-        this.#ownRecord.setDataplane({ ...identity, isOld, devices: devices.service, deviceKeys: devices.announced }),
+      onIdentity: (identity, { reportsSite }) =>
+        this.#ownRecord.setDataplane({
+          ...identity,
+          reportsSite,
+          devices: devices.service,
+          deviceKeys: devices.announced,
+        }),
       twins: () => probesOfTwins(this),
       devices,
     });
@@ -174,8 +180,8 @@ export class LocalPeer {
 
   start(): void {
     this.#driver.start();
-    // After an upgrade from 0.1, the data plane keeps its plan until an operator has founded the cluster again.
-    if (this.#metadata.old_secrets === undefined) this.dataplane.start();
+    // The data plane keeps its plan until an operator has upgraded the cluster.
+    if (!awaitsUpgrade(this.#metadata)) this.dataplane.start();
     this.#ownRecord.start();
   }
 
@@ -283,12 +289,11 @@ export class LocalPeer {
     this.feed({ type: "open", until, ...(key === undefined ? {} : { acceptKey: key }) });
   }
 
-  /** Founds the cluster again after an upgrade from 0.1, and starts to control the data plane. Throws StoreError. */
+  /** Founds the cluster again for `arctic cluster upgrade`, and starts to control the data plane. Throws StoreError. */
   upgrade(cluster: ClusterId, records: readonly SignedRecord[]): Rejection | undefined {
     const rejection = this.feed({ type: "move", cluster, records });
     if (rejection !== undefined) return rejection;
-    const { old_secrets: _, ...metadata } = this.#metadata;
-    this.#storeMetadata(metadata);
+    this.#storeMetadata(upgradedMetadata(this.#metadata));
     this.dataplane.start();
     return undefined;
   }

@@ -8,13 +8,14 @@ import {
   type PeerId,
   type Rejection,
 } from "@arctic/core";
-import { hasFeature, type Policy } from "@arctic/core/access";
+import { capabilitiesOf, type Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
+import { featuresWith } from "../compat/features.ts";
 import type { AnnouncedKeys } from "../failover/gateway-keys.ts";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
-import { AGENT_VERSION, FEATURES } from "../host/version.ts";
+import { AGENT_VERSION } from "../host/version.ts";
 import type { DeviceService } from "../network/device-files.ts";
 import { withObservedHosts } from "../network/own-addresses.ts";
 import type { LocalMetadata } from "../store/store.ts";
@@ -148,7 +149,7 @@ export interface HostDetails {
 }
 
 interface DataplaneDetails extends DataplaneIdentity {
-  readonly isOld?: boolean;
+  readonly reportsSite?: boolean;
   readonly devices?: DeviceService | undefined;
   /** `null` removes the field. `undefined` keeps it, because it may hold the last copy of a failover's key. */
   readonly deviceKeys?: AnnouncedKeys | null | undefined;
@@ -156,7 +157,7 @@ interface DataplaneDetails extends DataplaneIdentity {
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
-  const isOld = details.dataplane?.isOld ?? !hasFeature(current, "gateway");
+  const reportsSite = details.dataplane?.reportsSite ?? capabilitiesOf(current).reportsSite;
   const deviceKeys = details.dataplane?.deviceKeys;
   const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
@@ -164,7 +165,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     tls_fingerprint: details.tlsFingerprint,
     is_metered: details.isMetered === true ? true : undefined,
     agent_version: AGENT_VERSION,
-    features: isOld ? FEATURES : [...FEATURES, "gateway"],
+    features: featuresWith(reportsSite),
     ...(details.dataplane === undefined
       ? {}
       : { ...dataplaneFields(details.dataplane), devices: details.dataplane.devices }),

@@ -24,12 +24,12 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
-  /** Faults of the site that no single service shows, as plain sentences for 0.3 peers. */
+  /** Faults of the site that no single service shows, as plain sentences for peers before 0.4. */
   problems: z.array(z.string()),
   faults,
   /**
    * The best state of the paths into each of the host's networks, keyed by the network's first name. These are not
-   * listed as services, because a 0.3 peer would misread their derived ids.
+   * listed as services, because a peer before 0.4 would misread their derived ids.
    */
   networks: z.record(z.string(), endStateSchema.shape.state).optional(),
 });

@@ -10,6 +10,7 @@ import type {
   Rule,
   Service,
 } from "@arctic/client/schema";
+import { uncodedFaultsOfNetwork, uncodedFaultsOfPeer, uncodedFaultsOfRule } from "../compat/old-reports.ts";
 import { entryOf, fault, type ProblemKind } from "./catalog.ts";
 import {
   CLUSTER,
@@ -112,18 +113,10 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
   );
 }
 
-/** Returns a peer's faults. Peers before 0.4 report sentences without codes. */
+/** Returns a peer's faults. */
 function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
   const idle = peer.has_dataplane || peer.name === "" ? [] : [fault("no_dataplane")];
-  const coded = report?.problems ?? peer.faults;
-  if (coded !== undefined) return [...idle, ...coded];
-  const skipped = ["peers", "writes", ...(peer.has_dataplane ? [] : ["dataplane"])];
-  const texts = [
-    ...(peer.problems ?? []),
-    ...(report?.checks ?? []).flatMap(({ name, reason }) => (skipped.includes(name) ? [] : (reason ?? []))),
-    ...(report?.findings ?? []).flatMap(({ part, text }) => (part === "nothing" ? [] : text)),
-  ];
-  return [...idle, ...[...new Set(texts)].map((detail) => fault("reported", { detail }))];
+  return [...idle, ...(report?.problems ?? peer.faults ?? uncodedFaultsOfPeer(peer, report))];
 }
 
 function silentPeers({ silent = [] }: ClusterView): Finding[] {
@@ -146,13 +139,11 @@ function versions({ peers, access }: ClusterView): Finding[] {
   ].map((one) => finding(CLUSTER, one));
 }
 
-/** Returns the networks' faults. Agents before 0.4 give only `problem` and their own view of the state. */
+/** Returns the networks' faults. */
 function networkFaults({ networks }: ClusterView): Finding[] {
-  return networks.flatMap(({ name, faults, problem, state, reason = state, peer_ids }) => {
-    const isBroken = state === "inactive" || state === "degraded";
-    const detail = problem ?? (isBroken ? reason : undefined);
-    const code = problem === undefined && state === "degraded" ? "network_degraded" : "network_refused";
-    const all = faults ?? (detail === undefined ? [] : [fault(code, { detail })]);
+  return networks.flatMap((network) => {
+    const { name, faults, peer_ids } = network;
+    const all = faults ?? uncodedFaultsOfNetwork(network);
     return all.map((one) => {
       const gateways = one.facts.peer_id === undefined ? (faults ? [] : peer_ids) : [one.facts.peer_id];
       return finding(named("network", name), one, { explains: [networkKey(name)], explainedBy: gateways.map(hostKey) });
@@ -178,7 +169,7 @@ function deviceFaults({ devices = [] }: ClusterView): Finding[] {
 
 function ruleFaults({ rules }: ClusterView): Finding[] {
   return rules.flatMap(({ name, problem, faults }) =>
-    (faults ?? (problem === undefined ? [] : [fault("rule_matches_nothing", { detail: problem })])).map((one) => {
+    (faults ?? uncodedFaultsOfRule({ problem })).map((one) => {
       const { network } = one.facts;
       return finding(named("rule", name), one, { explainedBy: network === undefined ? [] : [networkKey(network)] });
     }),

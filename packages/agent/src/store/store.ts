@@ -21,8 +21,8 @@ export const localMetadataSchema = z.object({
    */
   old_secrets: z.array(z.string()).optional(),
   /**
-   * The peers and decisions that 0.1 held, and the time at which each cluster that it had merged into its own was
-   * superseded.
+   * The peers and decisions from before 0.2, and the time at which each cluster that this peer had merged into its own
+   * was superseded.
    */
   before_0_2: z
     .object({

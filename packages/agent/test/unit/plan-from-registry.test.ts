@@ -2,9 +2,11 @@ import type { LiveRecord, PeerId } from "@arctic/core";
 import { Access, type Device, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
-import { planWithoutDevicePath, planWithoutMetered } from "../../src/network/plan-from-access.ts";
+import { capabilitiesOfDataplane, supportedPlan } from "../../src/compat/dataplane.ts";
 import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
 import { newClusterId, newIdentity, recordOf } from "../helpers/records.ts";
+
+const DATAPLANE_0_4 = capabilitiesOfDataplane({});
 
 const self = newIdentity();
 const target = newIdentity();
@@ -257,7 +259,7 @@ describe("a plan in a cluster with devices", () => {
     const plan = planFor({ ...laptop, endpoint: "vpn.example:443" }, ["10.0.0.0/8"]);
     const newFields = (one: object) => JSON.stringify(one).match(/device_endpoints|sees_mapped/g);
     expect(newFields(plan)).toHaveLength(2);
-    expect(newFields(planWithoutDevicePath(plan))).toBeNull();
+    expect(newFields(supportedPlan(plan, DATAPLANE_0_4))).toBeNull();
   });
 });
 
@@ -280,6 +282,8 @@ describe("a metered site", () => {
 
   it("leaves no trace in the plan for an older data plane", () => {
     for (const { peerId } of [self, target])
-      expect(planWithoutMetered(planIfMetered(peerId))).toStrictEqual(planIfMetered(undefined));
+      expect(supportedPlan(planIfMetered(peerId), { ...DATAPLANE_0_4, hasDevicePath: true })).toStrictEqual(
+        planIfMetered(undefined),
+      );
   });
 });

@@ -10,6 +10,7 @@ import {
   type SignedRecord,
   subjectOf,
 } from "@arctic/core";
+import { STAND_IN_CANNOT_DECIDE } from "../../compat/old-clients.ts";
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RequestHeaders } from "../http/message.ts";
@@ -44,11 +45,7 @@ export function decisionIn(
   { peer, caller, headers }: DecisionRequest,
   { kind, id, position = 0 }: Pick<WantedDecision, "kind" | "id" | "position">,
 ): SignedRecord | undefined {
-  if (caller?.isOld === true)
-    throw new Problem(
-      "FORBIDDEN",
-      "a client from 0.1 cannot decide about peers and clients: ask for a new one from arctic credentials create",
-    );
+  if (caller?.hasStandIn === true) throw new Problem("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
   const text = headers.get(DECISION_HEADER)?.split(",")[position];
   if (text === undefined) return undefined;
   const record = recordFrom(text);

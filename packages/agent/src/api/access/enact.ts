@@ -10,6 +10,7 @@ import {
 } from "@arctic/client/signing";
 import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
 import { basisOf, policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
+import { signsRemovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
@@ -54,8 +55,8 @@ export function needsWrite(
 }
 
 /**
- * Returns the caller's records for the statements. A 0.4 client signs neither a basis nor removals. A 0.3 client reads only the
- * first statement from the details, and signs no record for later.
+ * Returns the caller's records for the statements. A caller may read only the first statement from the details, and may
+ * omit the records for later.
  */
 function signedAll(call: Signing, requested: readonly Statement[], facts: SigningFacts): SignedRecord[] {
   const { policy } = call.peer();
@@ -78,14 +79,14 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
   const firstRecord = decide(first);
   if (requested.length === 1 && first.notes === undefined && policySubjectOf(firstRecord.id) !== first.subject)
     throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
-  const isOldClient = basisOf(firstRecord) === undefined;
-  if (isOldClient && policy.needsBasis(first.value))
+  const withRemovals = signsRemovals(firstRecord);
+  if (!withRemovals && policy.needsBasis(first.value))
     throw new Problem(
       "KEY_REVOKED",
       `the key of ${first.subject} was revoked, and this client is too old to reinstate it: upgrade the client, or give the device a new key`,
     );
 
-  for (const statement of isOldClient ? requested : full) {
+  for (const statement of withRemovals ? full : requested) {
     let record: SignedRecord;
     try {
       record = records.length === 0 ? firstRecord : decide(statement);

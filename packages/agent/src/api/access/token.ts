@@ -1,12 +1,10 @@
 import * as nodeCrypto from "node:crypto";
-import { proofOfOldHash } from "@arctic/client/signing";
 import {
   type ClientId,
   type ClientKey,
   type Clients,
   type ClusterNode,
   cryptoFromNode,
-  founderOf,
   includesScope,
   isId,
   isOperatorKeyId,
@@ -17,13 +15,13 @@ import {
   type PeerId,
   parseScopes,
   type Scope,
-  ulidOf,
 } from "@arctic/core";
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
+import { readOldToken } from "../../compat/old-clients.ts";
 import { batchFrom } from "../../history/batch.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
-import { oldClientsOf, type SignIn, signIn } from "./old-clients.ts";
+import { type SignIn, signIn } from "./sign-in.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 
@@ -44,8 +42,8 @@ export interface Caller {
   readonly operator: OperatorKey | undefined;
   /** The id of the CLI command that this request is part of. */
   readonly batch?: string | undefined;
-  /** True for a 0.1 client, which has no key for decisions. `clientId` is then its stand-in. */
-  readonly isOld?: boolean;
+  /** True for a client that has no key for decisions. `clientId` is then its stand-in. */
+  readonly hasStandIn?: boolean;
 }
 
 /** The clock skew that is tolerated when a token expires, assuming NTP. */
@@ -56,7 +54,7 @@ const AHEAD_TOLERANCE_SECONDS = LIMITS.clockToleranceMs / 1000;
 interface KeptOperator {
   readonly operator: OperatorKey;
   readonly until: Millis;
-  /** The secret of a 0.1 client, which is checked again on each request. */
+  /** The secret of a client that has a stand-in. It is checked again on each request. */
   readonly oldSecret: string | undefined;
 }
 
@@ -94,24 +92,17 @@ export class TokenVerifier {
       // Compare the keys too: callers choose their token ids, so another client's token may have the same id.
       operator: known !== undefined && operator?.keyId === key.keyId ? operator : undefined,
       ...(batchFrom(batch) && { batch: batch as string }),
-      ...(old === undefined ? {} : { isOld: true }),
+      ...(old === undefined ? {} : { hasStandIn: true }),
     };
   }
 
-  /** Finds a 0.1 client's key by its secret. Throws Problem with details that tell the client what to send. */
+  /** Finds the key of a client that has a stand-in. Throws Problem with details that tell the client what to send. */
   #oldSignIn(node: ClusterNode, token: string, keyId: OperatorKeyId | undefined): SignIn | undefined {
-    const { iss, jti, old_secret } = unverifiedClaimsOf(token);
-    if (keyId === undefined || !isId("cli", iss)) return undefined;
-    const founder = founderOf(node.cluster.id);
-    if (iss !== founder && ulidOf(keyId) === ulidOf(founder))
-      throw unauthorized(`since the upgrade from 0.1 the id of this client is ${founder}`, { client_id: founder });
-    const old = oldClientsOf(node).find(({ client_id }) => client_id === iss);
-    if (old === undefined) return undefined;
-    const secret = typeof old_secret === "string" ? old_secret : this.#operatorByToken.get(jti ?? "")?.oldSecret;
-    if (secret !== undefined) return signIn(crypto, node, iss, secret);
-    throw unauthorized("a client from 0.1 needs a token that this peer issued since its last start", {
-      old_secret_proof: proofOfOldHash("agent", old.secret_hash),
-    });
+    if (keyId === undefined) return undefined;
+    const claims = unverifiedClaimsOf(token);
+    const read = readOldToken(node, keyId, claims, this.#operatorByToken.get(claims.jti ?? "")?.oldSecret);
+    if (read?.type === "refused") throw unauthorized(read.reason, read.details);
+    return read && signIn(crypto, node, read.clientId, read.secret);
   }
 
   /** Keeps a client's key until the token that this peer issued for it expires. */

@@ -1,6 +1,7 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
+import { ownProblems } from "../../compat/api/old-peers.ts";
 import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -10,7 +11,7 @@ import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } 
 import { entryOf } from "../../problems/catalog.ts";
 import type { Tickets } from "../../state/tickets.ts";
 import { ownFaults } from "../problems/own-faults.ts";
-import { ownNetworkStates, ownProblems } from "../resources/peer-state.ts";
+import { ownNetworkStates } from "../resources/peer-state.ts";
 import { liveServices, liveState } from "../resources/service-records.ts";
 import { endLapsedTickets, ticketReport } from "../tickets/open-tickets.ts";
 

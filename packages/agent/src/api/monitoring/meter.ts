@@ -1,6 +1,7 @@
 /** Queries the data plane's traffic meter, and interprets the fields of its replies. */
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
-import { ControlError, type DataplaneClient, type FlowSide } from "@arctic/dataplane";
+import type { DataplaneClient, FlowSide } from "@arctic/dataplane";
+import { isUnknownCall } from "../../compat/dataplane.ts";
 import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
@@ -9,7 +10,7 @@ import { askDataplane } from "../resources/report.ts";
 export async function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
   const answer = await askDataplane({ context }, (dataplane) =>
     ask(dataplane).catch((error: unknown) => {
-      if (error instanceof ControlError && error.code === "INVALID_REQUEST") return undefined;
+      if (isUnknownCall(error)) return undefined;
       throw error;
     }),
   );

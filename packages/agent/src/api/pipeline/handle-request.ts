@@ -1,6 +1,8 @@
 import type { OperationName } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
+import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
+import { signsApprovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
 import { type Caller, callerName } from "../access/token.ts";
@@ -114,10 +116,7 @@ export async function handleRequest(
   checkBrowserSafety(context, incoming);
   const peer = context.peer();
   if (operation.before === "bootstrapped") requirePeer(context);
-  if (peer?.metadata.old_secrets !== undefined && !BEFORE_UPGRADE.has(name))
-    throw new Problem("CONFLICT", "this host was upgraded from 0.1: run arctic cluster upgrade once, then try again");
-  if (name === "upgradeCluster" && peer?.metadata.old_secrets === undefined)
-    throw new Problem("CONFLICT", "this host needs no upgrade: its cluster already has operators");
+  checkUpgradeState(peer, name);
   const credentials = credentialsFrom(headers);
   checkInternal(context, incoming, route, state.refusals);
   const named = wantedPeer(headers);
@@ -147,15 +146,6 @@ export async function handleRequest(
   if (operation.format === "event_stream") return openStream(state, request);
   return operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
 }
-
-/** The operations that a peer answers between an upgrade from 0.1 and `arctic cluster upgrade`. */
-const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set([
-  "getLive",
-  "getReady",
-  "getIdentity",
-  "surveyUpgrade",
-  "upgradeCluster",
-]);
 
 const NO_BYTES = new Uint8Array();
 
@@ -267,7 +257,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     caller,
     origin,
     conditions: conditionsFrom(headers),
-    isOldClient: origin.type === "http" && headers.get("user-agent") === null,
+    signsApprovals: signsApprovals(origin.type === "http", headers.get("user-agent")),
     baseUrl,
     peer,
     attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),

@@ -1,7 +1,7 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
 import type { ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval, hasFeature } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Approval, type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, needsWrite, type Signing } from "../access/enact.ts";
@@ -78,15 +78,15 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
 export function accessStatusOf(peer: LocalPeer): AccessStatus {
   return {
     requires_approval: peer.policy.requiresApproval,
-    outdated_peers: peersWithout(peer, "access"),
-    peers_without_revocations: peersWithout(peer, "revocations"),
+    outdated_peers: peersWithout(peer, "knowsNetworks"),
+    peers_without_revocations: peersWithout(peer, "enforcesRevocations"),
     faults: conflictFaults(peer),
   };
 }
 
-function peersWithout(peer: LocalPeer, feature: "access" | "revocations"): AccessStatus["outdated_peers"] {
+function peersWithout(peer: LocalPeer, capability: keyof Capabilities): AccessStatus["outdated_peers"] {
   return peer.otherAgents().flatMap(({ peerId }) => {
     const body = peer.bodyOf(peerId);
-    return body === undefined || hasFeature(body, feature) ? [] : [{ peer_id: peerId, name: body.name }];
+    return body === undefined || capabilitiesOf(body)[capability] ? [] : [{ peer_id: peerId, name: body.name }];
   });
 }

@@ -5,17 +5,17 @@
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import {
-  accessFrom,
+  capabilitiesOf,
   type Followed,
   followConnection,
   type Hop,
-  hasFeature,
   hasPorts,
   parsePorts,
   type Traffic,
 } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
+import { withoutFailovers } from "../../compat/api/old-peers.ts";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -89,30 +89,17 @@ function deviceAt({ policy }: LocalPeer, address: IpAddress): string | undefined
   return policy.devices.find((device) => device.address === text)?.name;
 }
 
-/** The policy as a 0.4 peer sees it: each device is at the gateway that it names, wherever its session is. */
-function withoutFailovers({ policy }: LocalPeer): PlanSource["policy"] {
-  if (policy.failovers.length === 0) return policy;
-  const { networks, rules, devices, deviceRange, requiresApproval } = policy;
-  const inForce = new Set(policy.access.networks.map(({ device }) => device));
-  const access = accessFrom(
-    networks,
-    rules,
-    devices.filter(({ name }) => inForce.has(name)),
-  );
-  return { access, devices, deviceRange, requiresApproval, approvalOf: (id) => policy.approvalOf(id) };
-}
-
 /** Models how a peer decides, from its plan, which is computed from the records, and from its report. */
 function hopAt(peer: LocalPeer, id: PeerId): Hop {
   const own = peer.planSource();
   const report = gatewayReportOf(peer, id);
   const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
   const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
-  const { links, needsProxy: isOld } = gatewaysIn(own)(id);
-  // A 0.3 gateway does not know the addresses of other gateways.
-  const reportOf = isOld ? () => ({ links: [], faults: [] }) : own.reportOf;
+  const { links, needsProxy } = gatewaysIn(own)(id);
+  // A gateway that needs the proxy reads no reports, so it does not know the addresses of other gateways.
+  const reportOf = needsProxy ? () => ({ links: [], faults: [] }) : own.reportOf;
   const isMember = peerView(id)?.standing === "member";
-  const policy = hasFeature(peer.bodyOf(id), "revocations") ? own.policy : withoutFailovers(peer);
+  const policy = capabilitiesOf(peer.bodyOf(id)).followsFailovers ? own.policy : withoutFailovers(peer);
   const plan = planFromRegistry({
     ...own,
     self: id,

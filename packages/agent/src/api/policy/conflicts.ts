@@ -21,7 +21,7 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     const { items, ...next } = pageOf(conflictsOf(peer()), ({ subject }) => subject, query);
     return reply({ conflicts: items, ...next });
   },
-  // Signing the kept version again also corrects the 0.4 peers, which follow the latest record.
+  // Signing the kept version again also corrects the peers that do not enforce revocations.
   dismissConflict: (call) => {
     const { subject, value } = call.body;
     const scope = subject.startsWith("approval:") ? "services.write" : "access.write";

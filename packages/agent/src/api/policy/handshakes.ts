@@ -4,6 +4,7 @@
  */
 import { type PeerId, parseJson, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
+import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import type { ApiContext } from "../resources/context.ts";
@@ -59,7 +60,7 @@ async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string
     return { type: "unknown", cause: "gateway_down" };
   const outcome = await peer.call(gateway, JSON.stringify({ question: "handshakes", keys }));
   if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
-  // A 0.4 agent treats the query as a malformed relayed request.
+  // An agent that does not know the query treats it as a malformed relayed request.
   return parsed(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
 }
 
@@ -74,7 +75,8 @@ async function ownHandshakes(context: ApiContext, keys: readonly string[]): Prom
     const at = present ?? rememberedByKey.get(key);
     return at === undefined ? [] : { key, at, is_live: present !== undefined && now - Date.parse(at) < SESSION_MS };
   });
-  if (report.history === undefined && handshakes.length === 0) return { type: "unknown", cause: "outdated" };
+  const { remembersHandshakes } = capabilitiesOfDataplane({ devices: report });
+  if (!remembersHandshakes && handshakes.length === 0) return { type: "unknown", cause: "outdated" };
   return { type: "seen", complete_since: report.history?.complete_since ?? rfc3339FromMs(now), handshakes };
 }
 

@@ -5,12 +5,12 @@ import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arct
 import {
   type Authored,
   accessFrom,
+  capabilitiesOf,
   faultsOf,
   findObstacles,
   firstNames,
   firstNamesFor,
   type Gateways,
-  hasFeature,
   isMappable,
   lanNameOf,
   MOST,
@@ -154,7 +154,7 @@ function namingFor(peer: LocalPeer, name: string, before: NetworkValue | undefin
   if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
     throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
   if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
-  const outdated = peer.otherAgents().filter(({ peerId }) => !hasFeature(peer.bodyOf(peerId), "names"));
+  const outdated = peer.otherAgents().filter(({ peerId }) => !capabilitiesOf(peer.bodyOf(peerId)).knowsRenames);
   if (outdated.length === 0) return { first_name, former: [...former] };
   const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
   throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);

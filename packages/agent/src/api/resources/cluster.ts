@@ -1,23 +1,23 @@
 import type { ClusterIdentity, ClusterStatus } from "@arctic/client/schema";
 import { TOKEN_PATH } from "@arctic/client/schema";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
-import { oldStatusFields } from "./deprecated.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<
   Handlers,
   "getIdentity" | "getStatus" | "sync" | "getJwks" | "getDiscovery" | "bootstrap" | "join"
 > = {
-  bootstrap: ({ context, body, origin, caller, isOldClient }) => {
+  bootstrap: ({ context, body, origin, caller, signsApprovals }) => {
     if (body.license_root !== undefined && caller?.type !== "recovery")
       throw new Problem("FORBIDDEN", "body.license_root: only this host's recovery token lets a caller add a root");
     const isTrusted = caller?.type === "recovery" || (origin.type === "http" && origin.isLoopback);
-    return reply(context.bootstrap(body, isTrusted, isOldClient));
+    return reply(context.bootstrap(body, isTrusted, signsApprovals));
   },
   join: async ({ peer, context, body }) => {
     context.join(body);

@@ -38,7 +38,7 @@ export interface ApiContext {
   /** The peer, once this host is bootstrapped. */
   readonly peer: () => LocalPeer | undefined;
   /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Problem. */
-  readonly bootstrap: (request: Bootstrap, isTrusted: boolean, isOldClient: boolean) => Bootstrapped;
+  readonly bootstrap: (request: Bootstrap, isTrusted: boolean, signsApprovals: boolean) => Bootstrapped;
   /** Makes this host a member of the cluster that invited it. Throws Problem. */
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
@@ -83,8 +83,8 @@ export interface Call<N extends OperationName> {
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
   readonly conditions: Conditions;
-  /** True for the 0.2 CLI and typed client, which send no `User-Agent`. Their services get no approval. */
-  readonly isOldClient: boolean;
+  /** Whether the caller approves the services that it creates. */
+  readonly signsApprovals: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
   /** Returns the caller's signed decision in the request, if any. Throws Problem if it is of another kind. */

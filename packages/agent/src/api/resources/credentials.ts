@@ -13,15 +13,15 @@ import {
   type Scope,
   scopeName,
 } from "@arctic/core";
+import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
+import { clientsWithShownIds } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { oldClientsOf, opensUntilOf } from "../access/old-clients.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
-import { oldCredentialFields } from "./deprecated.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
   listCredentials: (call) => {
@@ -56,7 +56,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
       throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a client above it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
     if (ended !== undefined && until === undefined) return reply(undefined);
-    const caller = call.caller?.isOld ? undefined : call.caller?.clientId;
+    const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
     if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client)) throw notAboveProblem(peer, client);
     const reason = `revoked by ${callerName(call.caller)}`;
     applyDecisions(
@@ -67,23 +67,12 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
 };
 
-/** A client under the id that its users know. For a 0.1 client, `clientId` is the id of its stand-in. */
+/** A client under the id that its users know. If it has a stand-in, `clientId` is the id of the stand-in. */
 type ShownClient = Client & { readonly shownId: ClientId; readonly name?: string | undefined };
 
 function clientsOf({ node }: LocalPeer): ShownClient[] {
-  const old = oldClientsOf(node);
   const names = clientNames(node);
-  const standIns = new Set(old.map(({ standIn }) => standIn.clientId));
-  const present = [...node.cluster.clients.all()].filter(({ clientId }) => !standIns.has(clientId));
-  // Peers that knew different secrets of one client each signed a stand-in. All but the first are revoked.
-  const firsts = new Map(old.toReversed().map((one) => [one.client_id, one]));
-  return [
-    ...present.map((client) => ({ ...client, shownId: client.clientId, name: names.get(client.clientId) })),
-    ...[...firsts].map(([shownId, one]) => {
-      const keys = one.standIn.keys.map((key) => ({ ...key, opensUntil: opensUntilOf(one) }));
-      return { ...one.standIn, keys, shownId };
-    }),
-  ];
+  return clientsWithShownIds(node).map((client) => ({ ...client, name: names.get(client.shownId) }));
 }
 
 function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {

@@ -21,20 +21,6 @@ export function servesDashboard(body: (PeerBody & { readonly dashboard?: unknown
   return body?.dashboard !== false;
 }
 
-/** Returns this site's faults as plain sentences, for 0.3 peers and programs. */
-export function ownProblems(peer: LocalPeer): string[] {
-  const { status, uplinks = [] } = peer.dataplane;
-  // If the host never had a data plane, its record already says so, and no fault is needed.
-  const lost = status.type === "absent" && peer.ownBody()?.pegasus !== undefined ? status.reason : undefined;
-  const lines = uplinks
-    .filter(({ state }) => state !== "up" && state !== "unknown")
-    .map(
-      ({ name, state, reason }) =>
-        `the uplink ${name} is ${state.replace("tcp_", "TCP ")}${reason ? `: ${reason}` : ""}`,
-    );
-  return [status.type === "connected" ? status.refusal : lost, ...lines].filter((text) => text !== undefined);
-}
-
 /** Returns a peer's latest state report. */
 export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
   const record = node.registry.get(STATE_REPORT, id, id);

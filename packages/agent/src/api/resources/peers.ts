@@ -8,7 +8,9 @@ import {
   revoke,
   rfc3339FromMs,
 } from "@arctic/core";
-import { hasFeature } from "@arctic/core/access";
+import { capabilitiesOf } from "@arctic/core/access";
+import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
+import { ownProblems } from "../../compat/api/old-peers.ts";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { isDown } from "../../peer/state-report.ts";
@@ -21,15 +23,7 @@ import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { nameAddedPeer, oldDeletedPeerFields } from "./deprecated.ts";
-import {
-  ownProblems,
-  ownState,
-  peersWithoutAgent,
-  servesDashboard,
-  stateOfPeer,
-  stateReportOfPeer,
-} from "./peer-state.ts";
+import { ownState, peersWithoutAgent, servesDashboard, stateOfPeer, stateReportOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<
   Handlers,
@@ -219,9 +213,9 @@ function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutA
     state: stateOfPeer(view),
     ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
     problems,
-    // Go by the feature: a downgraded peer may have left a stale report, and a peer that never had a fault has no
+    // Go by the capability: a downgraded peer may have left a stale report, and a peer that never had a fault has no
     // report.
-    ...(hasFeature(peer.bodyOf(view.peerId), "names") && { faults: faults ?? [] }),
+    ...(capabilitiesOf(peer.bodyOf(view.peerId)).reportsFaultCodes && { faults: faults ?? [] }),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
   };

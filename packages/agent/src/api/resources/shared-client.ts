@@ -11,11 +11,11 @@ import {
   rotateKey,
   scopeName,
 } from "@arctic/core";
+import { oldClusterCredentialsFields, oldSecretFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
-import { oldClusterCredentialsFields, oldSecretFields } from "./deprecated.ts";
 
 export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rotateClusterCredentials"> = {
   getClusterCredentials: ({ peer, context }) => {

@@ -6,6 +6,7 @@
 export type { Settings } from "@arctic/client/portable";
 export {
   type BusyMachine,
+  capabilitiesOfPeer,
   clientSecretOf,
   createGatewayPoll,
   type FlowsView,
@@ -18,6 +19,7 @@ export {
   invitedIdentity,
   isMissing,
   issuedFileOf,
+  isUnknownRoute,
   LOGIN_PREFIX,
   localMomentReader,
   type MergedFlow,
@@ -36,6 +38,7 @@ export {
   topNotes,
   topRowsToAsk,
 } from "@arctic/client/portable";
+export { isUnknownField } from "../../../compat/refusals.ts";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {
   type Configuration,
@@ -93,5 +96,4 @@ export {
   surveyLinks,
 } from "./link-survey.ts";
 export { accessOf, atSessionGateway, type Preview, previewOf } from "./preview.ts";
-export { isUnknownField } from "./refusals.ts";
 export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

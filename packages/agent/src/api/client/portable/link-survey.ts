@@ -1,6 +1,7 @@
 /** Collects the history of one site's links from both ends, and formats it for the CLI and the dashboard. */
 
 import type { LinkHistory, LinkHistoryQuery, LinkOutage, LinkRecord, Peer } from "@arctic/client";
+import { isUnknownRoute } from "@arctic/client/portable";
 import { isAgent } from "../../../history/configuration.ts";
 
 type Named = Pick<Peer, "id" | "name">;
@@ -62,8 +63,8 @@ export async function surveyLinks(
         return { name, gateway, ...range, ...link };
       });
     } catch (error) {
-      const { code, message } = error as Error & { readonly code?: string };
-      return code === "NOT_FOUND"
+      const { message } = error as Error;
+      return isUnknownRoute(error)
         ? warn("outdated", `${peer.name} keeps no link history: upgrade its agent.`)
         : warn("no_answer", `${peer.name} could not be asked: ${message}`);
     }

@@ -1,8 +1,5 @@
-/**
- * Keeps the names that version 0.1 exported. The old names of the HTTP API and its client are in the `deprecated` files
- * under `api`.
- */
-import { SETTINGS as PRESENT_SETTINGS, type Setting as PresentSetting } from "./config/settings.ts";
+/** Keeps the names that version 0.1 exported. */
+import { SETTINGS as PRESENT_SETTINGS, type Setting as PresentSetting } from "../config/settings.ts";
 
 export interface Setting extends PresentSetting {
   /** @deprecated Use `appliesAt`. */

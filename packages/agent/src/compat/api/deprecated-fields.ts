@@ -1,10 +1,22 @@
-/** Computes the values of the 0.1 fields that `deprecated/fields.ts` declares. */
+/** Computes the values of the 0.1 fields that the client's `compat/schema/deprecated-fields.ts` declares. */
 
+import type { AddPeer } from "@arctic/client/schema";
 import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "@arctic/client/signing";
-import { type Client, type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, versionAt } from "@arctic/core";
+import {
+  type Client,
+  type Crypto,
+  type Millis,
+  type OperatorKey,
+  type OperatorKeyId,
+  type PeerId,
+  rfc3339FromMs,
+  type Scope,
+  versionAt,
+} from "@arctic/core";
+import { relay } from "../../api/relaying/relay.ts";
+import type { Clock } from "../../host/clock.ts";
+import type { Log } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { relay } from "../relaying/relay.ts";
-import type { Call } from "./context.ts";
 
 export function oldStatusFields({ node, isCloned }: LocalPeer) {
   const { openUntil, standing } = node.cluster;
@@ -34,11 +46,19 @@ export function oldClusterCredentialsFields({ node }: LocalPeer) {
   return { created_by: first?.id as PeerId | undefined, outlived: [] };
 }
 
+/** The parts of the request that adds a peer. */
+interface AddPeerCall {
+  readonly peer: () => LocalPeer;
+  readonly context: { readonly crypto: Crypto; readonly clock: Pick<Clock, "now">; readonly log: Log };
+  readonly caller: { readonly operator: OperatorKey | undefined; readonly scopes: readonly Scope[] } | undefined;
+  readonly body: AddPeer;
+}
+
 /**
  * Asks a newly added peer to take the name given in the request. This needs the caller's signature, so it works only
  * with a token that this peer issued. A failure does not undo the addition. Returns true if the peer took the name.
  */
-export async function nameAddedPeer(call: Call<"addPeer">, id: PeerId): Promise<boolean> {
+export async function nameAddedPeer(call: AddPeerCall, id: PeerId): Promise<boolean> {
   const { context, caller, body } = call;
   const { crypto, clock, log } = context;
   if (body.name === undefined) return false;

@@ -22,8 +22,18 @@ import {
   type SignedRecord,
   ulidOf,
 } from "@arctic/core";
-import type { LocalMetadata } from "../../store/store.ts";
-import type { StandsFor } from "../access/old-clients.ts";
+import type { LocalMetadata } from "../store/store.ts";
+import type { StandsFor } from "./old-clients.ts";
+
+/** True from the first start with the data of 0.1 until an operator has founded the cluster again. */
+export function awaitsUpgrade({ old_secrets }: LocalMetadata): boolean {
+  return old_secrets !== undefined;
+}
+
+/** Returns the metadata of a peer whose cluster was founded again. */
+export function upgradedMetadata({ old_secrets: _, ...metadata }: LocalMetadata): LocalMetadata {
+  return metadata;
+}
 
 /** Returns the peers that 0.1 knew, with a reason for each peer that left or was revoked. */
 export function oldPeersOf({ before_0_2 }: LocalMetadata): OldPeer[] {

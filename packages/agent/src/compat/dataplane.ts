@@ -1,0 +1,70 @@
+/** Serves data planes of 0.3 and 0.4: says what the local data plane can do, and adapts a plan to it. */
+import { ControlError, type DeviceReport, type GatewayReport, type NetworkPlan } from "@arctic/dataplane";
+
+/** The abilities that some supported data plane lacks. */
+export interface DataplaneCapabilities {
+  /**
+   * Since 0.4. The data plane answers the calls `gateway`, `faults`, `repairs` and `devices`, and a plan may have `proxy`
+   * and `twin_addresses`.
+   */
+  readonly reportsSite: boolean;
+  /** Since 0.5. A plan may have `device_endpoints` and `sees_mapped`. */
+  readonly hasDevicePath: boolean;
+  /** Since 0.5. The data plane can serve devices with the key of a failover. */
+  readonly canShareKey: boolean;
+  /** Since 0.5. A plan may have `is_metered`. */
+  readonly knowsMetered: boolean;
+  /** Since 0.5. The data plane keeps a history of its devices' handshakes. */
+  readonly remembersHandshakes: boolean;
+}
+
+/** The data plane's answers so far. */
+export interface DataplaneAnswers {
+  /** `unsupported` if the data plane does not know the call. */
+  readonly gateway?: GatewayReport | "unsupported" | undefined;
+  readonly devices?: DeviceReport | undefined;
+}
+
+/** Returns what the data plane can do. Without an answer, `reportsSite` is true and the other capabilities are false. */
+export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers): DataplaneCapabilities {
+  return {
+    reportsSite: gateway !== "unsupported",
+    hasDevicePath: devices?.has_device_path === true,
+    canShareKey: devices?.can_share === true,
+    knowsMetered: devices?.knows_metered === true,
+    remembersHandshakes: devices?.history !== undefined,
+  };
+}
+
+/** True if the data plane refused a call because it does not know the call. */
+export function isUnknownCall(error: unknown): boolean {
+  return error instanceof ControlError && error.code === "INVALID_REQUEST";
+}
+
+/** Returns the plan without the fields that the data plane would refuse. */
+export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
+  let plan = wanted;
+  if (!capabilities.knowsMetered) plan = withoutMetered(plan);
+  if (!capabilities.hasDevicePath) plan = withoutDevicePath(plan);
+  if (!capabilities.reportsSite) plan = withBasicAccess(plan);
+  return plan;
+}
+
+function withoutMetered({ is_metered: _, ...plan }: NetworkPlan): NetworkPlan {
+  return { ...plan, peers: plan.peers.map(({ is_metered: _, ...peer }) => peer) };
+}
+
+function withoutDevicePath({ device_endpoints: _, ...plan }: NetworkPlan): NetworkPlan {
+  if (plan.access?.devices === undefined) return plan;
+  const peers = plan.access.devices.peers.map(({ sees_mapped: _, ...peer }) => peer);
+  return { ...plan, access: { ...plan.access, devices: { ...plan.access.devices, peers } } };
+}
+
+/** Returns the plan without the fields that a 0.3 data plane refuses. */
+function withBasicAccess({ access, ...plan }: NetworkPlan): NetworkPlan {
+  if (access === undefined) return plan;
+  const { address_sets, captured } = access;
+  const matches = access.matches.map(({ proxy: _, ...match }) => match);
+  const networks = access.networks.map(({ twin_addresses: _, ...network }) => network);
+  return { ...plan, access: { address_sets, matches, captured, networks } };
+}

@@ -1,0 +1,16 @@
+/** Serves the CLI and the typed client of 0.2 to 0.4: says which records a caller signs. */
+import type { SignedRecord } from "@arctic/core";
+import { basisOf } from "@arctic/core/access";
+
+/**
+ * Since 0.3. The 0.2 CLI and typed client send no `User-Agent`. Their services get no approval, so a cluster that they
+ * found must not require approvals.
+ */
+export function signsApprovals(isDirect: boolean, userAgent: string | null): boolean {
+  return !isDirect || userAgent !== null;
+}
+
+/** Since 0.5. A 0.4 client signs neither a basis nor removals, and its first record shows that. */
+export function signsRemovals(firstRecord: SignedRecord): boolean {
+  return basisOf(firstRecord) !== undefined;
+}
