@@ -1,15 +1,8 @@
 /** Changes to networks and rules that several commands share. */
-import {
-  ApiError,
-  type Client,
-  type Network,
-  type NetworkInput,
-  type Rule,
-  type RuleInput,
-} from "@arctic/agent/client";
-import { isUnknownField } from "@arctic/agent/client/portable";
+import type { Client, Network, NetworkInput, Rule, RuleInput } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 import { readName } from "@arctic/core/access";
+import { explainNoBypass } from "../compat/old-agents.ts";
 import { EXIT, Failure, valueFrom } from "../host/failure.ts";
 import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
 
@@ -42,15 +35,7 @@ export async function putRule(client: Client, name: string, rule: RuleInput): Pr
   try {
     return await client.putRule(name, rule);
   } catch (error) {
-    if (!(error instanceof ApiError && rule.proxy === false && isUnknownField(error.details))) throw error;
-    throw new Failure(
-      EXIT.general,
-      "PEER_OUTDATED",
-      `the peer at ${error.endpoint} is too old for a rule without the proxy.`,
-      {
-        next: "Upgrade Arctic there, or send the command to an upgraded peer with --url.",
-      },
-    );
+    return explainNoBypass(error, rule);
   }
 }
 

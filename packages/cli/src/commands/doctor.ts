@@ -1,4 +1,4 @@
-import { type ClusterProblem, problemsOf } from "@arctic/agent/client/portable";
+import { type ClusterProblem, capabilitiesOfPeer, problemsOf } from "@arctic/agent/client/portable";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
@@ -19,9 +19,9 @@ export default class Doctor extends ClusterCommand {
     const { flags } = await this.parse(Doctor);
     const { client } = await this.connect(flags);
     const { missing, ...cluster } = await readCluster(client);
-    // Only peers older than 0.4 need to run a host check now. Newer peers already publish their faults.
-    const answers = await askMembers(client, cluster.peers, (member, { faults }) =>
-      member.getReport(faults ? "state" : "host"),
+    // A peer that publishes its faults need not run a host check now.
+    const answers = await askMembers(client, cluster.peers, (member, peer) =>
+      member.getReport(capabilitiesOfPeer(peer).reportsFaultCodes ? "state" : "host"),
     );
     const reports = answers.flatMap((answer) => (answer.type === "answer" ? answer.value : []));
     const problems = problemsOf({ ...cluster, reports, silent: answers.filter((answer) => answer.type === "silent") });

@@ -45,7 +45,7 @@ export interface ObservedAccess {
   readonly revokedKeys?: readonly RevokedKey[];
   /** Absent unless an operator has set it. */
   readonly deviceRange?: string | undefined;
-  /** Absent if the agent is older than 0.5. */
+  /** Absent before 0.5. */
   readonly deviceDefaults?: DeviceDefaults | undefined;
   readonly requiresApproval: boolean;
 }
@@ -99,7 +99,7 @@ export interface AccessPlan extends AccessDifference {
 const NOTHING: ObservedAccess = { networks: [], rules: [], requiresApproval: false };
 
 /**
- * Reads a cluster's networks and rules. Returns `undefined` for a 0.2 agent, or if the credential may not read them.
+ * Reads a cluster's networks and rules. Returns `undefined` if the agent does not know them, or the credential may not read them.
  */
 export async function observeAccess(client: Client): Promise<ObservedAccess | undefined> {
   try {

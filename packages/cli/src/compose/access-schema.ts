@@ -9,6 +9,7 @@ import {
 import type { PeerId } from "@arctic/core";
 import { Access, isMappable, lanNameOf, MOST, type Network, networksOfDevice, readName } from "@arctic/core/access";
 import * as z from "zod";
+import { proxyUnlessDefault } from "../compat/old-agents.ts";
 import type { Issue } from "../config/yaml-issue.ts";
 
 const name = readBy(readName, z.string());
@@ -92,8 +93,7 @@ export const ruleSchema = z.strictObject({
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
   ports: ruleInputSchema.shape.ports,
-  // Omit the default value, because a 0.3 agent rejects the field.
-  proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
+  proxy: ruleInputSchema.shape.proxy.transform(proxyUnlessDefault).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;
 

@@ -251,7 +251,7 @@ class PlanRunner {
     return (await Promise.all(missing)).flat();
   }
 
-  /** Returns the changes to networks and rules that a peer still lacks. Returns none for a 0.2 peer. */
+  /** Returns the changes to networks and rules that a peer still lacks. Returns none if it knows no networks. */
   async #accessLeft(client: Client): Promise<Step[]> {
     const made = new Set(this.done.filter(isAccessStep).map(subjectOf));
     const observed = made.size === 0 ? undefined : await observeAccess(client);

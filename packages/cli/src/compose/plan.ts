@@ -1,6 +1,7 @@
 import type { CreateService, Peer, RouteInput, Service, UpdatePeer, UpdateService } from "@arctic/agent/client";
 import { peerGrants, serviceGrants } from "@arctic/agent/client/portable";
 import { hostPortReader } from "@arctic/core/readers";
+import { noInterfaceParent } from "../compat/old-agents.ts";
 import { type AccessPlan, type AccessStep, type ObservedAccess, planAccess } from "./access-plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
@@ -156,8 +157,7 @@ export function serviceChange(
     target_peer_id: target,
     desired_ipv4_cidr: service.interface?.ipv4 ?? null,
     desired_ipv6_cidr: service.interface?.ipv6 ?? null,
-    // A 0.2 source peer rejects this field, even if it is null.
-    interface_parent: service.interface?.parent ?? (current?.interface_parent === undefined ? undefined : null),
+    interface_parent: service.interface?.parent ?? noInterfaceParent(current),
   };
 }
 

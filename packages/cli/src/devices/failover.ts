@@ -1,8 +1,8 @@
 /** Decides and explains which gateways share a key for devices. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiError, type Client, type Failover, type Peer } from "@arctic/agent/client";
+import type { Client, Failover, Peer } from "@arctic/agent/client";
 import { failoverOf, readName } from "@arctic/core/access";
-import { EXIT, Failure } from "../host/failure.ts";
+import { explainNoFailover, failoverWarnings } from "../compat/old-agents.ts";
 import { pickPeer } from "../session/pick.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -36,17 +36,15 @@ export async function shareKey(
   const name = before?.name ?? freeName(namesOf(gateways.slice(0, 1), peers).toLowerCase(), all);
   const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
   const peer_ids = [...(before?.peer_ids ?? []), ...added];
-  const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainOldAgent);
+  const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainNoFailover);
   const failover = await withKeyDelivered(client, signed);
   const recipients = added.filter((id) => id !== failover.key_owner_id);
-  const { peers_without_revocations: outdated = [] } = await client.getAccess();
+  const access = await client.getAccess();
   const lines = [
     `${namesOf(peer_ids, peers)} serve each other's devices. For that, the private key for devices goes to ${namesOf(recipients, peers)}, encrypted.`,
     "A device fails over only if its endpoint is an address that moves between these gateways.",
     ...failover.without_key.map(({ reason }) => `Warning: ${reason}.`),
-    ...outdated.map(
-      ({ name: old }) => `Warning: ${old} runs 0.4 or older, so its site does not follow a device to another gateway.`,
-    ),
+    ...failoverWarnings(access),
   ];
   for (const line of lines) say(oneLine(line));
   return failover;
@@ -123,11 +121,4 @@ async function withKeyDelivered(client: Client, signed: Failover): Promise<Failo
     failover = (await client.allFailovers()).find(({ name }) => name === signed.name) ?? failover;
   }
   return failover;
-}
-
-function explainOldAgent(error: unknown): never {
-  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
-  throw new Failure(EXIT.general, "NOT_FOUND", "the answering peer is older than 0.5, and knows no failover.", {
-    next: "Upgrade it and the gateways first.",
-  });
 }

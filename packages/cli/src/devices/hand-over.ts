@@ -3,6 +3,7 @@ import { existsSync, rmSync } from "node:fs";
 import { basename } from "node:path";
 import type { DeviceWithTunnel } from "@arctic/agent/client";
 import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/agent/client/portable";
+import { checksFileOf } from "../compat/old-agents.ts";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { replacePrivate, writeNew } from "../host/files.ts";
@@ -95,10 +96,10 @@ function pathOnDevice(name: string, out: string): string {
 
 /**
  * Prints the file's warnings and records the file. The file is already delivered, so a failure to record it is only a
- * warning. A 0.4 agent neither records nor checks files.
+ * warning.
  */
 async function recordAndCheck({ name, record }: Delivery, device: DeviceWithTunnel): Promise<void> {
-  if (record === undefined || device.tunnel?.mtu === undefined) return;
+  if (record === undefined || !checksFileOf(device)) return;
   warn(device.file_status?.warnings.map(({ message }) => message) ?? []);
   await record(device).catch((error: unknown) =>
     warn([

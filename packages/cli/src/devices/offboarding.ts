@@ -1,6 +1,7 @@
 /** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/agent/client";
 import { wireguardKeyText } from "@arctic/agent/client/portable";
+import { keyAuthorsOf } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import { messageOf } from "../host/failure.ts";
 import { awaitRemoval } from "../session/write-outcome.ts";
@@ -17,15 +18,9 @@ export async function readDeviceState(client: Client): Promise<DeviceState | und
   return devices && { devices, revokedKeys: await client.allRevokedKeys() };
 }
 
-/**
- * Returns the devices that one of the credentials added or last re-keyed. A 0.4 agent knows only which credential last
- * changed a device.
- */
+/** Returns the devices that one of the credentials added or last re-keyed. */
 export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
-  return devices.filter(
-    ({ changed_by, added_by = changed_by, key_set_by = changed_by }) =>
-      clientIds.includes(added_by) || clientIds.includes(key_set_by),
-  );
+  return devices.filter((device) => keyAuthorsOf(device).some((id) => clientIds.includes(id)));
 }
 
 /** Deletes the devices, and returns those that it could not delete. One failure does not stop the other deletions. */

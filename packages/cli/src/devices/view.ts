@@ -43,7 +43,7 @@ function gatewayText({ peer_id, session_peer_id }: Device, peers: readonly Peer[
   return session_peer_id === undefined ? nameOf(peer_id) : `${nameOf(session_peer_id)} (for ${nameOf(peer_id)})`;
 }
 
-/** `state` is absent if the answering agent is older than 0.5. */
+/** `state` is absent if the answering agent does not deliver it. */
 type ListedDevice = Device & { readonly state?: DeviceState | undefined };
 
 function handshakeText({ state, status }: ListedDevice, now: number): string {

@@ -1,6 +1,7 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
 import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/agent/client";
 import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
+import { revocationWarnings } from "../compat/old-agents.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -44,10 +45,7 @@ export async function gatewayWarnings(client: Client, devices: readonly Device[]
   );
 }
 
-/**
- * Builds the warnings for {@link gatewayWarnings}. If `access` lacks the list of outdated peers, the answering peer
- * itself is outdated.
- */
+/** Builds the warnings for {@link gatewayWarnings}. */
 export function enforcementWarnings(
   devices: readonly Pick<Device, "peer_id">[],
   peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_local">[],
@@ -59,15 +57,7 @@ export function enforcementWarnings(
   if (access === undefined)
     return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
   // An edit can also move the device to another gateway, so every outdated peer matters.
-  const old = access.peers_without_revocations ?? [
-    peers.find(({ is_local }) => is_local) ?? { name: "the answering peer" },
-  ];
-  if (old.length === 0) return warnings;
-  const names = old.map(({ name }) => name).join(", ");
-  return [
-    ...warnings,
-    `Arctic on ${names} is too old to enforce this in every case: a concurrent edit or an old compose file can bring the key back there. Upgrade it.`,
-  ];
+  return [...warnings, ...revocationWarnings(access, peers)];
 }
 
 /** Warns that a revoked key works again, and says when and by whom it was revoked. */

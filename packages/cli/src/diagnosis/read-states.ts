@@ -3,7 +3,7 @@
  * lists with the same functions.
  */
 import { type AccessMatrix, ApiError, type Client, type Overview } from "@arctic/agent/client";
-import { accessMatrixOf, accessOf, overviewOf } from "@arctic/agent/client/portable";
+import { accessMatrixOf, accessOf, isUnknownRoute, overviewOf } from "@arctic/agent/client/portable";
 import { readCluster } from "../history/configuration.ts";
 
 export function readOverview(client: Client): Promise<Overview> {
@@ -26,9 +26,9 @@ export function readAccessMatrix(client: Client, query: Parameters<typeof access
 }
 
 /**
- * Returns true if the CLI must compute the state itself: agents before 0.5 lack the API route, and relayed answers have
- * a size limit.
+ * Returns true if the CLI must compute the state itself: the agent may lack the API route, and relayed answers have a
+ * size limit.
  */
 function needsLists(error: unknown): boolean {
-  return error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "TOO_LARGE");
+  return isUnknownRoute(error) || (error instanceof ApiError && error.code === "TOO_LARGE");
 }

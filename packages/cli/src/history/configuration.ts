@@ -7,6 +7,7 @@ import {
   configurationOf,
   type HistoryReader,
 } from "@arctic/agent/client/portable";
+import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /**
@@ -72,7 +73,7 @@ export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undef
 export async function readHistory(client: Client, isEnough: (changes: readonly Change[]) => boolean): Promise<History> {
   const changes: Change[] = [];
   for (let cursor: string | undefined; ; ) {
-    const page = await client.getHistory({ cursor, limit: cursor === undefined ? 100 : 1000 }).catch(explainOldAgent);
+    const page = await client.getHistory({ cursor, limit: cursor === undefined ? 100 : 1000 }).catch(explainNoHistory);
     changes.push(...page.changes);
     cursor = page.next_cursor;
     if (cursor === undefined || isEnough(changes)) return { ...page, changes };
@@ -99,11 +100,4 @@ export async function withFormerNames(client: Client, peers: readonly Peer[]): P
   const { changes = [] } = (await unlessUnavailable(client.getHistory({ limit: 1000 }))) ?? {};
   const nameOf = (id: string) => changes.find(({ subject_id }) => subject_id === id)?.before?.name;
   return peers.map((peer) => (peer.name === "" ? { ...peer, name: String(nameOf(peer.id) ?? "") } : peer));
-}
-
-function explainOldAgent(error: unknown): never {
-  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
-  throw new Failure(EXIT.general, "NO_HISTORY", "the answering peer is older than 0.3, and keeps no history.", {
-    next: "Upgrade it, or ask another peer with --peer.",
-  });
 }

@@ -1,5 +1,6 @@
 /** Lists and withdraws the tickets that no host or operator has used yet. */
 import type { Client, ListedTicket } from "@arctic/agent/client";
+import { NO_TICKET_LIST } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import { confirm } from "../host/prompt.ts";
 import { withName } from "../session/pick.ts";
@@ -15,7 +16,7 @@ export interface OpenTicket extends ListedTicket {
 /** Returns the open tickets, newest first. Warns on stderr if the list is incomplete. */
 export async function openTickets(client: Client, type: ListedTicket["type"]): Promise<OpenTicket[]> {
   const listed = await unlessUnavailable(client.listTickets());
-  if (listed === undefined) say("Open tickets are missing: the answering peer is older than 0.4.");
+  if (listed === undefined) say(NO_TICKET_LIST);
   for (const id of listed?.partial_at ?? []) say(`Some open tickets are missing. To list them, add --peer ${id}`);
   const tickets = listed?.tickets.filter((ticket) => ticket.type === type) ?? [];
   tickets.sort((a, b) => b.expires_at.localeCompare(a.expires_at));

@@ -1,6 +1,6 @@
 import type { OldPeer } from "@arctic/agent/client";
 import { expect, test } from "vitest";
-import { surveyCluster } from "../../src/session/upgrade-survey.ts";
+import { surveyCluster } from "../../src/compat/upgrade-survey.ts";
 
 /** Each report lists peers by their letters; a capital marks one that has ended. A peer without a report does not answer. */
 async function survey(configured: string, reports: Readonly<Record<string, string>>) {

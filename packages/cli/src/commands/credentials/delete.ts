@@ -2,6 +2,7 @@ import type { Client, Credential } from "@arctic/agent/client";
 import { includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { OLD_NAMES } from "../../compat/deprecated.ts";
 import {
   type DeviceState,
   deleteDevices,
@@ -10,7 +11,6 @@ import {
   readDeviceState,
 } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
-import { OLD_NAMES } from "../../flags/deprecated.ts";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ask, confirm } from "../../host/prompt.ts";

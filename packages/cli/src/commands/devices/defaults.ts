@@ -1,7 +1,6 @@
-import { ApiError } from "@arctic/agent/client";
 import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
+import { explainNoDeviceDefaults } from "../../compat/old-agents.ts";
 import { settingsFlags, settingsFrom } from "../../devices/flags.ts";
-import { EXIT, Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { fields } from "../../view/table.ts";
 
@@ -20,7 +19,7 @@ export default class DevicesDefaults extends ClusterCommand {
     const { flags } = await this.parse(DevicesDefaults);
     const changes = settingsFrom(flags);
     const { client } = await this.connect(flags);
-    let defaults = await client.getDeviceDefaults().catch(explainOldAgent);
+    let defaults = await client.getDeviceDefaults().catch(explainNoDeviceDefaults);
     if (Object.keys(changes).length > 0) {
       const { etag, ...kept } = defaults;
       await this.watchDeviceFiles(client);
@@ -36,16 +35,4 @@ export default class DevicesDefaults extends ClusterCommand {
       ]),
     );
   }
-}
-
-function explainOldAgent(error: unknown): never {
-  if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
-  throw new Failure(
-    EXIT.general,
-    "PEER_OUTDATED",
-    `the peer at ${error.endpoint} is too old for defaults of devices.`,
-    {
-      next: "Upgrade Arctic there, or send the command to an upgraded peer with --url.",
-    },
-  );
 }

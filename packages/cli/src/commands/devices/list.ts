@@ -12,7 +12,7 @@ export default class DevicesList extends ClusterCommand {
     const { client } = await this.connect(flags);
     await watch(flags, async () => {
       const [peers, all] = await Promise.all([client.allPeers(), client.allDevices()]);
-      // Ignore a failure to read the states: older agents have none, and a suspended license must not hide the list.
+      // Ignore a failure to read the states: not every agent has them, and a suspended license must not hide the list.
       const [counted, states] = await Promise.all([
         withStatus(client, all, peers),
         client.allDeviceStates().catch(() => []),

@@ -3,6 +3,7 @@ import { createDeviceKeys } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
+import { checksFileOf } from "../../compat/old-agents.ts";
 import { shareKeyIfSeveral } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
@@ -63,8 +64,7 @@ export default class DevicesUpdate extends ClusterCommand {
     );
     warnIfReinstated(name, device.reinstated);
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
-    // A 0.4 agent does not check whether a device's file is outdated.
-    const isUnjudged = device.tunnel?.mtu === undefined;
+    const isUnjudged = !checksFileOf(device);
     if (isUnjudged && keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
       say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");
   }

@@ -1,7 +1,7 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { oldPeersDeleteFlags } from "../../compat/deprecated.ts";
 import { warnIfKeyIsShared } from "../../devices/failover.ts";
-import { oldPeersDeleteFlags } from "../../flags/deprecated.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
