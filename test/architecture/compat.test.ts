@@ -1,4 +1,6 @@
-/** Support for old releases lives in the `compat` folders. Other source files ask for a capability, and name no release. */
+/**
+ * Support for old releases lives in the `compat` folders. Other source files ask for a capability, and name no release.
+ */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";

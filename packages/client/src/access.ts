@@ -247,7 +247,8 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
       const parts = { params: { service_id } };
       if (!isEnded) return call("deleteService", parts);
-      // The service has ended even if this call fails. It is for a source that does not know approvals, and so keeps its record.
+      // The service has ended even if this call fails. It is for a source that does not know approvals, and so keeps
+      // its record.
       await call("deleteService", parts).catch((error: unknown) => {
         if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
       });

@@ -274,9 +274,9 @@ function clientOver(session: Session, extra: CallHeaders) {
     surveyUpgrade: ({ clientSecret }: Pick<UpgradedClient, "clientSecret">) =>
       call("surveyUpgrade", { body: { proof: proofOfOldHash("client", oldHashOf(clientSecret)) } }),
     /**
-     * Makes the peer at the endpoint a member again, if its cluster is from before 0.2. The peer receives the secret, and
-     * uses it to confirm the peers, credentials and revocations that it knew. `peers` and `ended` add the members and
-     * revocations that other peers know.
+     * Makes the peer at the endpoint a member again, if its cluster is from before 0.2. The peer receives the secret,
+     * and uses it to confirm the peers, credentials and revocations that it knew. `peers` and `ended` add the members
+     * and revocations that other peers know.
      */
     upgradeCluster: (old: UpgradedClient, peers: readonly string[], ended: readonly OldPeer[] = []) =>
       call("upgradeCluster", { body: refounded(old, peers, ended) }),

@@ -4,8 +4,8 @@ import { ControlError, type DeviceReport, type GatewayReport, type NetworkPlan }
 /** The abilities that some supported data plane lacks. */
 export interface DataplaneCapabilities {
   /**
-   * Since 0.4. The data plane answers the calls `gateway`, `faults`, `repairs` and `devices`, and a plan may have `proxy`
-   * and `twin_addresses`.
+   * Since 0.4. The data plane answers the calls `gateway`, `faults`, `repairs` and `devices`, and a plan may have
+   * `proxy` and `twin_addresses`.
    */
   readonly reportsSite: boolean;
   /** Since 0.5. A plan may have `device_endpoints` and `sees_mapped`. */
@@ -25,7 +25,9 @@ export interface DataplaneAnswers {
   readonly devices?: DeviceReport | undefined;
 }
 
-/** Returns what the data plane can do. Without an answer, `reportsSite` is true and the other capabilities are false. */
+/**
+ * Returns what the data plane can do. Without an answer, `reportsSite` is true and the other capabilities are false.
+ */
 export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers): DataplaneCapabilities {
   return {
     reportsSite: gateway !== "unsupported",

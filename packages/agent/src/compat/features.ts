@@ -1,4 +1,7 @@
-/** The features in this peer's record, by which other peers tell it from a peer of 0.2 to 0.4. See core's `capabilitiesOf`. */
+/**
+ * The features in this peer's record, by which other peers tell it from a peer of 0.2 to 0.4. See core's
+ * `capabilitiesOf`.
+ */
 
 /** The features that do not depend on the data plane. */
 export const FEATURES: readonly string[] = ["access", "names", "devices", "revocations"];

@@ -40,7 +40,9 @@ export type OldToken =
 export const STAND_IN_CANNOT_DECIDE =
   "a client from 0.1 cannot decide about peers and clients: ask for a new one from arctic credentials create";
 
-/** Returns all clients, each under the id that its users know. For a 0.1 client, `clientId` is the id of its stand-in. */
+/**
+ * Returns all clients, each under the id that its users know. For a 0.1 client, `clientId` is the id of its stand-in.
+ */
 export function clientsWithShownIds(node: ClusterNode): (Client & { readonly shownId: ClientId })[] {
   const old = oldClientsOf(node);
   const standIns = new Set(old.map(({ standIn }) => standIn.clientId));
@@ -57,7 +59,8 @@ export function clientsWithShownIds(node: ClusterNode): (Client & { readonly sho
 }
 
 /**
- * Reads the unverified claims of a token whose key this peer does not know. Returns `undefined` unless they name a 0.1 client.
+ * Reads the unverified claims of a token whose key this peer does not know. Returns `undefined` unless they name a 0.1
+ * client.
  * @param keptSecret the secret for which this peer issued the token, if any
  */
 export function readOldToken(

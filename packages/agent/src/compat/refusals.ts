@@ -1,4 +1,6 @@
-/** Serves agents of 0.2 to 0.4, which refuse the fields of requests that later releases added. Also runs in a browser. */
+/**
+ * Serves agents of 0.2 to 0.4, which refuse the fields of requests that later releases added. Also runs in a browser.
+ */
 
 /** Whether the `details` of a refusal say that the agent does not know a field of the request. */
 export function isUnknownField(details: unknown): boolean {

@@ -1,6 +1,6 @@
 /**
- * The access matrix that the CLI and the dashboard display. The agent computes it. If the agent cannot deliver it, the CLI calls
- * the same function with that agent's lists.
+ * The access matrix that the CLI and the dashboard display. The agent computes it. If the agent cannot deliver it, the
+ * CLI calls the same function with that agent's lists.
  */
 import type { AccessMatrix, AccessVerdict, MatrixQuery, Service } from "@arctic/client/schema";
 import type { Access, Network } from "@arctic/core/access";

@@ -1,6 +1,6 @@
 /**
- * The states that `arctic status` and the dashboard display. The agent computes them. If the agent cannot deliver them, the CLI
- * calls the same function with that agent's lists. Pure.
+ * The states that `arctic status` and the dashboard display. The agent computes them. If the agent cannot deliver them,
+ * the CLI calls the same function with that agent's lists. Pure.
  */
 import type { Network, Overview, Peer, Report } from "@arctic/client/schema";
 import { hasUnknownUse } from "../compat/old-reports.ts";

@@ -118,23 +118,19 @@ export class LocalPeer {
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
     const keys = new GatewayKeys(options.identity, deviceKeyOf(options.identity));
-    const devices = new DeviceSync(() => keys.stateFrom(keySourceOf(this)), options.clock);
-    this.devices = devices;
+    this.devices = new DeviceSync(() => keys.stateFrom(keySourceOf(this)), options.clock);
     this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
       plan: () => planFromRegistry(this.planSource()),
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity, { reportsSite }) =>
-        this.#ownRecord.setDataplane({
-          ...identity,
-          reportsSite,
-          devices: devices.service,
-          deviceKeys: devices.announced,
-        }),
+      onIdentity: (identity, { reportsSite }) => {
+        const { service, announced } = this.devices;
+        this.#ownRecord.setDataplane({ ...identity, reportsSite, devices: service, deviceKeys: announced });
+      },
       twins: () => probesOfTwins(this),
-      devices,
+      devices: this.devices,
     });
     this.#ownRecord = new OwnRecordUpdater(this, options);
   }

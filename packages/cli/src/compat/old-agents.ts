@@ -22,7 +22,9 @@ export function explainNoHistory(error: unknown): never {
   });
 }
 
-/** Throws a Failure if an agent before 0.4 refused a rule that bypasses the proxy. Throws all other errors unchanged. */
+/**
+ * Throws a Failure if an agent before 0.4 refused a rule that bypasses the proxy. Throws all other errors unchanged.
+ */
 export function explainNoBypass(error: unknown, rule: RuleInput): never {
   if (!(error instanceof ApiError && rule.proxy === false && isUnknownField(error.details))) throw error;
   throw outdatedPeer(error, "a rule without the proxy");
@@ -49,7 +51,10 @@ export function failoverWarnings({ peers_without_revocations = [] }: AccessStatu
   );
 }
 
-/** Returns a warning if some peers do not enforce revocations. A 0.4 agent sends no list of such peers, but is one itself. */
+/**
+ * Returns a warning if some peers do not enforce revocations. A 0.4 agent sends no list of such peers, but is one
+ * itself.
+ */
 export function revocationWarnings(
   access: Pick<AccessStatus, "peers_without_revocations">,
   peers: readonly Pick<Peer, "name" | "is_local">[],
@@ -69,7 +74,9 @@ export function checksFileOf({ tunnel }: DeviceWithTunnel): boolean {
   return tunnel?.mtu !== undefined;
 }
 
-/** Returns the credentials that added a device and set its key. A 0.4 agent knows only which credential last changed it. */
+/**
+ * Returns the credentials that added a device and set its key. A 0.4 agent knows only which credential last changed it.
+ */
 export function keyAuthorsOf({ changed_by, added_by = changed_by, key_set_by = changed_by }: Device): string[] {
   return [added_by, key_set_by];
 }
@@ -79,7 +86,10 @@ export function proxyUnlessDefault(proxy: boolean | undefined): false | undefine
   return proxy === false ? proxy : undefined;
 }
 
-/** Returns the `interface_parent` that leaves a service without a parent. A 0.2 source rejects the field, even if it is null. */
+/**
+ * Returns the `interface_parent` that leaves a service without a parent. A 0.2 source rejects the field, even if it is
+ * null.
+ */
 export function noInterfaceParent(current: Pick<Service, "interface_parent"> | undefined): null | undefined {
   return current?.interface_parent === undefined ? undefined : null;
 }

@@ -99,7 +99,8 @@ export interface AccessPlan extends AccessDifference {
 const NOTHING: ObservedAccess = { networks: [], rules: [], requiresApproval: false };
 
 /**
- * Reads a cluster's networks and rules. Returns `undefined` if the agent does not know them, or the credential may not read them.
+ * Reads a cluster's networks and rules. Returns `undefined` if the agent does not know them, or the credential may not
+ * read them.
  */
 export async function observeAccess(client: Client): Promise<ObservedAccess | undefined> {
   try {

@@ -28,7 +28,8 @@ export function emptyIfUnknown(error: unknown): never[] {
 }
 
 /**
- * True if a request about an approval failed because a 0.2 agent has no approvals, or because a 0.1 credential cannot sign.
+ * True if a request about an approval failed because a 0.2 agent has no approvals, or because a 0.1 credential cannot
+ * sign.
  * @param getAccess asks the same agent, to tell an unknown route from an unknown service
  */
 export async function lacksApprovals(

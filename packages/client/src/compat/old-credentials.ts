@@ -1,6 +1,6 @@
 /**
- * Serves credentials from 0.1. Peers have no key for such a credential, only the hash of its secret. The upgrade gives it
- * a stand-in: an ordinary credential with the same scopes.
+ * Serves credentials from 0.1. Peers have no key for such a credential, only the hash of its secret. The upgrade gives
+ * it a stand-in: an ordinary credential with the same scopes.
  */
 import { createHash } from "node:crypto";
 import { type ClientId, type Crypto, isId, mintedAt, type OperatorKey, operatorKeyFrom } from "@arctic/core";
@@ -21,8 +21,8 @@ export function proofOfOldHash(prover: "client" | "agent", hash: string): string
 }
 
 /**
- * Reads the details of a refused token. Returns `undefined` if they do not apply. The secret is sent only to an agent that
- * proves that it holds the secret's hash, and agents never get the hash of a later secret.
+ * Reads the details of a refused token. Returns `undefined` if they do not apply. The secret is sent only to an agent
+ * that proves that it holds the secret's hash, and agents never get the hash of a later secret.
  */
 export function signerChangeFor(
   crypto: Crypto,
@@ -39,8 +39,8 @@ export function signerChangeFor(
 }
 
 /**
- * Returns the id under which a credential is revoked. A 0.1 credential is revoked through its stand-in, whose id has the
- * same timestamp.
+ * Returns the id under which a credential is revoked. A 0.1 credential is revoked through its stand-in, whose id has
+ * the same timestamp.
  * @param proposed the id that the agent asks to be signed
  */
 export function idToRevoke(clientId: ClientId, proposed: unknown): ClientId {

@@ -303,8 +303,8 @@ export function signPolicy(
 
 /**
  * Signs a record that makes a rule's TCP bypass the proxy and use the tunnel. It is a separate record, so that a peer
- * that does not know the setting still accepts the rule. It refers to the rule's record by signature, so no other rule of
- * the same name inherits the setting.
+ * that does not know the setting still accepts the rule. It refers to the rule's record by signature, so no other rule
+ * of the same name inherits the setting.
  */
 export function signNoProxy(by: Decider, rule: SignedRecord): SignedRecord {
   const name = policySubjectOf(rule.id).slice("rule:".length);

@@ -16,7 +16,9 @@ export interface Capabilities {
   readonly knowsRenames: boolean;
   /** Since 0.4. The peer publishes its faults with codes. A 0.3 peer publishes only some, as sentences. */
   readonly reportsFaultCodes: boolean;
-  /** Since 0.4. All devices of a gateway share one service from or to the peer. A 0.3 peer derives one for each device. */
+  /**
+   * Since 0.4. All devices of a gateway share one service from or to the peer. A 0.3 peer derives one for each device.
+   */
   readonly knowsDevices: boolean;
   /** Since 0.5. The peer enforces removals. A 0.4 peer follows the latest record of each subject. */
   readonly enforcesRevocations: boolean;

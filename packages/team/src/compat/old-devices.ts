@@ -1,4 +1,7 @@
-/** Serves 0.2 devices, their records and their applications. A 0.2 device writes only a change's count, and orders by it. */
+/**
+ * Serves 0.2 devices, their records and their applications. A 0.2 device writes only a change's count, and orders by
+ * it.
+ */
 import { type LiveRecord, versionAt } from "@arctic/core";
 
 /** A record may be this much longer than `maxBytes`. 0.2 devices refuse longer records. */

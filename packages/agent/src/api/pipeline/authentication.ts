@@ -147,8 +147,8 @@ const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"
 
 /**
  * Refuses operators on a peer whose `api_access` is `internal`, before their tokens and bodies are read. Such a peer still
- * answers health, identity, invited hosts, `arctic cluster upgrade`, callers with the recovery token, and relayed requests that only it
- * can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
+ * answers health, identity, invited hosts, `arctic cluster upgrade`, callers with the recovery token, and relayed
+ * requests that only it can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
  */
 export function checkInternal(
   context: ApiContext,

@@ -43,8 +43,8 @@ export class Removals {
   }
 
   /**
-   * Adds the deletions and key changes of records without a basis, whose authors sign no removal. They last only as long
-   * as their records do. `edits` must be in ascending order.
+   * Adds the deletions and key changes of records without a basis, whose authors sign no removal. They last only as
+   * long as their records do. `edits` must be in ascending order.
    */
   inferFrom(edits: readonly Edit[]): void {
     const keyBySubject = new Map<string, string | undefined>();

@@ -45,8 +45,8 @@ export class PolicyRecords {
 
   /**
    * Returns the void records, which must not erase the earlier version that is in force. Returns none while the cluster
-   * has a member that does not enforce revocations: that member erases the earlier version anyway, and the digests would
-   * never agree unless this peer does the same.
+   * has a member that does not enforce revocations: that member erases the earlier version anyway, and the digests
+   * would never agree unless this peer does the same.
    */
   #voidRecords(): ReadonlySet<SignedRecord> {
     const { registry, authority } = this.#state;
