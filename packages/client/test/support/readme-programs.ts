@@ -1,4 +1,4 @@
-/** Runs the programs of the README against a real agent. `npm run runtimes` starts this file with a project's folder. */
+/** Runs the README's programs against a real agent. `npm run runtimes` starts this file with a project folder. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { examplesIn } from "../../../../scripts/installs/readme-examples.mjs";
 import { startCluster } from "../../../agent/test/helpers/cluster.ts";
 import { fetchCertificate } from "../../src/index.ts";
 
-/** Runs each program with Node in a new folder below `project`, and throws if it prints something else than the README shows. */
+/** Runs each program with Node in a new folder under `project`. Throws if the output differs from the README. */
 export async function runReadmePrograms(project: string, nodeOptions: readonly string[] = []): Promise<number> {
   const examples = examplesIn(new URL("../../README.md", import.meta.url));
   const cluster = await startCluster(1);

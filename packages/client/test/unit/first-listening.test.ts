@@ -5,10 +5,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { type Endpoint, parseEndpoint } from "../../src/http/endpoint.ts";
 import { firstListening } from "../../src/http/opening.ts";
 
-/** Longer than the test may take, so a search that waits for a silent host fails. */
+/** Exceeds the test's timeout, so the test fails if the search waits for an unresponsive host. */
 const TIMEOUT_MS = 600_000;
 
-/** The server says nothing, so only a plain endpoint counts as answering. */
+/** Starts a server that never sends data, so it counts as answering only for an `http` endpoint. */
 async function listening(scheme: "http" | "https", isClosed = false): Promise<Endpoint> {
   const server = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -18,7 +18,7 @@ async function listening(scheme: "http" | "https", isClosed = false): Promise<En
   return endpoint;
 }
 
-/** The kernel drops each SYN for a port whose queue is full, as a dead host would. */
+/** Simulates a dead host with a port whose accept queue is full, so that the kernel drops every SYN. */
 async function silent(): Promise<Endpoint> {
   const program = `net.createServer().listen({ port: 0, host: "127.0.0.1", backlog: 1 }, function () {
     fs.writeSync(1, String(this.address().port));

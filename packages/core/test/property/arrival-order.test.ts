@@ -15,12 +15,10 @@ const ben = operatorOf("ben");
 const annsSecond = operatorOf("ann's second", ann.clientId);
 const bensSecond = operatorOf("ben's second", ben.clientId);
 const keys = [founder, ann, annsSecond, ben, bensSecond];
-/** A key's decision this many minutes after the founding. */
+/** The context for a decision that `key` signs `minute` minutes after the cluster was founded. */
 const at = (key: typeof ann, minute: number) => by(key, NOW - HOUR_MS + minute * MINUTE_MS);
 
-/**
- * Decisions of three operators about each other and about peers: with and without permission, early and late.
- */
+/** Decisions by three operators about each other and about peers: authorised and unauthorised, early and late. */
 const decisions: readonly SignedRecord[] = [
   createClient(at(founder, 1), ann, ["admin"]),
   createClient(at(ann, 2), ben, ["credentials.write", "peers.write"]),
@@ -39,7 +37,7 @@ const decisions: readonly SignedRecord[] = [
   ]),
 ];
 
-/** Records that peers may write, also about things that they may not decide. */
+/** Records that peers might write, including records about matters that they have no authority over. */
 const own: readonly SignedRecord[] = [
   ...everyone.flatMap((owner) => [
     recordOf(owner, "peer", owner.peerId, { body: peerBody("x") }),
@@ -62,12 +60,12 @@ const someOf = (records: readonly SignedRecord[], maxLength: number) =>
     .shuffledSubarray([...records.keys()], { minLength: 1, maxLength })
     .map((picked) => picked.flatMap((index) => records[index] ?? []));
 
-/** A peer that received every record in a frame of its own, repeatedly until its registry stopped changing. */
+/** Returns a peer that has received each record in a separate frame, repeatedly, so that its registry has settled. */
 function shown(records: readonly SignedRecord[]) {
   const { bob, link } = memberLink();
   for (let round = 0; round < 5; round += 1)
     for (const record of records) {
-      // Faults are counted by the minute, and here most frames have one.
+      // Advance the clock, because the peer counts faults per minute and most of these frames contain a fault.
       link.now += MINUTE_MS / 10;
       link.push(record);
     }

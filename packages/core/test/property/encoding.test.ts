@@ -133,7 +133,7 @@ function dotted(number: number): string {
   return [24, 16, 8, 0].map((shift) => Math.floor(number / 2 ** shift) % 256).join(".");
 }
 
-/** The same value with the members of every object in reverse order. */
+/** Returns the same value with the members of every object in reverse order. */
 function reversed(any: JsonValue): JsonValue {
   if (typeof any !== "object" || any === null) return any;
   if (Array.isArray(any)) return any.map(reversed);

@@ -7,7 +7,7 @@ import { RawLink } from "../support/raw-link.ts";
 import type { TestPeer } from "../support/test-peer.ts";
 import { clusterOf } from "../support/world.ts";
 
-/** Frames between honest peers, of every type that a cluster sends by itself. */
+/** Frames exchanged by honest peers, covering every type that a cluster sends unprompted. */
 const honest = (() => {
   const { network, alice, bob } = clusterOf({
     alice: {},
@@ -98,7 +98,7 @@ describe("hostile frames", () => {
   });
 });
 
-/** Sets the place that the seed picks to the value, or removes it if the value is undefined. */
+/** Replaces the nested value that `seed` selects with `value`, or removes it if `value` is undefined. */
 function withChange(frame: unknown, seed: number, value: unknown): unknown {
   const places: [owner: Record<string, unknown>, key: string][] = [];
   const walk = (one: unknown): void => {

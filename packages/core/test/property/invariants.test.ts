@@ -1,4 +1,7 @@
-/** What an embedder relies on: peers accept every accepted write, nothing mutable is shared, and snapshots are stable. */
+/**
+ * Invariants that embedders rely on: other peers accept every write that a node accepts, no mutable state is shared,
+ * and snapshots are stable.
+ */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS } from "../../src/base/time.ts";
@@ -12,7 +15,7 @@ import { CUSTOMER, crypto, identityOf, NOW, recordOf, revocationOf, versionOf } 
 import { TestPeer } from "../support/test-peer.ts";
 import { clusterOf, worldOf } from "../support/world.ts";
 
-/** A kind without rules of its own, so that only core's validation stands between a write and its receivers. */
+/** A kind with no rules of its own, so that only core's validation can reject a write. */
 const anything: KindDefinition = {
   name: "app.anything",
   group: "others",
@@ -210,7 +213,7 @@ function viewsOf(node: ClusterNode): unknown[] {
   return [...snapshotsOf(node), [...registry.all()], [...peers.hashes()], [...cluster.clients.all()], cluster.ending];
 }
 
-/** Lets the node's caller overwrite everything that it passed or received, as soon as `handle` returns. */
+/** Wraps `handle` so that the caller overwrites all arguments and results as soon as the call returns. */
 function makeCareless(node: ClusterNode): void {
   const handle = node.handle.bind(node);
   node.handle = (input, now) => {

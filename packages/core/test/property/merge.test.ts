@@ -8,7 +8,9 @@ import { crypto, hashed, identityOf, NOW, operatorOf, recordOf, versionOf } from
 
 const owners = [identityOf("a"), identityOf("b"), operatorOf("c")];
 
-/** Few owners, ids, versions and texts, so that keys collide, versions are equal and contents differ. */
+/**
+ * Draws from few owners, ids, versions and texts, so that records often share a key and version but differ in content.
+ */
 const recordBy = (...of: typeof owners): fc.Arbitrary<Hashed> =>
   fc
     .record({
@@ -22,7 +24,7 @@ const recordBy = (...of: typeof owners): fc.Arbitrary<Hashed> =>
       hashed(recordOf(owner, kind, id, text === undefined ? { deleted: true } : { body: { text } }, { version })),
     );
 const record = recordBy(...owners);
-/** Three records of one owner, to be put in order. */
+/** Three records with the same owner, for tests of their order. */
 const three = fc.constantFrom(...owners).chain((owner) => fc.tuple(recordBy(owner), recordBy(owner), recordBy(owner)));
 const records = fc.array(record, { maxLength: 20 });
 

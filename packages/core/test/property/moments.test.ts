@@ -5,7 +5,7 @@ import { type MomentContext, type MomentUse, momentReader } from "../../src/read
 /** Berlin in 2027: summer time lasts from 28 March to 31 October. */
 const offsetMinutesAt = (at: number): number =>
   at >= Date.parse("2027-03-28T01:00Z") && at < Date.parse("2027-10-31T01:00Z") ? 120 : 60;
-/** Monday, 29 March, 00:30. In UTC it is still Sunday, a day of 23 hours in Berlin. */
+/** Monday, 29 March, 00:30 in Berlin. In UTC it is still Sunday, which had only 23 hours in Berlin. */
 const BERLIN: MomentContext = { now: Date.parse("2027-03-28T22:30Z"), offsetMinutesAt };
 const USES: readonly MomentUse[] = ["since", "until", "expiry", "instant"];
 

@@ -1,4 +1,4 @@
-/** The handshake and the merge, as a program without a node uses them. */
+/** Tests the handshake and the merge as used by a program that has no node. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {

@@ -153,7 +153,7 @@ const CASES: readonly (readonly [name: string, reader: Reader<unknown>, spelled:
   ],
 ];
 
-/** What copying, pasting and other keyboards do to any value. */
+/** Changes that copying, pasting or a different keyboard can make to any value. */
 const DISGUISES: readonly ((text: string) => string)[] = [
   (text) => text.toUpperCase(),
   (text) => text.toLowerCase(),

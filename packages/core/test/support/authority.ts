@@ -5,7 +5,7 @@ import { isConsented } from "../../src/trust/consent.ts";
 import { sortedDecisions } from "../../src/trust/decision.ts";
 import { clusterOf, crypto } from "./fixtures.ts";
 
-/** The authority that follows from some records in the cluster of one operator. */
+/** Computes the authority from the given records, in the cluster that `founder` founded. */
 export function authorityOf(
   founder: OperatorKey,
   records: readonly SignedRecord[],

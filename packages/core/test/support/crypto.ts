@@ -2,14 +2,17 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, ve
 import type { Crypto } from "../../src/crypto/crypto.ts";
 import { isTorsionFree } from "../../src/crypto/noble-crypto.ts";
 
-/** DER heads of an Ed25519 key (RFC 8410): the raw 32 bytes follow. */
+/** DER prefixes of Ed25519 keys (RFC 8410). The 32 raw key bytes follow the prefix. */
 const SPKI_HEAD = Buffer.from("302a300506032b6570032100", "hex");
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 const publicKeyByRaw = new Map<string, KeyObject>();
 const secretKeyByRaw = new Map<string, KeyObject>();
 const torsionByRaw = new Map<string, boolean>();
 
-/** node:crypto (OpenSSL) as a provider, the second one besides noble. Its random bytes are a stream drawn from the label. */
+/**
+ * A crypto provider based on node:crypto (OpenSSL), as an alternative to noble. Its random bytes are derived from the
+ * label.
+ */
 export function createTestCrypto(label: string): Crypto {
   let drawn = 0;
   let pool = Buffer.alloc(0);

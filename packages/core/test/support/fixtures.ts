@@ -24,10 +24,10 @@ import {
 import { admitPeer, createClient, type Decider, revoke } from "../../src/trust/sign-decision.ts";
 import { createTestCrypto } from "./crypto.ts";
 
-/** The current time in tests, unless a test sets another. */
+/** The default current time in tests. */
 export const NOW: Millis = Date.UTC(2026, 0, 15, 12);
 
-/** A crypto provider for signing and hashing, without random bytes. */
+/** A crypto provider that signs and hashes, but supplies no random bytes. */
 export const crypto = createTestCrypto("fixtures");
 
 export function bytesFromHex(hex: string): Uint8Array {
@@ -38,7 +38,7 @@ export function hexFromBytes(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-/** Derives 32 bytes from a label: a key that is clearly not secret. */
+/** Derives 32 bytes from a label, for use as a key that is obviously not secret. */
 export function bytesOf(label: string): Uint8Array {
   return new Uint8Array(createHash("sha256").update(`arctic test: ${label}`).digest());
 }
@@ -56,7 +56,7 @@ export const serviceIdOf = (label: string, at: Millis = NOW - DAY_MS): ServiceId
 export const licenseIdOf = (label: string) => idOf("lic", label, NOW - 30 * DAY_MS);
 export const customerIdOf = (label: string) => idOf("cust", label, NOW - 60 * DAY_MS);
 
-/** An operator's key: the first one of a new client, or a later one of the given client. */
+/** Returns an operator key: the first key of a new client, or a later key of `clientId` if that is given. */
 export function operatorOf(label: string, clientId?: ClientId): OperatorKey {
   return operatorKeyFrom(crypto, `secret of ${label}`, clientId === undefined ? { now: NOW - DAY_MS } : { clientId });
 }
@@ -70,12 +70,12 @@ export function by(operator: OperatorKey, now: Millis = NOW - HOUR_MS): Decider 
   return { crypto, operator, customerId: CUSTOMER, now };
 }
 
-/** The decisions that found a cluster of these peers. */
+/** The decisions that create a cluster with these peers as members. */
 export function foundingOf(founder: OperatorKey, ...peers: readonly PeerId[]): SignedRecord[] {
   return [createClient(by(founder), founder, ["admin"]), ...peers.map((peer) => admitPeer(by(founder), peer))];
 }
 
-/** The invitation that takes one of these peers into their cluster. */
+/** The invitation that admits any of these peers to the founder's cluster. */
 export function invitationOf(founder: OperatorKey, ...peers: readonly PeerId[]) {
   return { cluster_id: clusterOf(founder), records: foundingOf(founder, ...peers) };
 }
@@ -107,7 +107,7 @@ export function licenseOf(changes: Partial<LicenseTerms> = {}): License {
 
 export const versionOf = (at: Millis) => at * VERSION_PER_MS;
 
-/** A record as its owner signs it. It is not validated. */
+/** Returns a record signed by its owner, without validating the record. */
 export function recordOf(
   owner: Identity | OperatorKey,
   kind: string,

@@ -5,7 +5,10 @@ import { admissionOf, crypto, identityOf, operatorOf } from "./fixtures.ts";
 import { RawLink } from "./raw-link.ts";
 import { TestPeer, type TestPeerOptions } from "./test-peer.ts";
 
-/** bob, and a live link to him on which the test acts as the member alice, after her first heartbeat. */
+/**
+ * Returns bob and a live link to him. The test acts as the member alice on the link, and has already sent her first
+ * heartbeat.
+ */
 export function memberLink(options: TestPeerOptions & { readonly others?: readonly Identity[] } = {}) {
   const alice = identityOf("alice");
   const { others = [], records = [], operator = operatorOf("bob"), ...rest } = options;
@@ -13,7 +16,7 @@ export function memberLink(options: TestPeerOptions & { readonly others?: readon
   const bob = new TestPeer("bob", { ...rest, operator, records: [...admissions, ...records] });
   const link = new RawLink(bob, options.startedAt === undefined ? {} : { now: options.startedAt });
   if (!link.handshake(alice, options.license)) throw new Error("the node refused a member");
-  // Both hold the same records, so that he begins to write.
+  // The heartbeat shows that alice holds the same records as bob, so bob starts writing.
   const { license } = bob.node.cluster;
   link.say({
     type: "heartbeat",

@@ -14,7 +14,7 @@ interface Delivery {
   readonly to: TestPeer;
   readonly input: Input;
 }
-/** A frame on its way. A tap may return another text for it, or `undefined` to lose it. */
+/** A frame in transit. A tap may return replacement text, or `undefined` to drop the frame. */
 export interface Frame {
   readonly from: TestPeer;
   readonly to: TestPeer;
@@ -25,15 +25,15 @@ export type Tap = (frame: Frame) => string | undefined;
 const INPUTS_PER_RUN = 50_000;
 
 /**
- * Connects peers in memory: a dial opens a link with one binding on both ends, frames arrive in the order in which
- * they were sent, time stands still until `advance`. A transcript records each event on one line.
+ * Connects peers in memory. A dial opens a link with the same binding at both ends. Frames arrive in the order in
+ * which they were sent, and time passes only in `advance`. A transcript records one line per event.
  */
 export class Network {
   now: Millis = NOW;
   readonly transcript: string[] = [];
   readonly frames: Frame[] = [];
   tap: Tap = (frame) => frame.text;
-  /** Picks the index of the connection that delivers next. The default is the order of sending. */
+  /** Picks the index of the connection that delivers next. By default, frames arrive in the order they were sent. */
   pick: (connections: number) => number = () => 0;
   readonly #peerByAddress = new Map<string, TestPeer>();
   readonly #otherEndByLink = new Map<LinkId, End>();
@@ -46,7 +46,7 @@ export class Network {
     for (const peer of peers) this.#peerByAddress.set(peer.address, peer);
   }
 
-  /** Closes the connections between two peers, and refuses new ones. */
+  /** Closes the connections between two peers, and refuses new connections. */
   cut(a: TestPeer, b: TestPeer): void {
     this.#cuts.add(pairOf(a, b));
     for (const [link, end] of [...this.#otherEndByLink]) {
@@ -56,7 +56,7 @@ export class Network {
     this.run();
   }
 
-  /** Loses everything between two peers, as a pulled cable does. Neither of them is told. */
+  /** Drops all traffic between two peers without notifying either peer, like an unplugged cable. */
   silence(a: TestPeer, b: TestPeer): void {
     this.#silences.add(pairOf(a, b));
   }
@@ -66,7 +66,7 @@ export class Network {
     this.#silences.delete(pairOf(a, b));
   }
 
-  /** Feeds one input and everything that follows from it at this instant. */
+  /** Feeds one input to a peer, and processes all its consequences without advancing the clock. */
   feed(peer: TestPeer, input: Input): Step {
     const step = this.#handle(peer, input);
     this.run();
@@ -78,7 +78,7 @@ export class Network {
     this.#queue.push({ to: peer, input });
   }
 
-  /** An operator's add: the founder of the peer's cluster admits the other one. */
+  /** Simulates an operator adding a peer: the founder of `peer`'s cluster admits `other`. */
   join(peer: TestPeer, other: TestPeer, expectKey?: Uint8Array): Step {
     return this.feed(peer, this.joinOf(peer, other, expectKey));
   }
@@ -89,7 +89,7 @@ export class Network {
     return { type: "join", address: other.address, admission, ...key };
   }
 
-  /** The founder of the cluster that a peer belongs to by now. */
+  /** The founder of the cluster that a peer currently belongs to. */
   founderOf(peer: TestPeer): OperatorKey {
     const founders = [...this.#peerByAddress.values()].map(({ operator }) => operator);
     const founder = founders.find((one) => clusterOf(one) === peer.node.cluster.id);
@@ -97,7 +97,7 @@ export class Network {
     return founder;
   }
 
-  /** Delivers frames until none is left. Throws if that does not end. */
+  /** Delivers frames until the queue is empty. Throws if the queue never drains. */
   run(): void {
     for (let delivered = 0; ; delivered += 1) {
       const next = this.#next();
@@ -107,7 +107,7 @@ export class Network {
     }
   }
 
-  /** Lets time pass, waking every peer when it asked for it. */
+  /** Advances the clock, and wakes each peer at the times that it requested. */
   advance(ms: number): void {
     const until = this.now + ms;
     const peers = [...this.#peerByAddress.values()];
@@ -121,7 +121,7 @@ export class Network {
     this.now = until;
   }
 
-  /** Only the order within one direction of a connection is kept. */
+  /** Frames keep their order only within one direction of a connection. */
   #next(): Delivery | undefined {
     const firstByChannel = new Map<string, Delivery>();
     for (const delivery of this.#queue) {

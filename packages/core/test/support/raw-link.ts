@@ -28,7 +28,7 @@ interface ProofOptions {
 
 let opened = 0;
 
-/** A connection to one node whose other end is the test. It can send messages that an honest peer never sends. */
+/** A connection between the test and a node. The test can send messages that an honest peer would never send. */
 export class RawLink {
   readonly id: string;
   readonly peer: TestPeer;
@@ -88,7 +88,7 @@ export class RawLink {
     return this.heard.findLast((message): message is MessageOf<T> => message.type === type);
   }
 
-  /** Sends a hello as the initiator. The caller sends the proof that answers the welcome. */
+  /** Sends a hello as the initiator. The caller must answer the welcome with a proof. */
   greet(identity: Identity, options: ProofOptions = {}): MessageOf<"proof"> {
     const { license = licenseOf(), invitation, role = "initiator", binding = this.binding } = options;
     const hello = greetingOf(identity);
@@ -105,7 +105,7 @@ export class RawLink {
   }
 
   /**
-   * Performs the handshake as the initiator. Returns false if the node ends the link. A stranger is a guest afterwards.
+   * Performs the handshake as the initiator. Returns false if the node closes the link. A non-member becomes a guest.
    */
   handshake(identity: Identity, license?: License, invitation?: ProofOptions["invitation"]): boolean {
     this.say(this.greet(identity, { ...(license && { license }), ...(invitation && { invitation }) }));

@@ -12,18 +12,19 @@ import { createTestCrypto } from "./crypto.ts";
 import { clusterOf, foundingOf, identityOf, licenseOf, NOW, operatorOf, peerBody, ROOT } from "./fixtures.ts";
 
 export interface TestPeerOptions {
-  /** Derived from the name if left out. */
+  /** Derived from the name by default. */
   readonly identity?: Identity;
   readonly crypto?: Crypto;
   readonly license?: License;
   readonly roots?: readonly LicenseRoot[];
-  /** In addition to those that found the peer's own cluster. */
+  /** Records that the peer holds in addition to the founding records of its own cluster. */
   readonly records?: readonly SignedRecord[];
-  /** The founder of the peer's first cluster; an operator of its own if left out. */
+  /** The founder of the peer's first cluster. By default, each peer has its own operator. */
   readonly operator?: OperatorKey;
   readonly kinds?: NodeOptions["kinds"];
   /**
-   * Which clusters may take the peer in during its first hour: any (the default), none, or one that asks with a key.
+   * Which clusters may admit the peer during its first hour: any (the default), none, or a cluster that presents the
+   * given key.
    */
   readonly takenBy?: "any" | "none" | { readonly acceptKey: Uint8Array };
   readonly startedAt?: Millis;
@@ -35,7 +36,7 @@ export class TestPeer {
   readonly name: string;
   readonly address: string;
   readonly identity: Identity;
-  /** The founder of the cluster that the peer began in. */
+  /** The founder of the peer's first cluster. */
   readonly operator: OperatorKey;
   readonly crypto: Crypto;
   readonly notices: Notice[] = [];
@@ -77,12 +78,12 @@ export class TestPeer {
     return this.#flags;
   }
 
-  /** The first write of a new peer: its own record. */
+  /** Writes the peer's own record, which is the first write of a new peer. */
   bootstrap(now: Millis = NOW): Step {
     return this.handle({ type: "write", kind: "peer", id: this.id, body: peerBody(this.name) }, now);
   }
 
-  /** Handles an input. A single number is the time by both clocks. */
+  /** Handles an input. If the time is a single number, it applies to both the wall clock and the monotonic clock. */
   handle(input: Input, now: Millis | Now): Step {
     const step = this.#node.handle(input, typeof now === "number" ? { wall: now, monotonic: now } : now);
     this.steps.push(step);

@@ -4,7 +4,7 @@ import { NOW, serviceBody, serviceIdOf } from "../support/fixtures.ts";
 import { memberLink } from "../support/member-link.ts";
 import { clusterOf } from "../support/world.ts";
 
-/** The time at bob after his wall clock was set. */
+/** Returns bob's clock readings at `at`, after his wall clock has been shifted by `wallMs`. */
 const setBy = (wallMs: number, at: number): Now => ({ wall: at + wallMs, monotonic: at });
 
 describe("a wall clock that is set", () => {

@@ -29,7 +29,7 @@ function hostOf(name: string, stored: Partial<OldNodeOptions["stored"]> = {}) {
   return { node, id: identity.peerId };
 }
 
-/** Lets one host add another in the way of 0.1, and returns the codes of failed joins. */
+/** Makes one host add another with the 0.1 API, and returns the error codes of failed joins. */
 function join(from: Host, to: Host): string[] {
   const link = `${from.id} ${to.id}`;
   const binding = new Uint8Array(32);

@@ -9,7 +9,7 @@ import { type ListenOptions, listenWebSocket } from "../../src/transport/web-soc
 
 const CLUSTER = "clu_1";
 const KEY = Buffer.alloc(16).toString("base64");
-/** A client must mask its frames. This one is not. */
+/** A client must mask its frames, but this frame is unmasked. */
 const MALFORMED = Buffer.from([0x81, 1, 97]);
 
 const ends: (() => unknown)[] = [];
@@ -27,7 +27,7 @@ async function listen(
   return addresses[0] ?? "";
 }
 
-/** A stranger's connection that asks for a WebSocket. */
+/** Opens an unauthenticated connection that requests a WebSocket upgrade. */
 function upgrade(address: string, protocol?: string): Socket {
   const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
   const head = [
@@ -48,7 +48,7 @@ describe("the host's WebSocket server", () => {
   it.each([undefined, "other", SUBPROTOCOL])(
     "survives a malformed frame of a stranger that offers %s",
     async (offer) => {
-      // Vitest fails if an error is uncaught.
+      // Vitest fails the run on an uncaught error.
       const address = await listen({}, (pipe) => pipe.close());
       const stranger = upgrade(address, offer);
       if (offer === SUBPROTOCOL) await once(stranger, "data");
@@ -66,7 +66,7 @@ describe("the host's WebSocket server", () => {
     );
     const silent = connect(Number(addresses[0]?.split(":")[1]), "127.0.0.1");
     await once(silent, "connect");
-    // The server has accepted the silent connection before this one.
+    // Once this connection is open, the server has also accepted the earlier, silent connection.
     await connectWebSocket(addresses[0] ?? "", CLUSTER);
     await close();
   });
@@ -111,7 +111,7 @@ describe("a node on the application's own HTTP server", () => {
     await expect(connectWebSocket(address, "clu_4")).rejects.toThrow(address);
     await expect(listen({ server })).rejects.toMatchObject({ code: "option_invalid" });
 
-    // A node of version 0.4 names no cluster, and tries until it meets its own.
+    // A 0.4 node does not name a cluster, and retries until it reaches its own.
     accepted.length = 0;
     while (new Set(accepted).size < 2) await once(new WebSocket(`ws://${address}/`, SUBPROTOCOL), "open");
   });

@@ -3,26 +3,26 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { clock } from "../../src/base/clock.ts";
 import { openForTest, type TestNode } from "../support/nodes.ts";
 
-/** A newcomer gives up after ten seconds. A test skips them once it has cut the connection. */
+/** A newcomer gives up after ten seconds. A test skips that wait after it has cut the connection. */
 let skippedMs = 0;
 beforeEach(() => void vi.spyOn(clock, "elapsedMs").mockImplementation(() => performance.now() + skippedMs));
 afterEach(() => void vi.restoreAllMocks());
 
 interface Cut {
-  /** True for the first message that is lost. `count` is the number of messages before it, in both directions. */
+  /** Returns true for the first message to drop. `count` is the number of earlier messages, in both directions. */
   isAt(count: number): boolean;
-  /** The connection loses all further messages, but does not end. */
+  /** The connection drops all further messages, but stays open. */
   readonly isSilent?: boolean;
   onCut?(): void;
 }
 
-/** A connection to a member, which may be cut. */
+/** A connection to a member that the test can cut. */
 function connectionTo(member: TestNode, cut?: Cut): MessagePort {
   const near = new MessageChannel();
   const far = new MessageChannel();
   let count = 0;
   let isCut = false;
-  // The messages of a closing node must not cut into the next test.
+  // Messages from a node that is closing must not trigger a cut during the next test.
   let isOver = false;
   onTestFinished(() => {
     isOver = true;
@@ -89,7 +89,7 @@ describe("a join that is cut at any of its messages", () => {
 });
 
 describe("a join whose answer was lost", () => {
-  /** The member has admitted the newcomer, who does not know that. */
+  /** The member has admitted the newcomer, but the newcomer does not know that. */
   async function halfJoined() {
     const member = await openForTest();
     const store = memoryBackend();

@@ -1,9 +1,12 @@
 import type { Backend } from "../../src/store/backend.ts";
 
-/** Opens the backend under test. The same one each time. */
+/** Opens the backend under test. Every call opens the same backend. */
 export type OpenBackend = () => Promise<Backend>;
 
-/** The contract tests of a backend, by name. Without a test library, so that it also runs in a page. Each rejects if it fails. */
+/**
+ * The contract tests for a backend, by name. They use no test library, so that they also run in a browser. Each test
+ * rejects if it fails.
+ */
 export const backendContract: Readonly<Record<string, (open: OpenBackend) => Promise<void>>> = {
   async "is empty at first"(open) {
     const backend = await open();

@@ -20,7 +20,7 @@ describe("a value of another member", () => {
   it("is refused if the schema throws", () => {
     const schema = z.string().refine((text) => new URL(text).protocol === "https:");
     expect(validate(schema, "https://example.com")).toEqual({ value: "https://example.com" });
-    // zod answers with a promise that rejects. Vitest fails if nobody handles it.
+    // zod returns a promise that rejects. Vitest fails the run if the rejection is unhandled.
     expect(validate(schema, "example")).toEqual({ complaint: expect.stringContaining("threw an error") });
     const throwing = { "~standard": { ...schema["~standard"], validate: () => JSON.parse("") } };
     expect(validate(throwing, "example")).toEqual({ complaint: expect.stringContaining("threw an error") });

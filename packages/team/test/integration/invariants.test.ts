@@ -1,4 +1,4 @@
-/** The same rules for a team's collections and for the kinds of the host below it. */
+/** Checks the same invariants for a team's collections and for the kinds of the underlying host. */
 import { defineKind, HostError, openNode } from "@arctic/host";
 import { type Backend, memoryBackend } from "@arctic/team";
 import * as fc from "fast-check";
@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import * as z from "zod";
 import { LOOPBACK, openForTest } from "../support/teams.ts";
 
-/** What a collection and a kind have in common. */
+/** The operations that a collection and a kind have in common. */
 interface Shared {
   put(id: string, value: unknown): Promise<void>;
   delete(id: string): Promise<void>;
@@ -17,7 +17,7 @@ interface Shared {
 interface Pair {
   readonly writer: Shared;
   readonly reader: Shared;
-  /** Resolves to true once both hold the same records. */
+  /** Resolves to true once both sides hold the same records. */
   synced(): Promise<boolean>;
 }
 
@@ -61,7 +61,7 @@ const anyValue = fc.oneof(
 );
 const textsOf = (shared: Shared) => new Map(shared.list().map(({ id, value }) => [id, JSON.stringify(value)]));
 
-/** Changes every object in a value that can be changed. */
+/** Modifies every mutable object within a value. */
 function vandalize(value: unknown): void {
   if (typeof value !== "object" || value === null) return;
   for (const [key, part] of Object.entries(value)) {

@@ -24,7 +24,7 @@ afterAll(() => project?.remove());
 
 describe("the quick start of the README, in a project that has the packed packages", () => {
   it("runs in Node, and again with the stores that it left", async () => {
-    // Another program of this machine may use the port.
+    // Another program on this machine may be using the port.
     const program = project.write("quick-start.ts", quickStart.replace("8001", String(await freePort())));
     for (const _ of ["first", "second"]) {
       const running = spawn(process.execPath, [program], { cwd: project.folder, stdio: ["ignore", "pipe", "pipe"] });
@@ -156,7 +156,7 @@ describeInBrowser("in a page", () => {
       await anna.counts.until((items) => items.length === 2);
       await expect.poll(lines).toEqual(["[ 'from Node', 'from a page' ]"]);
     } finally {
-      // The page would dial the closed server, and the browser would log that during the next test.
+      // Otherwise the page would dial the closed server, and the browser would log the failure during the next test.
       await page.goto("about:blank");
       await anna.close();
       server.close();
@@ -165,7 +165,7 @@ describeInBrowser("in a page", () => {
 
   it("joins over a WebRTC data channel, and goes on offline when the channel closes", async () => {
     script = await bundle(overWebRtc, project.folder);
-    // Only a page with this permission may use the loopback address.
+    // A page needs this permission to use the loopback address.
     await page.context().grantPermissions(["microphone"]);
     await page.goto("http://localhost/");
     await expect.poll(async () => (await lines()).length).toBeGreaterThan(0);
@@ -199,7 +199,7 @@ const joining = (invite: string) => `
   console.log(ben.counts.list().map(({ id }) => id));
 `;
 
-/** The value is longer than one message of a data channel may be. */
+/** The value exceeds the maximum message size of a data channel. */
 const overWebRtc = `
   import { openTeam } from "@arctic/team";
   import * as z from "zod";
@@ -224,7 +224,7 @@ const overWebRtc = `
   console.log(ben.notes.get("long").length + " " + ben.notes.get("later"));
 `;
 
-/** Checks a new database for each rule, and prints the results. */
+/** A program that runs each contract test against a new database, and prints the results. */
 const storeChecks = `
   import { indexedDbBackend } from "../src/store/indexed-db.ts";
   import { backendContract, refusesSecondOpening } from "./support/backend-contract.ts";

@@ -197,7 +197,7 @@ describe("a team of three", () => {
     ben.setOnline(false);
     await until(() => expect(anna.members().map(({ isConnected }) => isConnected)).toEqual([true, false, true]));
     await Promise.all([ben.items.put("ladder", { name: "Ladder", count: 3 }), anna.items.put("saw", drill)]);
-    // Long enough for the attempts to connect that must not happen.
+    // Wait long enough for any unwanted connection attempts to occur.
     await new Promise((resolve) => setTimeout(resolve, 1_500));
     expect([anna.items.get("ladder"), ben.items.get("saw")?.name]).toEqual([undefined, "Saw"]);
     ben.setOnline(true);
@@ -235,7 +235,7 @@ describe("a team of three", () => {
     await anna.remove(ben.me, "left the company");
     await expect(ben.items.put("drill", drill)).rejects.toThrow("left the company");
     await until(() => expect(carl.members().map(({ id }) => id)).toEqual([anna.me, carl.me]));
-    // Ben's device still tries to connect, and has other items.
+    // Ben's device keeps trying to connect, and holds different items.
     expect(await anna.synced(20_000)).toBe(true);
     expect(carl.items.get("saw")?.count).toBe(2);
   });
@@ -307,7 +307,7 @@ describe("a device whose opening failed", () => {
     const port = Number(anna.core.node.registry.live("peer")[0]?.body.addresses?.toString().split(":").at(-1));
     const ben = { store: store("ben"), invite: anna.invite() };
     await anna.close();
-    // The ten seconds of waiting take one.
+    // Speed up the clock, so that the ten-second wait takes one second.
     vi.spyOn(clock, "elapsedMs").mockImplementation(() => 10 * performance.now());
     await expect(open(ben)).rejects.toThrow("no member of the team can be reached");
     vi.restoreAllMocks();

@@ -61,13 +61,14 @@ describe("a collection", () => {
     }
     expect(() => (tasks.list() as unknown[]).pop()).toThrow(TypeError);
 
-    // A listed item keeps the application's change across a later list(), so that the application can still put it.
+    // A later list() does not undo the application's change to a listed item, so the application can still put the
+    // item.
     const [edited] = tasks.list();
     edited?.value.more.tags.push("edited");
     expect(tasks.list()).toEqual(whole);
     expect(edited?.value.more.tags).toContain("edited");
 
-    // A value that is changed long after it was read does not reach other readers.
+    // Changing a value long after reading it does not affect other readers.
     const kept = tasks.list()[0]?.value;
     tasks.list();
     kept?.more.tags.push("late");

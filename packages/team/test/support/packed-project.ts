@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PACKAGES = ["core", "host", "team"].map((name) => `--workspace=packages/${name}`);
-/** The packages that a user or npm installs beside ours. */
+/** The packages that a user or npm installs alongside Arctic's packages. */
 const LIBRARIES = [
   "@noble/curves",
   "@noble/ed25519",
@@ -18,14 +18,17 @@ const LIBRARIES = [
   "zod",
 ];
 
-/** A project of somebody else's, outside this repository. */
+/** A third-party project outside this repository. */
 export interface PackedProject {
   readonly folder: string;
   write(name: string, text: string): string;
   remove(): void;
 }
 
-/** An empty project with the packages as `npm pack` makes them. The libraries come from here, so no registry is needed. */
+/**
+ * Creates an empty project with the packages that `npm pack` produces. Their dependencies come from this repository,
+ * so no registry is needed.
+ */
 export function createPackedProject(): PackedProject {
   const folder = mkdtempSync(join(tmpdir(), "arctic-project-"));
   const write = (name: string, text: string) => {
@@ -47,7 +50,7 @@ export function createPackedProject(): PackedProject {
   return { folder, write, remove: () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }) };
 }
 
-/** The programs in a document of the repository: its `ts` blocks. */
+/** Returns the programs (the `ts` code blocks) in one of the repository's documents. */
 export function programsIn(path: string): readonly string[] {
   const text = readFileSync(join(ROOT, path), "utf8");
   return [...text.matchAll(/```ts\n(.*?)```/gs)].map(([, program = ""]) => program);

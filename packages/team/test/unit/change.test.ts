@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Change, stampAfter, winnerOf } from "../../src/collections/change.ts";
 
-/** A change by a device that knows these changes, at this time of its clock. */
+/** Returns a change made by a device that has seen the `known` changes and whose clock reads `now`. */
 function change(device: string, now: number, ...known: Change[]): Change {
   return { ...stampAfter(known, now), device, version: now };
 }
@@ -22,7 +22,7 @@ describe("the winner among changes", () => {
   it("is one that knew the others, even if its clock is behind", () => {
     const first = change("anna", 100);
     const second = change("ben", 200, first);
-    // Carl has received only the second one.
+    // Carl has received only the second change.
     const slow = change("carl", 1, second);
     expect(winnerOf([first, second, slow])).toBe(slow);
   });

@@ -139,7 +139,7 @@ describe("two running hosts with one identity", () => {
   });
 });
 
-/** Two live links from alice to bob, on which she sends these boot ids. The newer one replaces the older. */
+/** Opens two live links from alice to bob, on which alice sends these boot ids. The newer link replaces the older. */
 function twoLinks(first: string, second: string) {
   const bob = new TestPeer("bob", { records: [admissionOf(operatorOf("bob"), alice.peerId)] });
   const older = new RawLink(bob);

@@ -7,7 +7,7 @@ import { RawLink } from "../../support/raw-link.ts";
 
 const carol = identityOf("carol");
 
-/** bob with two neighbours: alice answers at once, carol after the given delay. */
+/** Creates bob with two neighbours: alice answers immediately, and carol answers after the given delay. */
 function slowLink(handshakeMs: number) {
   const { bob, link } = memberLink({ others: [carol] });
   const slow = new RawLink(bob);
@@ -16,7 +16,7 @@ function slowLink(handshakeMs: number) {
   if (!slow.handshake(carol)) throw new Error("the node refused a member");
   const pings: { readonly at: number; readonly nonce: string }[] = [];
   let closedAt: number | undefined;
-  /** Wakes bob whenever he asks for it, until an instant or the end of carol's link. Returns the instant. */
+  /** Wakes bob whenever he requests it, until `end` or until carol's link closes. Returns the time reached. */
   const until = (end: number) => {
     while (closedAt === undefined && bob.node.wakeAt <= end) {
       const now = Math.max(slow.now, bob.node.wakeAt);
@@ -40,7 +40,7 @@ function slowLink(handshakeMs: number) {
     while (pings.length === before) until(bob.node.wakeAt);
     return pings.at(-1) ?? { at: 0, nonce: "" };
   };
-  /** The times between unanswered pings to carol, and from the last of them to the end of the link. */
+  /** The intervals between unanswered pings to carol, and from the last ping until the link closes. */
   const waits = () => {
     pings.length = 0;
     const end = until(slow.now + 5 * 60 * SECOND_MS);
@@ -62,7 +62,7 @@ describe("a peer that answers no ping", () => {
   it("gets a timeout that follows its last round trip, measured from the last repetition of the ping", () => {
     const { slow, until, nextPing, waits } = slowLink(0);
     const { at, nonce } = nextPing();
-    // The ping is repeated before the answer, since the first one may have been lost.
+    // bob repeats the ping before the answer arrives, since the first ping may have been lost.
     until(at + LIMITS.pingTimeoutMs + 200);
     slow.say({ type: "pong", nonce });
     expect(waits()).toEqual(new Array(LIMITS.pingTries).fill(4 * 200));

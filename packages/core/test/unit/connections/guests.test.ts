@@ -22,7 +22,7 @@ import { RawLink } from "../../support/raw-link.ts";
 import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
-/** Hands decisions to a peer, as its API does. */
+/** Submits decisions to a peer, as its API does. */
 function decide(network: Network, peer: TestPeer, ...records: readonly SignedRecord[]): void {
   expect(network.feed(peer, { type: "decide", records }).rejection).toBeUndefined();
 }
@@ -42,7 +42,7 @@ describe("a member whose admission has not arrived yet", () => {
   });
   it("shows them by itself, with the decisions that authorise the signer's key", () => {
     const { network, alice, bob, carol } = clusterOf({ alice: {}, bob: {}, carol: { takenBy: "any" } });
-    // dave is admitted at alice by a client that bob has not heard of.
+    // A client that bob does not know about admits dave through alice.
     network.cut(alice, bob);
     network.cut(carol, bob);
     const ann = operatorOf("ann");

@@ -7,7 +7,7 @@ import type { Network } from "../../support/network.ts";
 import { RawLink } from "../../support/raw-link.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
-/** Returns the transcript without pings and reports about reachability, and clears it. */
+/** Returns the transcript without pings and reachability reports, and clears it. */
 function happened(network: Network): string[] {
   const lines = network.transcript.splice(0).filter((line) => !/ (ping|pong|push \[connectivity\])$/.test(line));
   return lines.map((line) => line.replace(" [connectivity]", ""));

@@ -18,7 +18,7 @@ function setMetered(network: Network, peer: TestPeer, isMetered: boolean): void 
   network.advance(3 * MINUTE_MS);
 }
 
-/** Lets time pass, and returns a function that counts the messages of a type in that time. */
+/** Advances the clock, and returns a function that counts the messages of a given type in that period. */
 function messagesIn(network: Network, ms: number): (type: string) => number {
   const before = network.frames.length;
   network.advance(ms);

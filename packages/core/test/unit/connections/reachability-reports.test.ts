@@ -23,7 +23,7 @@ function reportOf(
 /** The owners of the connectivity records in a frame. */
 const ownersIn = (text: string) =>
   [...text.matchAll(/"kind":"connectivity","id":"([^"]+)"/g)].map(([, owner]) => owner ?? "");
-/** Wakes the node at an instant, and answers its pings. */
+/** Wakes the node at the given time, and answers its pings. */
 function wake(bob: TestPeer, links: readonly RawLink[], at: number): void {
   for (const link of links) link.now = at;
   for (const effect of bob.handle({ type: "wake" }, at).effects) {
@@ -32,7 +32,7 @@ function wake(bob: TestPeer, links: readonly RawLink[], at: number): void {
       links.find(({ id }) => id === effect.link)?.say({ type: "pong", nonce });
   }
 }
-/** True if the node passes on a record that comes over the link. */
+/** Returns true if the node forwards a record that arrives on the link. */
 const isPassedOn = (link: RawLink, report: ReturnType<typeof reportOf>) =>
   link.push(report).effects.some((effect) => effect.type === "send" && ownersIn(effect.text).length > 0);
 const answersCarol = (confirmed: number, at: number) =>
@@ -112,7 +112,7 @@ describe("a member's connectivity report", () => {
     link.push(recordOf(dave, "connectivity", dave.peerId, { deleted: true }));
     link.push(reportOf(stranger, []));
     link.push(genuine);
-    // Too soon after the last one: ignored, and nobody's fault.
+    // This report follows the previous report too soon. The node ignores it, but does not count it as a fault.
     link.push(suspects(dave, NOW + 10));
     expect(refusalsOf(peer)).toEqual([
       "record_signature_invalid × 1",
@@ -173,8 +173,8 @@ describe("a member's connectivity report", () => {
           world.bob.handle({ type: "dial_failed", dial: effect.dial, reason: "no answer" }, at);
     }
     expect(isGone(world)).toBe(true);
-    // It reported carol as gone itself. An answer elsewhere voids that, and the next report still tells where to find
-    // her.
+    // bob himself reported carol as gone. A report that carol answered another peer overrides his, and the next report
+    // is still useful because it says where to find her.
     expect(isPassedOn(world.link, answersCarol(1, at))).toBe(true);
     world.link.now += 1000;
     expect(isPassedOn(world.link, answersCarol(2, at + 1000))).toBe(true);
@@ -207,7 +207,7 @@ describe("a member's connectivity report", () => {
     for (let at = NOW; at < NOW + 20_000; at += 250) {
       wake(world.bob, [hearer, world.link], at);
       if (at === NOW + 10_000) world.link.push(suspects(dave, at));
-      // frank suspects erin, and takes it back.
+      // frank alternately suspects erin and withdraws the suspicion.
       world.link.push(reportOf(frank, [{ peer: erin, reachable: (at / 250) % 2 === 0 }], at));
       const said = world.bob.steps.splice(0).flatMap(({ effects }) => effects);
       if (said.some((effect) => effect.type === "send" && ownersIn(effect.text).includes(dave.peerId)))

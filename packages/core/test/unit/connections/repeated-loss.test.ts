@@ -4,7 +4,7 @@ import { SECOND_MS } from "../../../src/base/time.ts";
 import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
-/** Three members, of which c has been cut off for twenty seconds. Their names decide who watches whom. */
+/** Creates three members and cuts c off for twenty seconds. The names determine which peer watches which. */
 function afterCut(suffix: number) {
   const names = ["a", "b", "c"].map((name) => `${name}${suffix}`);
   const world = clusterOf(Object.fromEntries(names.map((name) => [name, {}])));

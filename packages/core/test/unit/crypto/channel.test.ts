@@ -44,7 +44,7 @@ describe("X25519", () => {
 });
 
 describe("the Noise handshake", () => {
-  /** From the vectors of cacophony, which the libraries of Noise share. */
+  /** From the cacophony test vectors, which Noise libraries share. */
   const vector = {
     prologue: "4a6f686e2047616c74",
     initiator: "893e28b9dc6ca8d611ab664754b8ceb7bac5117349a4439a6b0569da977c464a",

@@ -6,10 +6,10 @@ import { issueRecord, nextVersion, type SignedRecord } from "../../../src/regist
 import { createClient } from "../../../src/trust/sign-decision.ts";
 import { by, CUSTOMER, crypto, identityOf, NOW, operatorOf } from "../../support/fixtures.ts";
 
-/** Checks that take two milliseconds each, by a clock of their own. */
+/** Signature checks that each take two milliseconds on a fake clock. */
 function slowChecks(options: Partial<SignatureChecksOptions> = {}) {
   let now = 0;
-  /** How many checks were made between two pauses. */
+  /** The number of checks in each slice between two pauses. */
   const slices = [0];
   const took = <A extends readonly unknown[]>(check: (...args: A) => boolean) => {
     return (...args: A) => {
@@ -44,7 +44,7 @@ describe("signature checks ahead of the node", () => {
     const notes = Array.from({ length: 50 }, (_, index) => note(`owner ${index % 10}`, `note-${index}`));
     await checks.prepareMessage(messageWith(notes), () => false);
     expect(Math.max(...slices)).toBeLessThanOrEqual(3);
-    // Each note has a signature, and each owner a key.
+    // There is one check for each note's signature, and one for each owner's key.
     expect(sum(slices)).toBe(60);
     await checks.prepareMessage(messageWith(notes), () => false);
     expect(sum(slices)).toBe(60);
@@ -68,7 +68,7 @@ describe("signature checks ahead of the node", () => {
     const { verify } = crypto;
     const beside = slowChecks({ verifyAsync: async (...signed) => verify(...signed) });
     await beside.checks.prepareMessage(messageWith(notes), () => false);
-    // The key of the owner.
+    // Only the owner's key is checked synchronously.
     expect(sum(beside.slices)).toBe(1);
     const unable = slowChecks({ verifyAsync: () => Promise.reject(new Error("not supported")) });
     await unable.checks.prepareMessage(messageWith(notes), () => false);

@@ -12,7 +12,7 @@ const bob = identityOf("bob");
 const notes = (owner: typeof alice, count: number, from = 0) =>
   Array.from({ length: count }, (_, index) => recordOf(owner, "app.note", `${from + index}`, { body: { text: "x" } }));
 
-/** alice and bob, linked members of one cluster, each with some records of its own. */
+/** Creates alice and bob as linked members of one cluster, each with some records of its own. */
 function pairOf(atAlice: readonly SignedRecord[], atBob: readonly SignedRecord[]) {
   const operator = operatorOf("alice");
   const both = [alice, bob].map(({ peerId }) => admissionOf(operator, peerId));
@@ -70,7 +70,7 @@ describe("a peer that is behind all its neighbours", () => {
       }
       return beaten;
     };
-    // The first heartbeats are over.
+    // Run past the initial heartbeats.
     const startAt = NOW + 5 * SECOND_MS;
     for (let at = NOW; at <= startAt; at += 100) wake(at);
     for (const link of links) link.now = startAt;

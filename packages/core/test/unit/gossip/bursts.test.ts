@@ -19,7 +19,7 @@ const alice = identityOf("alice");
 const note = (name: string) => recordOf(alice, "app.note", name, { body: {} });
 const dialsIn = (effects: readonly Effect[]) => effects.flatMap((effect) => (effect.type === "dial" ? [effect] : []));
 
-/** Wakes bob at an instant; alice answers his pings. Returns his effects. */
+/** Wakes bob at the given time and returns his effects. alice answers his pings. */
 function wake({ bob, link }: ReturnType<typeof memberLink>, at: number): Effect[] {
   link.now = at;
   const effects = [...bob.handle({ type: "wake" }, at).effects];
@@ -61,7 +61,7 @@ describe("many new members in a row", () => {
 describe("new records one after the other", () => {
   const pushesIn = (lines: readonly string[]) => lines.filter((line) => line.includes("push"));
 
-  /** carol has a link to bob alone, and receives alice's writes through him. */
+  /** carol is linked only to bob, and receives alice's writes through him. */
   function chain() {
     const world = clusterOf({ alice: {}, bob: {}, carol: {} });
     world.network.cut(world.alice, world.carol);
@@ -102,7 +102,7 @@ describe("new records one after the other", () => {
 });
 
 describe("a peer that runs late", () => {
-  /** Wakes bob `lateMs` after each requested time, until he ends the silent link. */
+  /** Wakes bob `lateMs` after each requested time, until he closes the silent link. */
   function endsAfterMs(lateMs: number): number {
     const { bob, link } = memberLink();
     const startedAt = link.now;

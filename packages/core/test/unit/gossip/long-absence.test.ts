@@ -19,9 +19,9 @@ it.each([29, 31, 100])("a peer that slept for %i days brings nothing back that w
     network.now += DAY_MS / 4;
     for (const peer of [alice, bob]) network.feed(peer, { type: "wake" });
   }
-  // After a clock jump, a peer first waits for its neighbour's time. It expires records an hour later.
+  // After a clock jump, a peer first waits to learn its neighbour's time, and expires records an hour later.
   network.advance(2 * HOUR_MS);
-  // Records without a renewal are gone, and so is the proof of the deletion.
+  // Records that were not renewed have expired, and so has the tombstone.
   expect(alice.node.registry.get("service", alice.id, gone) === undefined).toBe(days > 30);
   expect(alice.node.registry.get("service", carol.id, own) === undefined).toBe(days > 30);
 

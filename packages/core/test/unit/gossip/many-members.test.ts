@@ -10,7 +10,10 @@ const VICTIM = "victim.example:443";
 const alice = identityOf("alice");
 const carol = identityOf("carol");
 
-/** bob in a cluster with alice, carol and many admitted strangers. Each stranger announces the victim's address or its own. */
+/**
+ * Creates bob in a cluster with alice, carol and many admitted strangers. Each stranger announces either the victim's
+ * address or its own.
+ */
 function crowded(count: number, addressOf: (index: number) => string = () => VICTIM) {
   const license = licenseOf({ max_nodes: 16 });
   const world = memberLink({ license, others: [carol] });
@@ -42,7 +45,7 @@ describe("hundreds of strangers that an operator admitted", () => {
     const addresses = new Set(dials.map(({ address }) => address));
     expect([...addresses]).toEqual([VICTIM]);
     expect(dials.length).toBeGreaterThan(4);
-    // Four attempts for each, and an occasional retry of an unreachable peer.
+    // Allow four attempts per dialled peer, plus an occasional retry of an unreachable peer.
     expect(dials.length).toBeLessThan(4 * (2 * Math.log2(strangers.length) + 6) + 40);
   });
 
@@ -76,7 +79,7 @@ describe("hundreds of strangers that an operator admitted", () => {
     expect(effects.flatMap((effect) => (effect.type === "close" ? [effect.link] : []))).toEqual(links);
     expect(bob.node.peers.list().map(({ peerId }) => peerId)).toEqual([alice.peerId, carol.peerId].sort());
     expect(bob.node.registry.live("app.note")).toEqual([]);
-    // alice does not know of the revocation yet and passes on their records.
+    // alice does not know about the revocation yet, and forwards the strangers' records.
     for (const stranger of strangers) link.push(recordOf(stranger, "app.note", "y", { body: {} }, { at: NOW }));
     expect(bob.node.registry.live("app.note")).toEqual([]);
   });

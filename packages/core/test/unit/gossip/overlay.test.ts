@@ -9,7 +9,7 @@ const peers = Array.from({ length: 500 }, (_, index) => identityOf(`peer ${index
 const linkTargets = (self: PeerId, members: readonly PeerId[], now = NOW) =>
   [...drawn(self, members, now).targets].sort();
 
-/** The links of all peers. Both ends keep a link if one of them needs it. */
+/** The links of all peers. Both ends keep a link if either end needs it. */
 function neighboursOf(members: readonly PeerId[], targetsOf = linkTargets): Map<PeerId, Set<PeerId>> {
   const neighbours = new Map<PeerId, Set<PeerId>>(members.map((peer) => [peer, new Set()]));
   for (const peer of members)

@@ -92,7 +92,7 @@ describe("a record that comes over a link", () => {
     const { crypto, verified } = countingCrypto("bob");
     const { link } = memberLink({ crypto });
     const before = verified();
-    // A well-formed signature of alice's for another record, so that only the full check can refuse it.
+    // A well-formed signature that alice made for a different record, so that only the full check can reject it.
     const { signature } = note(alice, "another");
     link.push(...Array.from({ length: 1500 }, (_, index) => ({ ...note(alice, `n${index}`), signature })));
     expect(link.closedWith).toBe("link_failures");

@@ -14,7 +14,7 @@ const note: KindDefinition = {
   checkBody: () => undefined,
 };
 
-/** alice has written notes. bob, who uses another definition, has received them. */
+/** alice has written notes, and bob has received them. bob uses a different definition of the kind. */
 function notesAt(count: number, bob: TestPeerOptions) {
   const world = clusterOf({ alice: { kinds: [note] }, bob });
   for (let index = 0; index < count; index += 1) write(world, index);
@@ -45,7 +45,7 @@ describe("records that one side refuses for a reason of its own", () => {
     const allOnce = [...alice.stored.values()].reduce((sum, record) => sum + JSON.stringify(record).length, 0);
     network.frames.length = 0;
     network.transcript.length = 0;
-    // The application goes on writing meanwhile.
+    // The application keeps writing in the meantime.
     for (let minute = 0; minute < 80; minute += 1) {
       write(world, 0);
       network.advance(MINUTE_MS);

@@ -21,7 +21,7 @@ const by = (operator: typeof founder, now: number, after?: number): Decider => (
 const decide = (peer: TestPeer, now: number, ...records: SignedRecord[]) =>
   peer.handle({ type: "decide", records }, now).rejection;
 
-/** Starts the peer with this clock, and lets it run. */
+/** Starts the peer with the given clock, and runs it. */
 function run(peer: TestPeer, wall: number, forMs: number): void {
   peer.restart(wall);
   for (let step = 0; step <= 20; step += 1) peer.handle({ type: "wake" }, wall + (step * forMs) / 20);

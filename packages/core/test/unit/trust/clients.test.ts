@@ -14,7 +14,7 @@ const ben = operatorOf("ben");
 const cem = operatorOf("cem");
 const founding = foundingOf(founder);
 const START = NOW - 10 * HOUR_MS;
-/** A client that another one makes, so many minutes after the start. */
+/** Returns the decision by which `maker` creates a client, `minute` minutes after the start. */
 const made = (maker: typeof ann, key: typeof ann, minute: number, ...scopes: readonly Scope[]) =>
   createClient(by(maker, START + minute * MINUTE_MS), key, scopes.length === 0 ? ["admin"] : scopes);
 const clientsOf = (records: readonly SignedRecord[], input?: Partial<Pick<AuthorityInput, "license">>) =>

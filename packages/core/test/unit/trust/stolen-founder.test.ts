@@ -15,7 +15,7 @@ const by = (now: number) => ({ crypto, operator: founder, customerId: `cust_${"0
 it("a thief of the founder's secret cannot undo the founder's earlier decisions, whether or not the license ends the founder", () => {
   const { peerId } = createIdentity(crypto, NOW);
   const { clusterId, records } = foundCluster(by(NOW), peerId);
-  // The thief claims that the founder's key ended a day before it admitted the peer.
+  // The thief claims that the founder's key expired a day before that key admitted the peer.
   const thiefs = operatorKeyFrom(crypto, "thief", { clientId: founder.clientId });
   const rotation = rotateKey(by(NOW + 2 * HOUR_MS), thiefs, [founder.keyId], -DAY_MS);
   const standing = (license: Pick<License, "ends">) =>

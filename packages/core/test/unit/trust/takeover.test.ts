@@ -24,7 +24,7 @@ const hers = operatorOf("alice");
 
 /** The records that invite a peer into the cluster of alice's operator. */
 const invitationTo = (peer: TestPeer) => invitationOf(hers, alice.peerId, peer.id);
-/** alice, or another peer of her cluster, invites a peer. Returns the refusal, and whether the peer moved. */
+/** Invites a peer as alice, or as another peer of her cluster. Returns the refusal, and whether the peer moved. */
 function invite(peer: TestPeer, options: { readonly now?: number; readonly as?: Identity } = {}) {
   const { now = NOW, as = alice } = options;
   const link = new RawLink(peer, { now });
@@ -98,7 +98,7 @@ describe("a peer that a cluster invites", () => {
 
 describe("an invitation changes nothing", () => {
   const eve = identityOf("eve");
-  /** The outcome of an invitation. Checks that bob still holds the same records. */
+  /** Returns the outcome of an invitation, and checks that bob's records are unchanged. */
   function refusalOf(license: object, changes: Partial<ReturnType<typeof invitationTo>> = {}): string | undefined {
     const bob = bobWith();
     const before = { hashes: bob.node.registry.hashes, id: bob.node.cluster.id, stored: [...bob.stored.keys()] };

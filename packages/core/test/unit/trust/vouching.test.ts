@@ -18,7 +18,7 @@ const withCarol = () =>
     others: [carol],
     records: [recordOf(carol, "peer", carol.peerId, { body: peerBody("carol") })],
   });
-/** How a peer dials carol after a start at this time. */
+/** Restarts a peer at the given time, and returns its attempts to dial carol. */
 const dialsOf = (peer: TestPeer, at: number) => {
   peer.restart(at);
   const effects = [1, 2, 3].flatMap((minutes) => [...peer.handle({ type: "wake" }, at + minutes * MINUTE_MS).effects]);
