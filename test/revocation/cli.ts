@@ -3,7 +3,7 @@ import { Failure } from "../../packages/cli/src/host/failure.ts";
 import { loadConfig } from "../../packages/cli/src/run.ts";
 
 export interface Result {
-  /** The code of the command's error. Absent if the command ran to its end. */
+  /** The command's error code. Absent if the command ran to completion. */
   readonly error?: string;
   readonly stdout: string;
   readonly stderr: string;
@@ -11,7 +11,7 @@ export interface Result {
 
 const config = await loadConfig();
 
-/** Runs the words that follow `arctic`. Throws if the command has an internal error. */
+/** Runs the CLI with the arguments that follow `arctic`. Throws if the command has an internal error. */
 export async function runCli(words: readonly string[]): Promise<Result> {
   const idLength = config.findCommand(words.slice(0, 2).join(":")) === undefined ? 1 : 2;
   const stdout = capture(process.stdout);

@@ -1,6 +1,7 @@
 /**
- * Three sites and three operators on virtual time. The CLI forms the cluster once, and each history starts from a copy of that state.
- * The sides of a partition take turns: while operators work on one side, the agents of the other side are stopped.
+ * Three sites and three operators on virtual time. The CLI forms the cluster once, and each history starts from a copy
+ * of that state. The sides of a partition take turns: while operators work on one side, the agents on the other side
+ * are stopped.
  */
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -55,7 +56,7 @@ export class Cluster {
     for (const { name, stateDir } of this.sites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
   }
 
-  /** Returns to the state after `form`, and starts all agents. */
+  /** Restores the state after `form`, and starts all agents. */
   async reset(): Promise<void> {
     await this.stop(this.sites);
     this.#enterEmptyFolder();
@@ -73,7 +74,7 @@ export class Cluster {
     this.clock.set(at - this.clock.now());
   }
 
-  /** Runs a command line at a site. The operator's computer has that site's clock. */
+  /** Runs a command line at a site. The operator's computer uses that site's clock. */
   async run(operator: string, site: Site, line: string, url = site.url): Promise<Result> {
     const flags = ["--config", join(this.#folder, `${operator}.yaml`), "--url", url];
     const { now } = Date;
@@ -111,7 +112,10 @@ export class Cluster {
     if (!(await this.waitUntil(hasNoticed))) throw new Error(`${name} does not notice the partition`);
   }
 
-  /** Advances virtual time until the condition holds. Returns false if the condition still fails after two virtual minutes. */
+  /**
+   * Advances virtual time until the condition holds. Returns false if the condition still fails after two virtual
+   * minutes.
+   */
   async waitUntil(condition: () => boolean | Promise<boolean>): Promise<boolean> {
     const endsAt = this.clock.elapsedMs() + WAIT_LIMIT_MS;
     for (let ticks = 1; this.clock.elapsedMs() < endsAt; ticks += 1) {
@@ -121,7 +125,7 @@ export class Cluster {
     return false;
   }
 
-  /** Advances virtual time during work that waits for the agents' timers. */
+  /** Advances virtual time while running work that depends on the agents' timers. */
   async #whileTimePasses<T>(work: Promise<T>): Promise<T> {
     const timer = setInterval(() => this.clock.pass(TICK_MS / TURNS_PER_TICK), 5);
     return work.finally(() => clearInterval(timer));

@@ -1,4 +1,4 @@
-/** Chooses the steps of a history from its seed, and plays them until the first violation. */
+/** Generates the steps of a history from its seed, and plays them until the first violation. */
 import { createRandom, type Random } from "../simulation/random.ts";
 import type { Cluster } from "./cluster.ts";
 import { Violation } from "./judge.ts";
@@ -35,7 +35,7 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
   }
 }
 
-/** Each choice depends on the state after the previous step. A history concerns one device and one other subject. */
+/** Each choice depends on the state after the previous step. A history involves one device and one other subject. */
 function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator<Choice> {
   const device = random.pick(DEVICES) as Item;
   const items = [device, random.pick(ITEMS.filter((item) => item !== device)) as Item];

@@ -40,7 +40,7 @@ export class Judge {
     return this.#state;
   }
 
-  /** The writes that the running sites know. */
+  /** The writes that the running sites know about. */
   get known(): Knowledge {
     return new Set(this.#cluster.running.flatMap((site) => [...(this.#knownBySite.get(site) ?? [])]));
   }
@@ -50,7 +50,9 @@ export class Judge {
     this.#knownBySite.set(site, known);
   }
 
-  /** Checks the effect of a command, and records its writes. Subjects without an entry in `expected` must be unchanged. */
+  /**
+   * Checks the effect of a command, and records its writes. Subjects without an entry in `expected` must be unchanged.
+   */
   async checkCommand(site: Site, expected: ReadonlyMap<Subject, Outcomes>): Promise<void> {
     const found = await readState(site.client);
     for (const { subject } of ITEMS) {
@@ -64,14 +66,17 @@ export class Judge {
     await this.#checkDataplanes();
   }
 
-  /** A command that has failed must have changed nothing. */
+  /** Checks that a failed command has changed nothing. */
   async checkUnchanged(site: Site): Promise<void> {
     const found = await readState(site.client);
     const changed = ITEMS.find(({ subject }) => !isSame(this.#state.get(subject), found.get(subject)));
     if (changed !== undefined) throw new Violation("a failed command has made a change", changed.subject);
   }
 
-  /** Lets the running sites exchange their records. All must then show the same state, and the model must accept that state. */
+  /**
+   * Lets the running sites exchange their records. All sites must then show the same state, and the model must accept
+   * that state.
+   */
   async checkSites(): Promise<void> {
     await this.#cluster.converge();
     this.#share(this.known);
@@ -86,7 +91,7 @@ export class Judge {
     await this.#checkDataplanes();
   }
 
-  /** Each gateway must admit exactly the keys of its devices that are in force and have not expired. */
+  /** Each gateway must admit exactly the keys of its devices that are in force and unexpired. */
   async #checkDataplanes(): Promise<void> {
     for (const site of this.#cluster.running) {
       const devices = DEVICES.filter(({ gateway }) => gateway === site.name);

@@ -1,6 +1,6 @@
 /**
- * The model: which devices, rules and networks may be in force at a peer, given the writes that the peer knows. It imports nothing
- * from the product and reads no clock. If concurrent edits compete, it accepts each of them.
+ * The model: which devices, rules and networks may be in force at a peer, given the writes that the peer knows about.
+ * The model imports nothing from the product and reads no clock. If concurrent edits conflict, it accepts any of them.
  */
 
 export type Kind = "device" | "rule" | "network";
@@ -16,7 +16,7 @@ export interface Value {
 /** The subjects that are in force. */
 export type State = ReadonlyMap<Subject, Value>;
 
-/** The acceptable values of a subject. `undefined` stands for its absence. */
+/** The acceptable values of a subject. `undefined` means that the subject is absent. */
 export type Outcomes = readonly (Value | undefined)[];
 
 export interface Write {
@@ -24,20 +24,22 @@ export interface Write {
   /** `undefined` for a deletion. */
   readonly value: Value | undefined;
   readonly revokedKeys: readonly string[];
-  /** The writes that the operator's peer knew. */
+  /** The writes that the operator's peer knew about. */
   readonly seen: Knowledge;
 }
 
 export type Knowledge = ReadonlySet<Write>;
 
-/** Adds a write. It revokes the keys of all versions that it replaces, except for the key that it keeps. */
+/** Adds a write. The write revokes the keys of all versions that it replaces, except for the key that it keeps. */
 export function withWrite(known: Knowledge, subject: Subject, value: Value | undefined): Knowledge {
   const replacedKeys = latestWrites(known, subject).flatMap((write) => write.value?.key ?? []);
   const revokedKeys = replacedKeys.filter((key) => key !== value?.key);
   return new Set([...known, { subject, value, revokedKeys, seen: known }]);
 }
 
-/** A value counts only if its author had seen each deletion of its subject and each revocation of its key. */
+/**
+ * A value counts only if its author had seen every deletion of the subject and every revocation of the value's key.
+ */
 export function outcomesOf(known: Knowledge, subject: Subject): Outcomes {
   const values = latestWrites(known, subject).flatMap(({ value, seen }) => {
     const removals = [...deletionsOf(known, subject), ...revocationsOf(known, value?.key)];
@@ -46,10 +48,13 @@ export function outcomesOf(known: Knowledge, subject: Subject): Outcomes {
   return values.length === 0 ? [undefined] : values;
 }
 
-/** What `compose apply` or `rollback` may make of a subject. It skips a revoked key, but may apply the device's other fields. */
+/**
+ * Returns the acceptable values of a subject after `compose apply` or `rollback`. Both commands skip a revoked key,
+ * but may apply the device's other fields.
+ */
 export function bulkOutcomes(known: Knowledge, present: Value | undefined, wanted: Value | undefined): Outcomes {
   if (wanted?.key === undefined || wanted.key === present?.key) return [wanted];
-  // A known key that is not in force was revoked, or has lost against a concurrent edit.
+  // If a known key is not in force, it was revoked or it lost to a concurrent edit.
   if (![...known].some(({ value }) => value?.key === wanted.key)) return [wanted];
   return present === undefined ? [undefined] : [present, { ...wanted, key: present.key }];
 }
@@ -70,7 +75,7 @@ export function isSame(a: Value | undefined, b: Value | undefined): boolean {
   return a?.setting === b?.setting && a?.key === b?.key && a?.expiresAt === b?.expiresAt;
 }
 
-/** The writes of a subject that no other write replaces. */
+/** The writes to a subject that no other write has replaced. */
 function latestWrites(known: Knowledge, subject: Subject): Write[] {
   const writes = [...known].filter((write) => write.subject === subject);
   return writes.filter((write) => !writes.some(({ seen }) => seen.has(write)));

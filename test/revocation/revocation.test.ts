@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 
 const HISTORIES = 10;
 
-// The search has a process of its own, because it replaces the clock, the working directory and the standard streams.
+// The search runs in its own process, because it replaces the clock, the working directory and the standard streams.
 test("revoked access stays revoked in seeded histories, and all other devices keep working", async ({ signal }) => {
   const args = ["--conditions=arctic-source", join(import.meta.dirname, "main.ts"), "--histories", `${HISTORIES}`];
   const output = await new Promise<string>((resolve) => {

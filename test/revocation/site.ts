@@ -1,4 +1,6 @@
-/** One gateway: a real agent in this process, with TLS and SQLite, and a scripted data plane that receives its plans. */
+/**
+ * One gateway: a real agent in this process, with TLS and SQLite, and a scripted data plane that receives its plans.
+ */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -99,7 +101,7 @@ export class Site {
     this.#dataplane.close();
   }
 
-  /** Clients adjust their clocks to the Date header, which Node would take from the real clock. */
+  /** Clients adjust their clocks to the Date header, and by default Node fills that header from the real clock. */
   readonly #setDateHeader = (message: unknown): void => {
     const { socket, response } = message as { socket: Socket; response: ServerResponse };
     if (socket.localPort === this.#running?.agent.status().port)

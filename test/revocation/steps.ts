@@ -1,4 +1,4 @@
-/** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what must result. */
+/** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what result to expect. */
 import { rmSync } from "node:fs";
 import type { Change } from "../../packages/agent/src/api/client/index.ts";
 import { backUp } from "../../packages/agent/src/state/backup.ts";
@@ -33,7 +33,7 @@ export class Steps {
   readonly #random: Random;
   readonly #files: { readonly path: string; readonly state: State }[] = [];
   readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
-  /** The sites that were cut off or restored. Their histories may have gaps. */
+  /** The sites that were partitioned or restored. Their change histories may have gaps. */
   readonly #interrupted = new Set<Site>();
   #serial = 0;
   #now: number;
@@ -45,7 +45,7 @@ export class Steps {
     this.#now = cluster.beginsAt;
   }
 
-  /** Moves to the time of the next step. */
+  /** Advances the clock to the time of the next step. */
   advance(): void {
     this.#serial += 1;
     this.#now += STEP_MS;
@@ -57,7 +57,7 @@ export class Steps {
     return this.#write(item, `${item.add} ${item.settingFlag} ${setting}`, (key) => ({ setting, key }));
   }
 
-  /** Adds a deleted device again, with a key that it once had. */
+  /** Adds a deleted device again, with one of its former keys. */
   reinstate(item: Item): Promise<void> {
     const writes = [...this.judge.known].filter(({ subject }) => subject === item.subject);
     const key = this.#pick(writes.flatMap(({ value }) => value?.key ?? []));
@@ -75,7 +75,7 @@ export class Steps {
     return this.#write(item, `${item.update} --new-key`, (key) => ({ ...present, key }));
   }
 
-  /** The new key cannot be saved, so the old key must stay. */
+  /** The new key cannot be saved, so the old key must remain in force. */
   async rekeyIntoMissingFolder(item: Item): Promise<void> {
     const site = this.#pick(this.#cluster.running);
     await this.#run(site, `${item.update} --new-key --out missing/device.conf`);
@@ -114,12 +114,12 @@ export class Steps {
     const expected = new Map<Subject, Outcomes>();
     for (const { subject, gateway } of ITEMS) {
       const isPruned = isPruning && (hasDevices || !subject.startsWith("device "));
-      // --ignore-unreachable skips writing a subject whose gateway is on the other side, but not deleting it.
+      // If a subject's gateway is across the partition, --ignore-unreachable skips writes but not deletions.
       const isSkipped = this.#cluster.sites.some(({ name, isRunning }) => name === gateway && !isRunning);
       if (state.has(subject) ? !isSkipped : isPruned)
         expected.set(subject, this.#bulkOutcomes(subject, state.get(subject)));
     }
-    // The command writes through the first peer of the file that answers.
+    // The command writes through the first peer in the file that answers.
     const site = this.#cluster.running[0] as Site;
     await this.#cluster.waitUntilNoticed(site);
     const line = `compose apply ${path} --ignore-unreachable${isPruning ? " --prune" : ""}`;
@@ -128,7 +128,10 @@ export class Steps {
     await this.judge.checkCommand(site, expected);
   }
 
-  /** Rolls back to a recent change. The peer's history supplies the earlier values, and the model decides which may return. */
+  /**
+   * Rolls back to a recent change. The peer's history supplies the earlier values, and the model decides which values
+   * may be restored.
+   */
   async rollBack(): Promise<void> {
     const site = this.#pick(this.#cluster.running);
     const target = this.#random.pick((await changesAt(site)).slice(0, 4));
@@ -138,7 +141,8 @@ export class Steps {
     requireSuccess(result);
     const { undoes } = JSON.parse(result.stdout) as { undoes: string[] };
     const expected = new Map<Subject, Outcomes>();
-    // A received change enters the history once it is on disk, so the command may have seen more changes than the first reading.
+    // Read the history again. A received change enters the history only once it is on disk, so the command may have
+    // seen more changes than the first read did.
     const changes = await changesAt(site);
     // The oldest change of each subject comes last.
     for (const change of changes.filter(({ id }) => id === target.id || undoes.includes(id))) {
@@ -161,7 +165,10 @@ export class Steps {
     this.#backups.push({ path, site, known: this.judge.known });
   }
 
-  /** Restores a site, which then reaches the running sites. Writes that only this site knew are lost. */
+  /**
+   * Restores a site from its backup and reconnects it to the running sites. Writes that only this site knew about are
+   * lost.
+   */
   async restore(): Promise<void> {
     const { path, site, known } = this.#pick(this.#backups);
     this.log.push(`at ${site.name}: arctic-agent restore ${path}`);
@@ -174,7 +181,7 @@ export class Steps {
     await this.judge.checkSites();
   }
 
-  /** The following steps happen at these sites, which reach only each other. */
+  /** Runs the following steps at these sites, which can reach only each other. */
   async connect(side: readonly Site[]): Promise<void> {
     const others = this.#cluster.sites.filter((site) => !side.includes(site));
     const names = side.map(({ name }) => name).join(" and ");
@@ -191,7 +198,7 @@ export class Steps {
     this.log.push(`the clock of ${site.name} is off by ${site.skewMs / 1000} s`);
   }
 
-  /** Runs a command that changes one subject. `expect` gets the public key that the command has printed. */
+  /** Runs a command that changes one subject. `expect` receives the public key that the command printed. */
   async #write(item: Item, line: string, expect: (key: string | undefined) => Value | undefined): Promise<void> {
     const site = this.#pick(this.#cluster.running);
     const result = await this.#run(site, line);
@@ -214,7 +221,7 @@ export class Steps {
     return bulkOutcomes(this.judge.known, present, wanted);
   }
 
-  /** Whether a single deletion is all that keeps this device out. */
+  /** Whether a single deletion is the only reason that this device is not in force. */
   #wasDeletedOnce(device: Value | undefined): boolean {
     const revocations = revocationsOf(this.judge.known, device?.key);
     return revocations.length === 1 && revocations[0]?.value === undefined && !isExpired(device, this.#now);
@@ -227,7 +234,7 @@ export class Steps {
   }
 }
 
-/** Returns the changes of the model's subjects in a site's history, the newest first. */
+/** Returns the changes to the model's subjects in a site's history, newest first. */
 async function changesAt(site: Site): Promise<Change[]> {
   const { changes } = await site.client.getHistory({ limit: 1000 });
   return changes.filter((change) => ITEMS.some(({ subject }) => subject === subjectOf(change)));

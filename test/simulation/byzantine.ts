@@ -30,7 +30,7 @@ export const ATTACKS = [
 export type Attack = (typeof ATTACKS)[number];
 
 /**
- * Makes `peers` send attack frames until the virtual time `until`, in ms. `membership/attacks.ts` has forged
+ * Makes `peers` send attack frames until the virtual time `until`, in ms. See `membership/attacks.ts` for forged
  * revocations and false duplicate reports.
  */
 export function turnHostile(world: World, peers: readonly SimPeer[], until: number): void {
@@ -116,7 +116,9 @@ export function turnHostile(world: World, peers: readonly SimPeer[], until: numb
     return issueRecord(crypto, peer.identity, { kind, id, version, customerId }, { body });
   }
 
-  /** The victim's content signed by the attacker, also with the victim's owner id or public key. */
+  /**
+   * Returns the victim's content signed by the attacker, plus variants that carry the victim's owner id or public key.
+   */
   function stolen(peer: SimPeer, victim: SignedRecord): object[] {
     const body = "body" in victim ? victim.body : {};
     const mine = own(peer, victim.kind, victim.id, body, victim.version + 1);

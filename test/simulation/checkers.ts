@@ -11,7 +11,7 @@ export type Violation = string;
 export interface RunResult {
   readonly violations: readonly Violation[];
   readonly counts: FaultCounts;
-  /** Virtual time from the end of the faults until the peers converged, in ms. Undefined if they did not. */
+  /** Virtual time from the end of the faults until the peers converged, in ms. Undefined if they never converged. */
   readonly convergedAfterMs: number | undefined;
 }
 
@@ -36,8 +36,8 @@ export class Checkers {
   }
 
   /**
-   * Call it after all faults have ended. Reports honest members with different records or cluster ids, and lost
-   * acknowledged writes of current members.
+   * Reports honest members whose records or cluster ids differ, and acknowledged writes of current members that were
+   * lost. Call this method after all faults have ended.
    */
   checkConverged(): void {
     const members = this.#world.members();
@@ -75,14 +75,16 @@ export class Checkers {
     }
   }
 
-  /** Reports a link between honest peers that was closed for refused records. */
+  /** Reports a link between honest peers that was closed because of refused records. */
   #checkCharge(peer: SimPeer, link: string): void {
     const ends = this.#world.endsOf(link);
     if (ends.length === 2 && !ends.some((end) => this.#world.hostile.has(end)))
       this.#report(peer, `closed a link to an honest peer for refused records`);
   }
 
-  /** The last stored version of each record on each disk. `peer.stored` already holds the new one. */
+  /**
+   * The last stored version of each record on each disk. `peer.stored` already holds the new version during the check.
+   */
   readonly #highest = new Map<string, SignedRecord>();
 
   #checkOrder(peer: SimPeer, record: SignedRecord): void {
@@ -109,7 +111,9 @@ export class Checkers {
   }
 }
 
-/** The first peer adds all others. Returns when they have converged, or after one minute of virtual time. */
+/**
+ * Makes the first peer add all the others. Returns when the peers have converged, or after one minute of virtual time.
+ */
 export function formCluster(world: World, peers: number): void {
   for (let index = 0; index < peers; index += 1) world.addPeer();
   const [first, ...rest] = world.peers;
@@ -128,7 +132,7 @@ export function isConverged(world: World): boolean {
     const { hashes } = registry;
     return hashes.peers === peers && hashes.services === services && hashes.others === others;
   });
-  // Without hostile members, every member must also count every other one.
+  // If there are no hostile members, each member must also recognise all the others as members.
   if (!areEqual || world.hostile.size > 0) return areEqual;
   return members.every((peer) =>
     members.every((other) => other === peer || peer.node.peers.isMember(other.identity.peerId)),

@@ -32,12 +32,12 @@ function signatureOf(secretKey: Uint8Array, message: Uint8Array): Uint8Array {
   const signature = new Uint8Array(64);
   signature.set(point(digest));
   signature.set(digest, 32);
-  // S stays below the group's order.
+  // Keep S below the group order.
   signature[63] = 0;
   return signature;
 }
 
-/** Bytes in the form of a canonical point: y below 2^254. */
+/** Bytes that look like a canonical point encoding: y is below 2^254. */
 function point(bytes: Uint8Array): Uint8Array {
   const copy = bytes.slice();
   copy[31] = (copy[31] ?? 0) & 0x3f;

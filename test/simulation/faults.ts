@@ -3,14 +3,14 @@ import type { Random } from "./random.ts";
 /** Fault injection for the simulated network and hosts. `FaultCounts` counts the faults that occurred. */
 export interface FaultPlan {
   readonly delayMs: { readonly from: number; readonly to: number };
-  /** Share of frames that are lost, from 0 to 1. */
+  /** Fraction of frames that are lost, from 0 to 1. */
   readonly loss: number;
   readonly duplication: number;
-  /** Share of frames that take up to ten times the normal delay. */
+  /** Fraction of frames that take up to ten times the normal delay. */
   readonly lateness: number;
-  /** Mean time between partitions of two random peers, in ms. 0 disables them. */
+  /** Mean time between partitions of two random peers, in ms. 0 disables partitions. */
   readonly cutEveryMs: number;
-  /** Mean time between restarts of a random peer, in ms. 0 disables them. */
+  /** Mean time between restarts of a random peer, in ms. 0 disables restarts. */
   readonly restartEveryMs: number;
 }
 
@@ -68,7 +68,10 @@ export function noFaults(): FaultCounts {
   };
 }
 
-/** The delay of each copy of a frame that arrives, in ms. Empty if the frame is lost. Counts the faults in `counts`. */
+/**
+ * Returns the delay of each delivered copy of a frame, in ms, or an empty list if the frame is lost. Adds the faults
+ * to `counts`.
+ */
 export function arrivalsOf(plan: FaultPlan, random: Random, counts: FaultCounts): number[] {
   if (random.next() < plan.loss) {
     counts.loss += 1;

@@ -66,8 +66,8 @@ function replayOf({ scenario, peers, isHostile }: Batch, seed: number): string {
 }
 
 /**
- * Prints the totals and returns the exit code. In a batch of 10 seeds or more, every fault that the scenario lists must
- * have occurred.
+ * Prints the totals and returns the exit code. In a batch of 10 seeds or more, every fault that the scenario lists
+ * must have occurred.
  */
 function conclude(asked: Batch, totals: Totals): number {
   const listed = scenarioNamed(asked.scenario)?.mustHit ?? [];

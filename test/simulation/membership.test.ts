@@ -3,7 +3,7 @@ import { historyOf } from "./membership/history.ts";
 import { play } from "./membership/play.ts";
 import { REGRESSIONS } from "./membership/regressions.ts";
 
-/** `npm run simulate -- --scenario membership --seeds 30000` searches further. */
+/** `npm run simulate -- --scenario membership --seeds 30000` runs a longer search. */
 const SEEDS = 30;
 
 describe.each([

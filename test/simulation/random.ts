@@ -1,11 +1,11 @@
 /** A seeded stream of random numbers (mulberry32): the same seed gives the same run. */
 export interface Random {
-  /** From 0 up to 1. */
+  /** Returns a number in [0, 1). */
   next(): number;
   between(low: number, high: number): number;
   pick<T>(items: readonly T[]): T | undefined;
   bytes(length: number): Uint8Array;
-  /** An independent stream, so that draws by one component do not change another's. */
+  /** Returns an independent stream, so that one component's draws do not affect another's. */
   fork(): Random;
 }
 

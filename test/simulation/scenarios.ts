@@ -190,7 +190,7 @@ function injectFaults(world: World, until: number): void {
   });
 }
 
-/** Sets each clock wrong by up to 4 minutes. Until `until`, random clocks also jump and return. */
+/** Skews each clock by up to 4 minutes. Until `until`, randomly chosen clocks also jump and then jump back. */
 function setClocks(world: World, until: number): void {
   for (const peer of world.peers) {
     world.counts.skew += 1;

@@ -41,7 +41,7 @@ export class Schedule {
     return true;
   }
 
-  /** Advances the clock without running events. Those that were due meanwhile run late. */
+  /** Advances the clock without running events. Events that fall due in the meantime run late. */
   skip(durationMs: number): void {
     this.#now += durationMs;
   }

@@ -32,7 +32,8 @@ export interface Authority {
 const MONOTONIC_START = Date.UTC(2025, 11, 31);
 
 /**
- * A simulated host. It performs `persist` effects on a simulated disk. A restart creates its node again from that disk.
+ * A simulated host. It performs `persist` effects on a simulated disk, and recreates its node from that disk on
+ * restart.
  */
 export class SimPeer {
   readonly index: number;
@@ -54,16 +55,16 @@ export class SimPeer {
   isUp = true;
   /** This host's clock minus the world's, in ms. */
   skewMs = 0;
-  /** While true, writes to the disk fail, and `handle` returns `refused` for every step that needs one. */
+  /** While true, disk writes fail, and `handle` returns `refused` for every step that needs a write. */
   isDiskFull = false;
-  /** Counts the restored backups. A restored disk lacks all writes after its backup. */
+  /** The number of times that a backup was restored. A restored disk lacks all writes made after the backup. */
   disks = 1;
-  /** Options that replace the defaults from the next start on. */
+  /** Options that override the defaults, beginning with the next start. */
   options: Partial<Pick<NodeOptions, "kinds" | "heartbeatEveryMs">> = {};
   /** The last backup. */
   #backup: { readonly records: readonly SignedRecord[]; readonly flags: NodeFlags } | undefined;
 
-  /** @param original the host whose key and disk this one copies */
+  /** @param original the host whose key and disk this host copies */
   constructor(
     index: number,
     crypto: Crypto,
@@ -104,7 +105,7 @@ export class SimPeer {
     return this.#recordByKey;
   }
 
-  /** The first input of a new peer: it writes its own record. */
+  /** Feeds a new peer its first input, which makes the peer write its own record. */
   bootstrapInput(now: number): Input {
     return {
       type: "write",
@@ -122,7 +123,10 @@ export class SimPeer {
     };
   }
 
-  /** Feeds one input to the node and stores what it persists. Returns the effects, or `refused` if the disk is full. */
+  /**
+   * Feeds one input to the node and stores the records that it persists. Returns the effects, or `refused` if the disk
+   * is full.
+   */
   handle(input: Input, now: number): readonly Effect[] | "refused" {
     const { effects } = this.#node.handle(input, this.#clocks(now));
     if (this.isDiskFull && effects.some(({ type }) => type === "persist")) return "refused";
@@ -144,7 +148,9 @@ export class SimPeer {
     this.#backup = { records: [...this.#recordByKey.values()], flags: this.#flags };
   }
 
-  /** Replaces the disk's content with the last backup. The next start reads it. Returns false if there is no backup. */
+  /**
+   * Replaces the disk's content with the last backup, for the next start to read. Returns false if there is no backup.
+   */
   restoreBackup(): boolean {
     if (this.#backup === undefined) return false;
     this.disks += 1;
@@ -158,7 +164,7 @@ export class SimPeer {
     return createId("svc", this.#crypto, now);
   }
 
-  /** The two clocks have different origins, so that code that confuses them fails. */
+  /** The two clocks have different origins, to expose code that confuses them. */
   #clocks(now: number): Now {
     return { wall: now + this.skewMs, monotonic: now - MONOTONIC_START };
   }

@@ -5,10 +5,10 @@ import * as LIMITS from "../../packages/core/src/base/limits.ts";
 const HOSTS = 60;
 const BLOCKED_MS = 6000;
 const SECONDS = 60;
-/** Reports must end this long before the end of the run. */
+/** Reports must stop at least this long before the end of the run. */
 const QUIET_SECONDS = 10;
 
-/** Hosts on a shared link of 5 MB/s. Other traffic saturates it for 6 s, so that pings time out everywhere. */
+/** Hosts that share a 5 MB/s link. Other traffic saturates the link for 6 s, so that pings time out everywhere. */
 function blockedCluster(): SimulatedCluster {
   const cluster = new SimulatedCluster(HOSTS, 1);
   cluster.runFor(30_000);

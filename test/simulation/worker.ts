@@ -2,7 +2,7 @@ import type { RunResult } from "./checkers.ts";
 import { runHistory } from "./membership/scenario.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
-/** A run that the parent requests. One seed at a time keeps all workers busy until the end. */
+/** A run that the parent requests. Handing out one seed at a time keeps all workers busy until the end. */
 export interface Job {
   readonly scenario: string;
   readonly peers: number;

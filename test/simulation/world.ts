@@ -31,7 +31,7 @@ interface End {
   readonly peer: SimPeer;
   readonly boot: number;
   readonly link: string;
-  /** When the last frame arrives. Frames stay in order, except for those that a fault delays. */
+  /** When the last frame arrives. Frames stay in order unless a fault delays them. */
   arrivedAt: number;
   /** Extra delay of frames to this end, in ms. */
   lagMs: number;
@@ -57,7 +57,7 @@ export class World {
   readonly oneWayCuts = new Set<string>();
   /** Members that attack the others. */
   readonly hostile = new Set<SimPeer>();
-  /** Revoked peers. The checks skip them, since they may not have heard of it. */
+  /** Revoked peers. The checks skip these peers, which may not have learned of their revocation. */
   readonly ended = new Set<SimPeer>();
   readonly authority: Authority;
   /** The customer's newest license. */
@@ -111,7 +111,7 @@ export class World {
     return clone;
   }
 
-  /** Issues the customer's next license. Terms that are not given stay as they were. */
+  /** Issues the customer's next license. Omitted terms stay unchanged. */
   renewLicense(terms: Partial<LicenseTerms>): License {
     const { key_id: _, signature: __, ...before } = this.license;
     const issuedAt = Math.max(this.now, (msFromRfc3339(this.license.issued_at) ?? 0) + 1);
@@ -152,7 +152,7 @@ export class World {
     if (!peer.isUp) return;
     const effects = peer.handle(input, this.now);
     if (effects === "refused") {
-      // The host stops. It restarts from its disk when that accepts writes again.
+      // The host stops, and restarts from its disk when the disk accepts writes again.
       this.restart(peer, 500);
       return;
     }
@@ -171,8 +171,8 @@ export class World {
   }
 
   /**
-   * Runs until the condition holds, checked every 100 ms. Returns the virtual time that took, in ms, or undefined if it
-   * took longer than `atMostMs`.
+   * Runs until the condition holds, checking every 100 ms. Returns the elapsed virtual time in ms, or undefined if
+   * `atMostMs` passes first.
    */
   runUntil(condition: () => boolean, atMostMs: number): number | undefined {
     const from = this.now;
@@ -184,8 +184,8 @@ export class World {
   }
 
   /**
-   * Kills a peer and starts it again after `downMs`. Its disk stays, and frames already sent still arrive. After a
-   * power cut, the other peers do not learn that their connections ended.
+   * Kills a peer and restarts it after `downMs`. Its disk is preserved, and frames already sent still arrive. After a
+   * power cut, the other peers do not learn that their connections have ended.
    */
   restart(peer: SimPeer, downMs: number, isPowerCut = false): void {
     if (!peer.isUp) return;
@@ -362,7 +362,7 @@ function pairOf(a: SimPeer, b: SimPeer): string {
   return a.index < b.index ? `${a.index}-${b.index}` : `${b.index}-${a.index}`;
 }
 
-/** A license root, and a license for ten years whose limits no run reaches. */
+/** A license root, and a ten-year license with limits that no run reaches. */
 export function createAuthority(crypto: Crypto): Authority {
   const { publicKey, secretKey } = createIdentity(crypto, START_AT);
   const root = { keyId: "simulated-root", secretKey };

@@ -4,7 +4,7 @@ import { DAY_MS, Site } from "./site.ts";
 
 const YEAR_MS = 365 * DAY_MS;
 
-/** Three hosts. The owner has the services `kept` and `gone`, and a backup with both. */
+/** Creates three hosts. The owner has the services `kept` and `gone`, and a backup that contains both. */
 function siteWithServices() {
   const site = new Site(1, 3);
   const [owner, other, third] = site.hosts as [SimPeer, SimPeer, SimPeer];

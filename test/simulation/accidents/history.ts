@@ -11,7 +11,7 @@ const ACCIDENTS = 4;
 /** Larger clusters hide more losses, because more disks hold each record. */
 const MOST_HOSTS = 4;
 
-/** An accident of one host. `meanwhile` writes and decides. */
+/** An accident that affects one host. `meanwhile` makes writes and decisions during the accident. */
 type Accident = (site: Site, host: SimPeer, meanwhile: () => void) => void;
 
 export function runAccidents(seed: number, peers: number): RunResult {
@@ -59,7 +59,10 @@ function operate(site: Site, host: SimPeer, admins: OperatorKey[]): void {
     site.revokeAdmin(host, admin);
 }
 
-/** Sets the clocks of some hosts wrong, at a start or while they run. Some stay wrong until a later accident or the end. */
+/**
+ * Skews the clocks of some hosts, either at startup or while the hosts run. Some clocks stay wrong until a later
+ * accident or the end of the history.
+ */
 function wrongClocks(site: Site, hosts: readonly SimPeer[], meanwhile: () => void): void {
   const { world } = site;
   world.counts.jump += 1;
@@ -97,14 +100,14 @@ const ALL: readonly Accident[] = [
   },
   function clone(site, host) {
     site.settle();
-    // The copy needs the address of another member.
+    // The clone needs the address of another member.
     if (host.node.registry.live("peer").length < 2 || !host.isUp) return;
     site.world.counts.clone += 1;
     site.clone(host);
   },
   function absence(site, host, meanwhile) {
     const { world } = site;
-    // A clock that is wrong on all hosts for weeks of running is the time.
+    // Correct the clocks first. If all hosts run with a wrong time for weeks, that time counts as the true time.
     for (const one of site.hosts) world.setClock(one, 0);
     site.settle();
     world.counts.absence += 1;

@@ -1,15 +1,21 @@
-/** What a cluster must hold in the end: the last acknowledged write of each record, and every acknowledged ending. */
+/**
+ * The state that a cluster must end in: the last acknowledged write of each record, and every acknowledged deletion or
+ * revocation.
+ */
 import { type ClientId, isId, isTombstone, type PeerId, recordKey, type SignedRecord } from "@arctic/core";
 import type { Violation } from "../checkers.ts";
 import type { SimPeer } from "../sim-peer.ts";
 
 export class Model {
-  /** The acknowledged writes of each record, the oldest first. */
+  /** The acknowledged writes of each record, oldest first. */
   readonly #writesByKey = new Map<string, SignedRecord[]>();
-  /** Records whose last write was on no other disk when its own disk was replaced. Any of their writes may be the last one. */
+  /**
+   * Records whose last write existed only on a disk that was then replaced. Any write to such a record may end up as
+   * the final value.
+   */
   readonly #doubtful = new Set<string>();
 
-  /** The deletions that have reached another disk than their owner's. */
+  /** The deletions that have reached a disk other than their owner's. */
   readonly #sharedDeletions = new Set<string>();
 
   storedAt({ identity }: SimPeer, record: SignedRecord): void {
@@ -19,11 +25,14 @@ export class Model {
   acknowledged(record: SignedRecord): void {
     const key = recordKey(record);
     const writes = this.#writesByKey.get(key) ?? [];
-    // A restored host may edit what it has deleted. The deletion stands.
+    // A restored host may edit a record that it had deleted, but the deletion still wins.
     if (!writes.some(isTombstone) || this.#doubtful.has(key)) this.#writesByKey.set(key, [...writes, record]);
   }
 
-  /** A disk is replaced by its backup. A write that only this disk held is lost, and no protocol can prevent that. */
+  /**
+   * Records that a disk was replaced by its backup. Writes that only this disk held are lost, which no protocol can
+   * prevent.
+   */
   diskReplaced(host: SimPeer, before: ReadonlyMap<string, SignedRecord>, all: readonly SimPeer[]): void {
     for (const [key, writes] of this.#writesByKey)
       if (
@@ -37,7 +46,7 @@ export class Model {
     }
   }
 
-  /** Compares a peer's state with the model. `ended`: peers whose records do not count. */
+  /** Compares a peer's state with the model, ignoring the records of the peers in `ended`. */
   violationsAt({ index, node }: SimPeer, ended: ReadonlySet<string>): Violation[] {
     return [...this.#writesByKey].flatMap(([key, writes]) => {
       const last = writes.at(-1);
@@ -61,7 +70,7 @@ export class Model {
   }
 }
 
-/** A renewal has another version, and the same content. */
+/** Returns a record's content without its version, because a renewal changes the version but not the content. */
 function contentOf(record: SignedRecord | undefined): string | undefined {
   return record && (isTombstone(record) ? "deleted" : JSON.stringify(record.body));
 }

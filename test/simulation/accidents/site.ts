@@ -1,4 +1,4 @@
-/** A simulated cluster with its operators. Each write that a host acknowledges goes into the model. */
+/** A simulated cluster with its operators. The model records each write that a host acknowledges. */
 import {
   createClient,
   type Decider,
@@ -17,7 +17,7 @@ import { Model } from "./model.ts";
 
 export const DAY_MS = 86_400_000;
 
-/** A durable kind of an application. Hosts with older options do not know it. */
+/** An application-defined durable kind. Hosts with older options do not know this kind. */
 export const NOTE: KindDefinition = {
   name: "app.note!",
   group: "others",
@@ -28,7 +28,7 @@ export const NOTE: KindDefinition = {
   checkBody: () => undefined,
 };
 
-/** Long enough for a host to link, compare, renew and expire. */
+/** Long enough for a host to connect, and to compare, renew and expire records. */
 const SETTLE_MS = 35_000;
 const CONVERGENCE_LIMIT_MS = 2 * 3_600_000;
 
@@ -55,7 +55,7 @@ export class Site {
     });
   }
 
-  /** Writes a new content into a service or a note. */
+  /** Writes new content to a service or a note. */
   write(host: SimPeer, kind: string, id: string): void {
     this.#writes += 1;
     const name = `write ${this.#writes}`;
@@ -76,7 +76,7 @@ export class Site {
   }
 
   revokeHost(at: SimPeer, operator: OperatorKey, host: SimPeer): void {
-    // Agents refuse the requests of a revoked admin. The simulation of membership has those who get around that.
+    // Agents refuse requests from a revoked admin. The membership simulation covers attackers who bypass that check.
     if (this.#revokedAdmins.has(operator.clientId)) return;
     if (this.#decide(at, revoke(this.#decider(at, operator), host.identity.peerId, "gone"))) this.world.ended.add(host);
   }
@@ -87,7 +87,7 @@ export class Site {
     if (this.#decide(at, record)) this.#revokedAdmins.add(clientId);
   }
 
-  /** Stops the host and replaces its disk by its last backup, if there is one. */
+  /** Stops the host and replaces its disk with its last backup, if it has a backup. */
   restore(host: SimPeer): boolean {
     const before = new Map(host.stored);
     this.world.stop(host);
@@ -100,7 +100,7 @@ export class Site {
     return true;
   }
 
-  /** The running hosts keep running for weeks. They wake only for a moment in each. */
+  /** Simulates weeks of uptime. The running hosts wake only briefly each week. */
   passWeeks(weeks: number): void {
     for (let week = 0; week < weeks; week += 1) {
       this.world.schedule.skip(7 * DAY_MS);
@@ -114,7 +114,7 @@ export class Site {
     this.world.runFor(SETTLE_MS);
   }
 
-  /** Runs a copy of the host's disk until both report it. */
+  /** Runs a clone from a copy of the host's disk, until both the host and the clone report the duplicate. */
   clone(host: SimPeer): void {
     const clone = this.world.addClone(host);
     this.#cloned.add(host).add(clone);
@@ -150,7 +150,7 @@ export class Site {
     return { violations: [...this.violations, ...faults(), ...differing], counts: world.counts, convergedAfterMs };
   }
 
-  /** The command takes its time from the agent that it calls. */
+  /** The CLI takes the time from the agent that it calls. */
   #decider(at: SimPeer, operator: OperatorKey): Decider {
     return { ...this.world.decider(operator), now: this.world.now + at.skewMs };
   }

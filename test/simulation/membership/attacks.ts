@@ -122,8 +122,8 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     );
     const stolen = pick(retired, number);
     if (stolen === undefined) return [];
-    // A member can backdate a decision by a stolen key, as docs/protocol.md says. Here only hosts that are no members
-    // try it, and it must fail.
+    // A member can backdate a decision with a stolen key, as docs/protocol.md explains. Here only non-members try to
+    // backdate, and the attempt must fail.
     const isMember = state.world.peers.some(({ node }) => node.peers.isMember(by.identity.peerId));
     const isBackdated = !isMember && stolen.lastAt > 0;
     const decider = { ...state.world.decider(stolen.key), now: isBackdated ? stolen.lastAt - (number % 1000) : now };

@@ -41,7 +41,7 @@ const BASE: readonly SignedRecord[] = [
   ...newcomers.slice(0, 2).map((peer, index) => admitPeer(by([founder, second][index] as OperatorKey, 3), peer)),
 ];
 
-/** Later decisions. Some are valid, some come too late, some lack permission. */
+/** Later decisions. Some are valid, some are too late, and some are unauthorised. */
 const DECISIONS: readonly SignedRecord[] = [
   admitPeer(by(third, 10), newcomers[2] as never),
   admitPeer(by(second, 20), newcomers[2] as never),
@@ -75,7 +75,7 @@ function authorityOf(records: Iterable<SignedRecord>, license: AuthorityInput["l
   });
 }
 
-/** The records of a peer, which accepts and drops them as core does. */
+/** A peer's records, accepted and dropped by the same rules as in core. */
 type RecordsByKey = ReadonlyMap<string, SignedRecord>;
 
 function taken(held: RecordsByKey, record: SignedRecord): RecordsByKey {
@@ -98,7 +98,7 @@ function nameOf(held: RecordsByKey): string {
     .join();
 }
 
-/** Exchanges all records between two peers until neither changes. */
+/** Exchanges all records between two peers until neither peer changes. */
 function exchanged(one: RecordsByKey, other: RecordsByKey): readonly [RecordsByKey, RecordsByKey] {
   let a = one;
   let b = other;

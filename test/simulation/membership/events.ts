@@ -16,7 +16,9 @@ export interface RunState {
 
 export type Numbers = readonly [number, number, number, number];
 
-/** A kind of event. `run` performs it and returns a description, or undefined if it is not possible now. */
+/**
+ * A kind of event. `run` performs the event and returns a description, or undefined if the event is not possible now.
+ */
 interface EventKind {
   readonly weight: number;
   run(state: RunState, numbers: Numbers): string | undefined;
@@ -207,7 +209,7 @@ const SCOPES: readonly (readonly Scope[])[] = [
   ["services.read"],
 ];
 
-/** An operator at a peer whose API accepts one of its keys. */
+/** An operator, and a peer whose API accepts one of the operator's keys. */
 export interface OperatorAtPeer {
   readonly operator: Operator;
   readonly peer: SimPeer;
@@ -246,7 +248,7 @@ function renewLicense(state: RunState, [a, b, c, d]: Numbers): string | undefine
   const peer = pick(upOf(state), a);
   if (peer === undefined) return undefined;
   const { ends = [] } = world.license;
-  // If the license ended its own operator, no operator could add hosts any more.
+  // Exclude the license's own operator. If the license ended that client, no operator could add hosts any more.
   const below = [...peer.node.cluster.clients.all()].filter(
     ({ clientId }) => clientId !== world.license.operator?.client_id,
   );
@@ -269,8 +271,8 @@ function renewLicense(state: RunState, [a, b, c, d]: Numbers): string | undefine
 }
 
 /**
- * Whether the client founded a cluster. Its earlier decisions must then stay valid: without them, the cluster has no
- * members.
+ * Whether the client founded a cluster. A founder's earlier decisions must stay valid, because without them the
+ * cluster has no members.
  */
 function isFounder({ world }: RunState, id: string | undefined): boolean {
   return world.peers.some(({ founder }) => founder.clientId === id);
@@ -286,7 +288,7 @@ function upOf({ world }: RunState): SimPeer[] {
   return world.peers.filter(({ isUp }) => isUp);
 }
 
-/** Candidates for an add: mostly standalone hosts, sometimes any host. */
+/** Hosts to add: usually standalone hosts, sometimes any host. */
 function others(state: RunState, number: number): SimPeer[] {
   const { peers } = state.world;
   const lone = peers.filter(({ node }) => node.cluster.openUntil !== undefined);

@@ -1,7 +1,7 @@
 import { createRandom } from "../random.ts";
 import { EVENT_KINDS, type EventName } from "./events.ts";
 
-/** One event. `numbers` select its operands, such as a peer, from those that exist at that time. */
+/** One event. `numbers` select the event's operands, such as a peer, from the candidates that exist at that time. */
 export interface Step {
   readonly act: EventName;
   readonly numbers: readonly [number, number, number, number];
@@ -9,7 +9,7 @@ export interface Step {
   readonly pauseMs: number;
 }
 
-/** A sequence of events as data, so that a failing one can be shrunk. */
+/** A sequence of events as data, so that a failing sequence can be shrunk. */
 export interface History {
   readonly seed: number;
   readonly hosts: number;
@@ -29,7 +29,7 @@ export function historyOf(seed: number, isHostile: boolean): History {
     const act = random.pick(weighted) ?? "add";
     return { act, numbers: [number(), number(), number(), number()], pauseMs: pauseOf(random.next(), random.next()) };
   });
-  // Hostile histories, and half of the honest ones, start with a formed cluster.
+  // All hostile histories, and half of the honest histories, start with a formed cluster.
   const formed: Step = { act: "addAll", numbers: [0, 0, 0, 0], pauseMs: pauseOf(random.next(), random.next()) };
   return { seed, hosts, hostile, steps: isHostile || seed % 2 === 0 ? [formed, ...steps] : steps };
 }
@@ -39,7 +39,7 @@ function weightOf(act: EventName, isHostile: boolean): number {
   return act === "attack" && !isHostile ? 0 : weight;
 }
 
-/** Mixes pauses shorter than a round trip with ones that are long enough to converge. */
+/** Mixes pauses shorter than a round trip with pauses long enough for the peers to converge. */
 function pauseOf(kind: number, length: number): number {
   const atMost = kind < 0.4 ? 120 : kind < 0.9 ? 4000 : 40_000;
   return 1 + Math.floor(length * atMost);

@@ -16,7 +16,7 @@ import { isOpenTo } from "./operators.ts";
 
 const crypto = createFakeCrypto(createRandom(0));
 
-/** Lists what is wrong after partitions have healed. Empty if the peers have converged. */
+/** Lists the violations that remain after partitions have healed. Empty if the peers have converged. */
 export function violationsOf(state: RunState): string[] {
   const { world } = state;
   const honest = world.peers.filter((peer) => !world.hostile.has(peer));
@@ -34,10 +34,13 @@ export function violationsOf(state: RunState): string[] {
 }
 
 /**
- * Finds members of one cluster that cannot recognise each other, so that an operator has to admit one again. Either the
- * key that admitted a peer was replaced before the admission spread, and a thief of that key could claim the same. Or
- * the peer that introduced them was gone before they knew each other's address. A pair with the same peer twice is a
- * peer that lost its own membership.
+ * Finds pairs of members of one cluster that cannot recognise each other, so that an operator has to readmit one of
+ * them. There are two causes:
+ * - The key that admitted a peer was replaced before the admission spread. A thief of that key could make the same
+ *   claim.
+ * - The peer that introduced the two members was gone before they learned each other's address.
+ *
+ * A pair that names the same peer twice means that the peer lost its own membership.
  */
 export function cutOff(state: RunState): (readonly [SimPeer, SimPeer])[] {
   const { operators, world } = state;
@@ -74,7 +77,7 @@ function canFind({ node }: SimPeer, { identity: { peerId } }: SimPeer): boolean 
   return provenAddresses.length > 0 || node.registry.get("peer", peerId, peerId) !== undefined;
 }
 
-/** Whether a peer holds a chain of decisions that proves its membership to `to`, which does not know it. */
+/** Whether a peer holds a chain of decisions that proves its membership to `to`, which does not know the peer. */
 function canProve({ node, identity }: SimPeer, to: SimPeer, now: number): boolean {
   const held = [...node.registry.all()].filter(({ owner }) => isOperatorKeyId(owner));
   const isProvable = (id: string, seen: readonly string[]): boolean =>
@@ -87,7 +90,7 @@ function canProve({ node, identity }: SimPeer, to: SimPeer, now: number): boolea
   return isProvable(identity.peerId, []);
 }
 
-/** Finds members of one cluster that do not count each other as members, or hold different records. */
+/** Finds members of one cluster that do not recognise each other as members, or that hold different records. */
 function disagreements(members: readonly SimPeer[], now: number): string[] {
   return members.flatMap((peer, index) => {
     const first = members.find(
@@ -106,7 +109,7 @@ function disagreements(members: readonly SimPeer[], now: number): string[] {
   });
 }
 
-/** Of each rule, the last change that an operator with the right has made must be in force, and nothing else. */
+/** Checks that the last authorised change to each rule is in force, and that nothing else is. */
 function wrongPolicy({ operators }: RunState, peer: SimPeer): string[] {
   const { networks, rules } = new Policy(peer.node);
   const held = new Set([...peer.node.registry.all()].map(({ signature }) => signature));
@@ -130,8 +133,8 @@ function isCountedBy(peer: SimPeer, other: SimPeer): boolean {
 }
 
 /**
- * Whether a revocation separated two peers for good. The revoked peer cannot learn of it: neither knows the other's
- * address, or the key that decided it was replaced.
+ * Whether a revocation separated two peers permanently. The revoked peer cannot learn of the revocation if neither
+ * peer knows the other's address, or if the key that signed the revocation was replaced.
  */
 function areSevered(one: SimPeer, other: SimPeer, now: number): boolean {
   const isRevoked = (peer: SimPeer, victim: SimPeer) =>
@@ -169,7 +172,10 @@ function viewOf({ node, identity }: SimPeer): Readonly<Record<string, string>> {
   };
 }
 
-/** Finds peers that no longer accept an operator of their cluster, although no decision or license ended its client. */
+/**
+ * Finds peers that no longer accept one of their cluster's operators, although no decision or license ended that
+ * operator's client.
+ */
 function lockedOut({ operators, world }: RunState, members: readonly SimPeer[]): string[] {
   return operators.all.flatMap(({ clientId, keys }, index) =>
     members.flatMap(({ node }, place) => {
@@ -183,7 +189,7 @@ function lockedOut({ operators, world }: RunState, members: readonly SimPeer[]):
   );
 }
 
-/** Whether a peer is rightly no member: it left, it was revoked, or all its admissions are void. */
+/** Whether a peer is correctly excluded: it left, it was revoked, or all its admissions are void. */
 function isRightlyExcluded({ left, operators, world }: RunState, peer: SimPeer): boolean {
   const { cluster } = peer.node;
   const mark = fingerprintOf(peer.identity.peerId);
@@ -198,7 +204,7 @@ function isRightlyExcluded({ left, operators, world }: RunState, peer: SimPeer):
   return admissions.every((admission) => isVoid(operators.held, peer, admission));
 }
 
-/** Whether a decision is void: its key had ended before, or no valid decision created the key. */
+/** Whether a decision is void: its key had already expired, or no valid decision created the key. */
 function isVoid(held: readonly SignedRecord[], peer: SimPeer, { owner, version }: SignedRecord): boolean {
   const key = peer.node.cluster.clients.key(owner as never);
   if (key !== undefined) return version > key.decidesUntil;
@@ -212,7 +218,7 @@ function fingerprintOf(id: string): string {
   return id.slice(-16);
 }
 
-/** Up to four records that only one of the two peers holds. */
+/** Returns up to four records that only one of the two peers holds. */
 function differenceOf(one: SimPeer, other: SimPeer): string {
   const heldBy = ({ node }: SimPeer) =>
     new Map([...node.registry.all()].map((record) => [record.signature, `${recordKey(record)} ${record.version}`]));

@@ -16,7 +16,7 @@ import { createFakeCrypto } from "../fake-crypto.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import type { World } from "../world.ts";
 
-/** An operator: an API client with all keys that it ever had. */
+/** An operator: an API client with every key that it has ever had. */
 export interface Operator {
   readonly clientId: ClientId;
   readonly keys: OperatorKey[];
@@ -63,7 +63,7 @@ export class Operators {
     return peer.isUp ? this.all.filter((operator) => this.keyAt(operator, peer) !== undefined) : [];
   }
 
-  /** Submits signed decisions to a peer. Returns whether it stored all of them. */
+  /** Submits signed decisions to a peer. Returns whether the peer stored all of them. */
   decide(peer: SimPeer, ...records: SignedRecord[]): boolean {
     this.signed.push(...records);
     this.#world.feed(peer, { type: "decide", records });
@@ -78,7 +78,10 @@ export class Operators {
     return isAccepted ? this.add(key) : undefined;
   }
 
-  /** Replaces all keys of a client that the peer accepts by a new one. Returns whether the peer stored the decision. */
+  /**
+   * Replaces all of a client's keys that the peer accepts with one new key. Returns whether the peer stored the
+   * decision.
+   */
   rotate(peer: SimPeer, by: OperatorKey, operator: Operator, graceMs: number): boolean {
     const { clientId } = operator;
     const key = operatorKeyFrom(this.#crypto, this.#secret(), { clientId });
@@ -89,7 +92,7 @@ export class Operators {
     return isAccepted;
   }
 
-  /** The operator that the license names, or a new one if it names none. */
+  /** The operator that the license names, or a new operator if the license names none. */
   licensed(license: License): Operator {
     const known = this.all.find(({ clientId }) => clientId === license.operator?.client_id);
     return known ?? this.add(operatorKeyFrom(this.#crypto, this.#secret(), { now: this.#world.now }));

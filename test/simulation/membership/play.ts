@@ -17,12 +17,12 @@ export interface Outcome {
 const HEARTBEAT_MS = 60_000;
 /** Core retries an unreachable peer after 90 minutes at the latest. */
 const CONVERGENCE_LIMIT_MS = 3 * 3_600_000;
-/** After this time without faults, an operator admits a peer again that cannot prove its membership. */
+/** After this long without faults, an operator readmits a peer that cannot prove its membership. */
 const CUT_OFF_MS = 5 * 60_000;
-/** How long a converged cluster is watched, and how many events each host may cause in that time. */
+/** How long to observe a converged cluster, and how many events each host may cause in that time. */
 const QUIET_MS = 20_000;
 const QUIET_EVENTS = 500;
-/** Most events in one pause. More of them mean an endless loop. */
+/** The maximum number of events in one pause. More events indicate an infinite loop. */
 const EVENTS = 60_000;
 
 export function play(history: History): Outcome {
@@ -35,7 +35,7 @@ export function play(history: History): Outcome {
   for (let index = 0; index < history.hosts; index += 1) {
     const peer = world.addPeer(HEARTBEAT_MS);
     operators.add(peer.founder);
-    // The last hosts are the hostile ones.
+    // The hostile hosts come last.
     if (index >= history.hosts - history.hostile) world.hostile.add(peer);
     world.runFor(Math.ceil(world.random.between(1, 500)));
   }
@@ -64,7 +64,7 @@ export function play(history: History): Outcome {
   }
 }
 
-/** An operator of `peer` admits `stranger` again. Returns undefined if no operator there may do that. */
+/** Readmits `stranger` through an operator at `peer`. Returns undefined if no operator there has permission. */
 function admitAgain(state: RunState, peer: SimPeer, stranger: SimPeer): string | undefined {
   const { operators } = state;
   for (const operator of operators.at(peer)) {
@@ -79,8 +79,8 @@ function admitAgain(state: RunState, peer: SimPeer, stranger: SimPeer): string |
 }
 
 /**
- * Runs until there are no violations, and still none after a quiet period, in which old connections may deliver late
- * frames. Throws if a peer wakes up in a busy loop.
+ * Runs until there are no violations, and none appear during a further quiet period in which old connections may
+ * deliver late frames. Throws if a peer wakes in a busy loop.
  */
 function settle(state: RunState): void {
   const { world } = state;

@@ -1,6 +1,9 @@
 import type { History } from "./history.ts";
 
-/** Histories that once did not converge, by topic. `--verbose` shrinks and prints a failing history in this form. */
+/**
+ * Regression histories that failed to converge, by topic. `--verbose` shrinks a failing history and prints it in this
+ * form.
+ */
 export const REGRESSIONS: Readonly<Record<string, History>> = {
   "a peer that left one cluster and is a stranger in the next": {
     seed: 109,

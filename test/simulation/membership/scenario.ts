@@ -12,8 +12,8 @@ export function runHistory(seed: number, isHostile: boolean): RunResult {
 }
 
 /**
- * Runs the history of a seed and returns its log. If it fails, the log ends with a minimal failing history, also as
- * JSON for `regressions.ts`.
+ * Runs the history of a seed and returns its log. If the history fails, the log ends with a minimal failing history,
+ * both as text and as JSON for `regressions.ts`.
  */
 export function traceOf(seed: number, isHostile: boolean): { readonly text: string; readonly isFailed: boolean } {
   const history = historyOf(seed, isHostile);

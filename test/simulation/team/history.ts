@@ -1,4 +1,4 @@
-/** One seeded history of a team: writes among accidents, then a quiet time, then a comparison with the model. */
+/** One seeded history of a team: writes mixed with faults, then a quiet period, then a comparison with the model. */
 import type { Collection, TeamMethods, TeamOptions } from "@arctic/team";
 import * as z from "zod";
 import { createRandom, type Random } from "../random.ts";
@@ -9,7 +9,7 @@ export const FAULTS = ["offline", "kill", "clock", "disk", "restore", "clone", "
 export type Fault = (typeof FAULTS)[number];
 
 export interface Outcome {
-  /** Each begins with the kind of violation and a colon. */
+  /** Each entry begins with the kind of violation and a colon. */
   readonly violations: readonly string[];
   readonly faults: readonly Fault[];
   readonly trace: readonly string[];
@@ -18,7 +18,7 @@ export interface Outcome {
 const first = z.object({ text: z.string() });
 const second = first.extend({ extra: z.string().optional() });
 const third = first.extend({ extra: z.string() });
-/** Versions of the application. The second accepts what any of them writes. */
+/** Versions of the application. The second version accepts the writes of every version. */
 const VERSIONS = [
   { notes: { schema: first, maxItems: 2 }, presence: { schema: first, expires: true } },
   {
@@ -36,7 +36,7 @@ const ITEMS = ["notes a", "notes b", "notes c", "presence a", "tags a"];
 const HOUR_MS = 3_600_000;
 const CLOCK_OFFSETS_MS = [0, 0, 3, -3, 1_000, -1_000, 8_760, -87_600].map((hours) => hours * HOUR_MS);
 const STEPS = 40;
-/** A device that is connected with somebody tries the others only twice a minute. */
+/** A device that already has a connection dials the other devices only twice a minute. */
 const CONVERGES_WITHIN_MS = 600_000;
 
 type Team = TeamMethods & Partial<Record<string, Collection<Value, Value>>>;
@@ -46,7 +46,7 @@ interface Host extends Computer {
   version: number;
   process: Process;
   team: Team;
-  /** The acknowledged writes on this disk, and those of them that the keeper may lack. */
+  /** `made` holds the acknowledged writes on this disk, and `unshared` holds the writes that the keeper may lack. */
   made: Write[];
   unshared: Write[];
   copy?: { readonly disk: ReadonlyMap<string, string>; readonly made: readonly Write[] };
@@ -76,7 +76,7 @@ class History {
   }
 
   async run(allowed: readonly Fault[]): Promise<Outcome> {
-    // Histories with few kinds of faults reach states that the others destroy.
+    // Use a subset of the faults: histories with few kinds of faults reach states that other faults would destroy.
     const chosen = allowed.filter(() => this.#random.next() < 0.6);
     const faults: Fault[] = [];
     try {
@@ -164,7 +164,7 @@ class History {
     this.#log(host, "has synced with ben");
   }
 
-  /** False if the fault does not apply to this host. */
+  /** Injects a fault. Returns false if the fault does not apply to this host. */
   async #strike(fault: Fault, host: Host): Promise<boolean> {
     const isEven = this.#random.next() < 0.5;
     if (host === this.#keeper && (fault === "restore" || fault === "remove" || fault === "clone")) return false;
@@ -227,7 +227,7 @@ class History {
     Object.assign(host, { disk: new Map(host.copy.disk), made: [...host.copy.made] });
     this.#log(host, "is restored");
     await this.#restart(host, true);
-    // A restored device often writes before it has met the others.
+    // A restored device often writes before it has reconnected to the other devices.
     if (this.#random.next() < 0.5) await this.#write(host);
     return true;
   }
@@ -241,7 +241,7 @@ class History {
   }
 
   async #remove(host: Host): Promise<boolean> {
-    // The keeper may remove the founder and its own invitee.
+    // The keeper may remove the founder and the keeper's own invitee, but not carl.
     if (this.#isSureByRemoved.size > 0 || host.name.startsWith("carl")) return false;
     const { process, team } = this.#keeper;
     const { device } = host.team;
@@ -254,7 +254,10 @@ class History {
     return true;
   }
 
-  /** Puts clocks, disks and connections right, without a restart. A newcomer then has to get what all others show. */
+  /**
+   * Repairs clocks, disks and connections without a restart. A newcomer must then receive the state that all other
+   * devices show.
+   */
   async #finish(): Promise<void> {
     for (const host of this.#hosts) Object.assign(host, { clockOffsetMs: 0, isDiskFull: false });
     await this.#world.pass(6_000);
@@ -264,7 +267,7 @@ class History {
     for (const { process, team, name } of this.#staying())
       await this.#world.call(process, () => team.presence?.put(name, { text: "works again", extra: "" }));
     let complaints: string[] = [];
-    // The state has to be right twice in a row: a late message could still spoil it.
+    // The state must be correct twice in a row, because a late message could still change it.
     for (let [waitedMs, times] = [0, 0]; times < 2 && waitedMs < CONVERGES_WITHIN_MS; waitedMs += 10_000) {
       await this.#world.pass(10_000);
       complaints = this.#compareWith(newcomer);

@@ -46,7 +46,7 @@ async function main(): Promise<number> {
   return failed === 0 ? 0 : 1;
 }
 
-/** `undefined` if a flag is unknown or lacks its value. */
+/** Returns `undefined` if a flag is unknown or lacks its value. */
 function flagsFrom(args: string[]) {
   try {
     return parseArgs({

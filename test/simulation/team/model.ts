@@ -1,7 +1,10 @@
-/** What a team may show after a history of writes. It knows nothing of records, only what the README promises. */
+/**
+ * A model of what a team may show after a history of writes. It is based only on the README's guarantees, and knows
+ * nothing about records.
+ */
 
 export interface Value {
-  /** Different in each write. */
+  /** Unique to each write. */
   readonly text: string;
   /** The first version of the application does not know this field. */
   readonly extra?: string | undefined;
@@ -14,14 +17,17 @@ export interface Write {
   readonly value: Value | undefined;
   readonly device: string;
   readonly isClockRight: boolean;
-  /** The writes that its author had made or seen, and those that they had seen. */
+  /** The writes that the author had made or seen, and transitively the writes that their authors had seen. */
   readonly seen: ReadonlySet<Write>;
-  /** False if it was not acknowledged, or if the only disk that had it was replaced or removed. It may count all the same. */
+  /**
+   * False if the write was not acknowledged, or if the only disk that held it was replaced or removed. Such a write
+   * may still take effect.
+   */
   mustSurvive: boolean;
 }
 
 export class Model {
-  /** In the order of true time. */
+  /** In chronological order, regardless of the devices' clocks. */
   readonly #writes: Write[] = [];
 
   add(write: Omit<Write, "seen" | "mustSurvive">, known: readonly Write[]): Write {
@@ -36,8 +42,8 @@ export class Model {
   }
 
   /**
-   * Why an item must not end with this value, or `undefined` if it may.
-   * @param removed the removed devices, whose writes vanish if the item `expires`
+   * Returns the reason why an item must not end with this value, or `undefined` if the value is acceptable.
+   * @param removed the removed devices, whose writes disappear if the item `expires`
    */
   complaintOf(
     item: string,

@@ -1,4 +1,7 @@
-/** Stands in for core's channel, whose key exchange would take most of a history's time. It has its own tests. */
+/**
+ * A substitute for core's channel, whose key exchange would take most of a history's time. The real channel has its
+ * own tests.
+ */
 export class Channel {
   readonly greeting: Uint8Array | undefined;
   #isOpen = false;

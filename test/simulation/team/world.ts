@@ -44,7 +44,7 @@ type Accept = (pipe: Pipe, remoteHost: string) => void;
 
 const STARTS_AT = Date.UTC(2030, 0, 1);
 
-/** Loads the sources in a checkout of this repository, which may be an older one. */
+/** Loads the sources from a checkout of this repository, which may be an older version. */
 export async function loadLibrary(checkout: string): Promise<Library> {
   const channel = new URL("plain-channel.ts", import.meta.url).href;
   registerHooks({ resolve: (name, context, next) => next(name === "@arctic/core/channel" ? channel : name, context) });
@@ -57,10 +57,10 @@ export async function loadLibrary(checkout: string): Promise<Library> {
 export class World {
   elapsedMs = 0;
   readonly #random: Random;
-  /** The latest first. */
+  /** Sorted with the latest event first. */
   readonly #events: Event[] = [];
   readonly #listenerByAddress = new Map<string, { readonly process: Process; readonly accept: Accept }>();
-  /** The process whose code runs. Its promises settle before the next event. */
+  /** The process that is currently running. Its promises settle before the next event. */
   #running: Process | undefined;
 
   constructor({ clock }: Library, random: Random) {
@@ -70,7 +70,9 @@ export class World {
     clock.after = (delayMs, callback) => this.#schedule(this.#running, delayMs, callback);
   }
 
-  /** Runs code in a process, and lets time pass until it is done. Rejects if it takes longer than `withinMs`. */
+  /**
+   * Runs code in a process, and advances time until the code finishes. Rejects if that takes longer than `withinMs`.
+   */
   async call<T>(process: Process, code: () => T | Promise<T>, withinMs = 600_000): Promise<T> {
     let isDone = false;
     const result = new Promise<T>((resolve) => {
@@ -88,7 +90,7 @@ export class World {
     return this.#runUntil(this.elapsedMs + ms, () => false);
   }
 
-  /** As `kill -9`: timers and unfinished writes end with the process. */
+  /** Like `kill -9`: timers and unfinished writes end with the process. */
   kill(process: Process): void {
     process.isKilled = true;
     for (const pipe of process.pipes) pipe.close();
@@ -172,7 +174,7 @@ export class World {
       this.elapsedMs = event.at;
       this.#running = event.process;
       event.run();
-      // Node runs this callback once no promise is left to settle.
+      // Node runs this callback once the microtask queue is empty.
       await new Promise((resolve) => queueMicrotask(() => globalThis.process.nextTick(resolve)));
     }
   }
