@@ -13,9 +13,9 @@ import {
 const LICENSE = "lic_of_the_customer";
 
 /**
- * An insecure draft of the handshake, which only tests the search. The initiator signs a challenge, its own id and the
- * license id. The responder signs the challenge, both ids and the license id. Each side verifies with the key that it
- * knows for the other id.
+ * An insecure draft of the handshake, used only to test the attack search. The initiator signs a challenge, its own id
+ * and the license id. The responder signs the challenge, both ids and the license id. Each side verifies the signature
+ * with the key that it knows for the other side's id.
  */
 export const firstHandshake: Protocol = {
   name: "the first draft of the handshake",

@@ -32,11 +32,11 @@ export interface Step {
   readonly send: Message | undefined;
 }
 
-/** The state machines of a handshake, and the messages that the attacker can create with its own key. */
+/** A handshake's state machines, and the messages that the attacker can create with its own key. */
 export interface Protocol {
   readonly name: string;
   open(session: Session): Step;
-  /** The next step, or `undefined` if the message is refused. */
+  /** Returns the next step, or `undefined` if the session refuses the message. */
   receive(session: Session, message: Message): Step | undefined;
   craft(session: Session, known: readonly Message[]): readonly Message[];
 }

@@ -1,6 +1,6 @@
 import { type Message, type Name, nameOf, type Protocol, type Session } from "./protocol.ts";
 
-/** The security goal that was broken, and the messages that led to it. */
+/** The security goal that was violated, and the messages that led to the violation. */
 export interface Attack {
   readonly goal: "replay" | "relay" | "misdirection" | "reflection" | "impersonation";
   readonly trace: readonly string[];
@@ -11,8 +11,8 @@ export interface SearchResult {
   readonly deliveries: number;
   readonly attacks: readonly Attack[];
   /**
-   * Sessions that were completed with the right peer, over all traces. If there are none, finding no attack proves
-   * nothing.
+   * The number of sessions, over all traces, that completed with the correct peer. If this is zero, the absence of
+   * attacks proves nothing.
    */
   readonly honestCompletions: number;
 }
@@ -24,8 +24,8 @@ interface State {
 }
 
 /**
- * Alice dials bob and mallory, bob answers twice, alice answers once. Each session has its own connection, except that
- * alice's call to bob reaches him.
+ * Alice dials bob and mallory. Bob answers twice, and alice answers once. Each session has its own connection, except
+ * that alice's call to bob shares a connection with one of his sessions.
  */
 const SESSIONS: readonly Pick<Session, "id" | "who" | "role" | "intends" | "channel">[] = [
   { id: "alice calls bob", who: "alice", role: "initiator", intends: "bob", channel: "one" },
@@ -37,7 +37,7 @@ const SESSIONS: readonly Pick<Session, "id" | "who" | "role" | "intends" | "chan
 
 /**
  * Searches breadth-first for attacks by a Dolev-Yao attacker (1983). The attacker can deliver every known message on
- * every connection, change one of its fields, or create messages with its own key. Stops at `mostStates` states.
+ * every connection, change one of its fields, or create messages with its own key. Stops at `maxStates` states.
  */
 export function search(protocol: Protocol, maxStates: number): SearchResult {
   const opened = SESSIONS.map((start) =>
@@ -88,7 +88,7 @@ function candidates(protocol: Protocol, session: Session, known: readonly Messag
       return [...values].map((value) => ({ ...message, fields: { ...message.fields, [field]: value } }));
     }),
   );
-  // Reuses signatures of other messages.
+  // Reuse signatures from other messages.
   const signatures = known.flatMap(({ fields }) => fields.signature ?? []);
   const loose =
     session.expects === "proof" ? signatures.map((signature) => ({ type: "proof", fields: { signature } })) : [];
@@ -96,7 +96,10 @@ function candidates(protocol: Protocol, session: Session, known: readonly Messag
   return [...new Map(all.map((message) => [JSON.stringify(message), message])).values()];
 }
 
-/** Evaluates a session that was just completed: `right`, or the goal that was broken. Undefined if its peer is mallory. */
+/**
+ * Evaluates a session that has just completed. Returns `right` or the violated goal, or undefined if the session's
+ * peer is mallory.
+ */
 function evaluate(done: Session, sessions: readonly Session[]): Attack["goal"] | "right" | undefined {
   const { belief } = done;
   const peer = nameOf(belief?.peer ?? "");
@@ -117,7 +120,7 @@ function isSameBelief(a: Session, b: Session): boolean {
   return a.role === b.role && a.belief !== undefined && JSON.stringify(a.belief) === JSON.stringify(b.belief);
 }
 
-/** Whether a session took part in the handshake with this first challenge: it created or received the challenge. */
+/** Whether a session took part in a handshake, meaning that it created or received the handshake's first challenge. */
 function isPartOf(session: Session, challenges: readonly string[]): boolean {
   const texts = JSON.stringify([session.belief, session.memory, session.role === "initiator" ? challenges[0] : ""]);
   return challenges.slice(0, 1).every((challenge) => texts.includes(challenge));

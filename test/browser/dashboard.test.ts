@@ -12,12 +12,12 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let browser: Browser;
   let context: BrowserContext;
   let page: Page;
-  /** Errors of the page, and of its content security policy. */
+  /** Page errors, including violations of the content security policy. */
   const pageErrors: string[] = [];
   const hosts = new Set<string>();
 
   const openContext = async () => {
-    // No browser trusts the agent's own certificate.
+    // Browsers do not trust the agent's own certificate.
     const opened = await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1100, height: 800 } });
     opened.setDefaultTimeout(60_000);
     return opened;
@@ -354,7 +354,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   });
 });
 
-/** The texts of the cells of rules and networks, and of the navigation's links, that are covered or lie outside the screen. */
+/** Returns the text of each rule cell, network cell and navigation link that is covered or off screen. */
 function hiddenCells(page: Page): Promise<(string | null)[]> {
   return page.locator("table:not(.matrix) td, nav a").evaluateAll((cells) => {
     const isHidden = (cell: Element): boolean => {

@@ -235,7 +235,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
   });
 });
 
-/** The text of the page's QR code, as a camera reads it. */
+/** Decodes the page's QR code, as a camera would. */
 async function scanned(page: Page): Promise<string | undefined> {
   const SIDE = 500;
   const pixels = await page.locator(".qr-code").evaluate((svg: SVGSVGElement, side) => {

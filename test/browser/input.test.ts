@@ -1,4 +1,7 @@
-/** One table of inputs goes through flags, compose files, the API and the dashboard. All four must store the same value. */
+/**
+ * Sends one table of inputs through flags, compose files, the API and the dashboard. All four must store the same
+ * value.
+ */
 import { writeFileSync } from "node:fs";
 import type { DeviceInput, RuleInput } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
@@ -10,7 +13,7 @@ import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 type Field = "ports" | "expires_at";
 
-/** The stored value, or a pattern for the refusal. */
+/** The expected stored value, or a pattern that matches the error. */
 const INPUTS: readonly (readonly [Field, string, string[] | string | undefined | RegExp])[] = [
   ["ports", "tcp/80,443", ["tcp/80", "tcp/443"]],
   ["ports", "HTTPS, ssh, ping, dns, tcp/443", ["tcp/443", "tcp/22", "icmp", "udp/53", "tcp/53"]],
@@ -62,7 +65,7 @@ describeInBrowser("input as people type it", () => {
     if (code !== 0) throw new Error(stderr + stdout);
   };
 
-  /** Each entrance throws an error with the text of its refusal. */
+  /** The ways to enter a value. Each function throws an error with the refusal's text if the value is refused. */
   const entrances: Record<string, (field: Field, text: string) => Promise<unknown>> = {
     flag: (field, text) =>
       field === "ports"
@@ -85,7 +88,7 @@ describeInBrowser("input as people type it", () => {
       ];
       writeFileSync(office.at("cluster.yaml"), lines.join("\n"));
       await run("compose", "apply", office.at("cluster.yaml"));
-      // It exits with 2 if the file differs from the cluster.
+      // `compose diff` exits with 2 if the file differs from the cluster.
       await run("compose", "diff", office.at("cluster.yaml"));
     },
 

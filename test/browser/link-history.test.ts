@@ -1,4 +1,6 @@
-/** `WRITE_SCREENSHOTS=1 npm test -- test/browser/link-history.test.ts` also renews docs/images/link-history.png. */
+/**
+ * `WRITE_SCREENSHOTS=1 npm test -- test/browser/link-history.test.ts` also regenerates docs/images/link-history.png.
+ */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ROLES } from "@arctic/core";

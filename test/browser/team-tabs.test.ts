@@ -37,7 +37,7 @@ describeInBrowser("the tabs of one browser", () => {
   });
   afterAll(() => browser?.close());
 
-  /** A member in Node that also serves the page, and a new profile of the browser. */
+  /** A member that runs in Node and also serves the page, and a new browser profile. */
   async function site() {
     const web = createServer(({ url }, response) =>
       response.end(

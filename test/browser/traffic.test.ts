@@ -7,7 +7,7 @@ import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 const PATIENT = { timeout: 60_000 };
 const STARTED_AT = Date.parse("2026-03-03T09:15:00Z");
 
-/** One download from hq to the lab, as the gateway on this side measures it. */
+/** One download from hq to the lab, as measured by the gateway on the given side. */
 function topAt(side: FlowSide): TopReport {
   const usage = { side, bytes_sent: 50_000, bytes_received: 2_500_000, flows: 1 };
   return {

@@ -202,7 +202,7 @@ describe("handshakes.json", () => {
   });
 });
 
-/** The error of core's parser for each reason. A `syntax` error is the runtime's own. */
+/** The error that core's parser throws for each reason. A `syntax` error comes from the JavaScript runtime. */
 const COMPLAINT_BY_REASON: Readonly<Record<string, string>> = {
   utf8: "not valid UTF-8",
   bom: "byte order mark",

@@ -7,7 +7,7 @@ import { timingRows } from "./support/timing-rows.ts";
 
 const document = readFileSync(new URL("../../docs/protocol.md", import.meta.url), "utf8");
 const part = (from: string, to: string) => document.slice(document.indexOf(from), document.indexOf(to));
-/** The first columns of the tables in a part, without code marks. */
+/** Returns the first two columns of the tables in `text`, without the backticks around the name. */
 const rows = (text: string) =>
   [...text.matchAll(/^\| `([^`]+)`\s*\|([^|]*)\|/gm)].map(([, name = "", next = ""]) => [name, next.trim()]);
 

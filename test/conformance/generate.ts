@@ -1,7 +1,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { makeVectors, textOf } from "./vectors.ts";
 
-/** Compares the vector files with core's present results. Exits 1 if they differ. `--write` writes them instead. */
+/**
+ * Compares the vector files with core's current results, and exits with 1 if they differ. `--write` rewrites the files
+ * instead.
+ */
 const isWriting = process.argv.includes("--write");
 let differing = 0;
 for (const [name, vectors] of Object.entries(makeVectors())) {

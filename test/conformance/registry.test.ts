@@ -102,7 +102,7 @@ describe("messages.json", () => {
   });
 });
 
-/** A copy with one place set to another value, or removed if there is no value. */
+/** Returns a copy in which one nested value is replaced, or removed if no replacement is given. */
 function changed(object: JsonObject, path: readonly (string | number)[], value: JsonValue | undefined): JsonObject {
   const [step = "", ...rest] = path;
   const { [step]: before, ...others } = object;

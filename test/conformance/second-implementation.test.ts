@@ -10,7 +10,7 @@ import { randomVectors } from "./support/random-cases.ts";
 const VERIFIER = fileURLToPath(new URL("../second-implementation/verify.py", import.meta.url));
 const VECTORS = fileURLToPath(new URL("vectors", import.meta.url));
 
-/** Debian's own python3 first: its python3-cryptography is the one that apt-get installs. */
+/** Try Debian's python3 first, because apt-get installs python3-cryptography for that interpreter. */
 const python = ["/usr/bin/python3", "python3"].find(
   (command) => spawnSync(command, ["-c", "import cryptography"], { timeout: 20_000 }).status === 0,
 );

@@ -22,7 +22,7 @@ import { validationVectors } from "./support/rules/validation-cases.ts";
 import { voucherVectors } from "./support/rules/voucher-cases.ts";
 import { withReasons } from "./support/strict-rule.ts";
 
-/** Every vector file by its name, made from keys that are drawn from labels: the same at every run. */
+/** Every vector file, by name. The keys are derived from labels, so every run produces the same files. */
 export function makeVectors() {
   return {
     "authority.json": authorityVectors(),

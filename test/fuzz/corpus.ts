@@ -55,7 +55,7 @@ function write(world: World, peer: SimPeer, index: number): void {
     world.feed(peer, { type: "write", kind: "service", id: peer.newServiceId(world.now + count), body });
 }
 
-/** A frame of a type that a healthy cluster seldom sends. */
+/** Returns a frame of a type that a healthy cluster rarely sends. */
 function sample(type: string): string {
   const byType: Record<string, object> = {
     buckets: { type, group: "peers", hashes: new Array(256).fill("A".repeat(11)), is_answer: false },

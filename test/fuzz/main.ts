@@ -11,7 +11,7 @@ that replays it.
 interface Answer {
   readonly seed: number;
   readonly result: BatchResult;
-  /** Heap in use after a collection, in bytes. */
+  /** Heap usage after garbage collection, in bytes. */
   readonly heap: number;
 }
 

@@ -65,14 +65,14 @@ function replacedAt(text: string, pattern: RegExp, by: string, random: Random): 
   return place === undefined ? text : text.slice(0, place.index) + by + text.slice(place.index + place[0].length);
 }
 
-/** Duplicates a JSON member, since parsers differ in which one they use. */
+/** Duplicates a JSON member, since parsers disagree about which duplicate to use. */
 function doubledMember(text: string, random: Random): string {
   const place = random.pick([...text.slice(0, 20_000).matchAll(/"[a-z_]+":("[^"]*"|\d+)/g)]);
   if (place === undefined) return text;
   return `${text.slice(0, place.index)}${place[0]},${text.slice(place.index)}`;
 }
 
-/** A random key or signature of another text. */
+/** Picks a random key or signature from another text. */
 function swapped(other: string, random: Random): string {
   return random.pick([...other.slice(0, 20_000).matchAll(/[A-Za-z0-9_-]{43,86}/g)])?.[0] ?? "A".repeat(86);
 }

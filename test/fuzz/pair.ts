@@ -26,7 +26,7 @@ export class Pair {
     return { wall: this.#timeMs, monotonic: this.#timeMs };
   }
 
-  /** Sends a frame as the member. Opens a new link if the target closed the last one. */
+  /** Sends a frame as the member. Opens a new link if the target closed the previous link. */
   sendAsMember(text: string): Step {
     this.#link ??= this.#connect();
     return this.#send(this.#link, text);
@@ -56,7 +56,7 @@ export class Pair {
 
   #connect(): string {
     this.#links += 1;
-    // Past every back-off, so that the member dials at once.
+    // Advance the clock past any backoff, so that the member dials immediately.
     this.#timeMs += 100;
     const link = `link ${this.#links}`;
     const { effects } = this.#member.handle({ type: "join", address: this.#address }, this.#now);
@@ -71,7 +71,7 @@ export class Pair {
     return link;
   }
 
-  /** Delivers frames in both directions until neither side sends more. */
+  /** Delivers frames in both directions until both sides stop sending. */
   #pump(link: string, first: Step): void {
     let from = this.#member;
     let steps = [first];

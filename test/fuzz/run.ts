@@ -3,9 +3,9 @@ import { type Corpus, recordCorpus } from "./corpus.ts";
 import { mutated } from "./mutate.ts";
 import { targetsOf } from "./targets.ts";
 
-/** Inputs per batch. The seed of a batch reproduces its failures. */
+/** Inputs per batch. A batch's seed reproduces its failures. */
 export const RUNS_PER_BATCH = 1000;
-/** An input that takes more processor time would allow denial of service. */
+/** An input that takes more CPU time than this would allow a denial of service. */
 const SLOW_MS = 2000;
 
 export interface BatchResult {
@@ -18,7 +18,7 @@ export interface BatchResult {
 
 let corpus: Corpus | undefined;
 
-/** Feeds `RUNS_A_BATCH` mutated inputs to core. They depend only on the seed. */
+/** Feeds `RUNS_PER_BATCH` mutated inputs to core. The inputs depend only on the seed. */
 export function runBatch(seed: number): BatchResult {
   corpus ??= recordCorpus(1);
   const random = createRandom(seed);

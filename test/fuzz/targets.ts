@@ -62,7 +62,10 @@ function checkRejection(rejection: {
   if (!isWhole) throw new Error("a refusal has no fault or no message, or it changed something");
 }
 
-/** Core either refuses a text as JSON or for signing, or its canonical form stays the same when it is read again. */
+/**
+ * Checks that core either rejects a text, when parsing or canonicalising it, or produces a canonical form that
+ * survives a round trip.
+ */
 function checkJson(text: string): void {
   const value = quietly(() => parseJson(text), SyntaxError);
   const signed = value === undefined ? undefined : quietly(() => canonicalJson(value), TypeError);

@@ -25,7 +25,7 @@ except ModuleNotFoundError as missing:
     sys.exit(3)
 
 VECTORS = pathlib.Path(__file__).resolve().parents[1] / "conformance" / "vectors"
-# Top-level members of a file that are common input of its cases, not cases.
+# Top-level members of a file that hold input shared by its cases, rather than cases.
 SETTING = {
     "description", "roots", "held", "self", "started_at_ms", "now_ms", "customer_id", "signer_key", "hello", "welcome",
     "binding", "limit", "peers", "cluster",
@@ -52,7 +52,7 @@ def problems_of(name, vectors):
 
 
 def unnoticed_of(name, vectors):
-    """(number of inverted expectations, those that no check noticed) of a file."""
+    """(number of inverted expectations, the inversions that no check detected) of a file."""
     count, unnoticed = 0, []
     for what, turned_vectors in flips.flipped(name, vectors):
         count += 1

@@ -34,7 +34,9 @@ export function isEqual(a: Point, b: Point): boolean {
   return a.x === b.x && a.y === b.y;
 }
 
-/** The point with this y whose x has the lowest bit `sign`. Throws a RangeError if there is none. */
+/**
+ * Returns the point with this y whose x has `sign` as its lowest bit. Throws a RangeError if there is no such point.
+ */
 export function pointOf(y: bigint, sign: bigint): Point {
   const u = mod(y * y - 1n);
   const v = mod(D * y * y + 1n);
@@ -80,7 +82,9 @@ function pointsOf(y: bigint): Point[] {
   }
 }
 
-/** x = X/Z, y = Y/Z, x y = T/Z: adds without a division (RFC 8032 section 5.1.4). */
+/**
+ * Extended coordinates (x = X/Z, y = Y/Z, x y = T/Z), which allow addition without division (RFC 8032 section 5.1.4).
+ */
 interface Extended {
   readonly x: bigint;
   readonly y: bigint;

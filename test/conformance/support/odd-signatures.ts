@@ -9,15 +9,15 @@ import { bytesOf, CUSTOMER, crypto, NOW, versionOf } from "../../../packages/cor
 import { add, BASE, decode, encode, L, littleEndianOf, multiply, numberOf, torsion, ZERO } from "./edwards.ts";
 
 /**
- * The same record with another valid signature of its owner. RFC 8032 derives the nonce from the key, but no verifier
- * can check that.
+ * Returns the same record with a different valid signature by its owner. RFC 8032 derives the nonce from the key, but
+ * a verifier cannot check that.
  */
 export function signedOtherwise(record: SignedRecord, owner: Identity): SignedRecord {
   const bytes = signedBytes("record", record as unknown as JsonObject);
   return { ...record, signature: signatureBy(scalarOf(owner.secretKey), owner.publicKey, bytes, "otherwise") };
 }
 
-/** A record with a valid signature by a key with torsion. Tries records until k is a multiple of 8. */
+/** Returns a record validly signed by a key with a torsion component. Tries records until k is a multiple of 8. */
 export function recordOfMixedOrderKey(introducedAs: string): SignedRecord & { readonly owner: PeerId } {
   const scalar = scalarOf(bytesOf(`key of ${introducedAs}`));
   const [, generator = ZERO] = torsion();

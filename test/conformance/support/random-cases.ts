@@ -207,7 +207,7 @@ function authorityCase(dice: Dice) {
   return { license, left, decisions, ...outcomeOf(decisions, license, left) };
 }
 
-/** A frame with records of the vectors. In some of them, one member comes from another record. */
+/** A frame with records from the vectors. Some records have one field replaced by that of another record. */
 function validationCase(dice: Dice) {
   const { held, single, frames } = readVectors("validation.json");
   const pool = [...held, ...single.map(({ record }) => record), ...frames.flatMap(({ records }) => records)];

@@ -37,8 +37,8 @@ export function receiverOptions(held: readonly SignedRecord[]): NodeOptions {
 }
 
 /**
- * Core's result for the records of one frame from a member or a guest: the codes of the refusals, and the registry keys
- * that became current.
+ * Passes core one frame of records from a member or a guest. Returns the refusal codes, and the registry keys whose
+ * records became current.
  */
 export function validate(
   held: readonly SignedRecord[],

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { add, BASE, decode, encode, isEqual, L, multiply, numberOf, P, type Point, torsion, ZERO } from "./edwards.ts";
 
 /**
- * The step of the strict rule (docs/protocol.md, section 2.1) that refuses a signature, or `null` if it is valid. In
- * plain arithmetic, independent of core's code.
+ * Returns the step of the strict rule (docs/protocol.md, section 2.1) that rejects a signature, or `null` if the
+ * signature is valid. Uses plain arithmetic, independent of core's code.
  */
 export function signatureReason(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): string | null {
   if (publicKey.length !== 32 || signature.length !== 64) return "length";
@@ -20,7 +20,7 @@ export function signatureReason(publicKey: Uint8Array, message: Uint8Array, sign
   return Buffer.from(encode(sum)).equals(Buffer.from(r)) ? null : "equation";
 }
 
-/** The reason why a key is not acceptable, or `null`. */
+/** Returns the reason why a key is unacceptable, or `null` if it is acceptable. */
 export function keyReason(publicKey: Uint8Array): string | null {
   if (publicKey.length !== 32) return "length";
   if (!isCanonical(publicKey)) return "non_canonical";
@@ -50,7 +50,7 @@ function pointOrNothing(bytes: Uint8Array): Point | undefined {
   }
 }
 
-/** Adds the reasons of the strict rule to a case. */
+/** Adds the strict rule's reasons for rejection to a case. */
 export function withReasons<
   T extends { readonly public_key: string; readonly message: string; readonly signature: string },
 >(one: T) {

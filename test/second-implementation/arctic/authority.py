@@ -41,12 +41,12 @@ def is_consented(record):
 
 
 def operator_seed(secret):
-    """Section 2.2: the seed of the key that follows from a client's secret."""
+    """Section 2.2: the seed of the key derived from a client's secret."""
     return hashlib.sha256(domain("arctic/operator/v1") + secret.encode("utf-8")).digest()
 
 
 def last_version_at(instant_ms):
-    """The highest version that is written at an instant."""
+    """The highest version that can be written at the given time."""
     return (instant_ms + 1) * 1024 - 1
 
 
@@ -111,7 +111,7 @@ class Authority:
         client.keys.append(key)
 
     def _end(self, client):
-        """The highest version that a client may decide with."""
+        """The highest version at which a client's decisions are valid."""
         endings, until = [], ENDLESS
         for record in self._of("revocation"):
             decider = self.decider_of(record, "credentials.write") if ids.subject(record["id"]) == client.client_id else None
@@ -181,7 +181,7 @@ class Authority:
         self._ends.update({ids.fingerprint(peer): "revoked" for peer in revoked if ids.is_id("peer", peer)})
 
     def _admit_own(self, record):
-        """The peer agrees to belong to the client that signs."""
+        """Admits a peer that has consented to belong to the signing client."""
         decider = self.decider_of(record, "peers.write") or self.decider_of(record, "peers.own")
         if decider is None or decider.client_id != record["body"]["client_id"] or not is_consented(record):
             return
@@ -204,6 +204,6 @@ class Authority:
 
 
 def authority_from(cluster, license_terms, records):
-    """From the records that a peer holds."""
+    """Computes the authority from the records that a peer holds."""
     left = [r["owner"] for r in records if r["kind"] == "peer" and r.get("deleted") is True]
     return Authority(cluster, license_terms, records, left)

@@ -118,7 +118,7 @@ def group_of(kind):
 
 
 def place_of(kind):
-    """The name under which a kind is counted. Unknown kinds share one."""
+    """The name under which a kind is counted. All unknown kinds share one name."""
     if kind in KINDS:
         return kind
     return "unknown!" if kind.endswith("!") else "unknown"

@@ -1,4 +1,4 @@
-"""Section 12.1: messages by shape."""
+"""Section 12.1: the shapes of messages."""
 
 from .encoding import ids
 from .shape import (
@@ -67,7 +67,7 @@ MESSAGES = {
 
 
 def frame_code(frame):
-    """None if the frame is a message."""
+    """None if the frame is a valid message."""
     if len(frame.encode("utf-8", "surrogatepass")) > FRAME_BYTES:
         return "frame_too_large"
     try:

@@ -23,14 +23,14 @@ def place(peer):
 
 
 def ring_of(members, ring, rings, now_ms):
-    """All members in the order of the ring."""
+    """All members in ring order."""
     draw = (now_ms * rings + ring * DAY_MS) // (DAY_MS * rings)
     salt = mix((ring * 0x9E3779B1 + draw) % WORD)
     return sorted(members, key=lambda peer: (mix(place(peer) ^ salt), peer))
 
 
 def neighbours(own, members, now_ms):
-    """(targets, watched as (peer, how often in milliseconds))."""
+    """(targets, watched as (peer, interval in milliseconds))."""
     if len(members) < 2:
         return set(), []
     is_small = len(members) <= FULL_MESH

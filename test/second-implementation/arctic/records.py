@@ -1,4 +1,4 @@
-"""Sections 5 and 7.1: records, their proof, and which of two is kept."""
+"""Sections 5 and 7.1: records, their proofs, and which of two records wins."""
 
 from .encoding import ids
 from .encoding.signed import content_hash, is_sealed_by, signed_bytes
@@ -57,7 +57,7 @@ def proof_code(record):
 
 
 def rank(record):
-    """Section 7.1: of two records of one key the one with the greater rank is kept."""
+    """Section 7.1: if two records share a key, the record with the higher rank wins."""
     version = -record["version"] if ids.is_operator_key(record["owner"]) else record["version"]
     return (is_tombstone(record), version, content_hash(record))
 

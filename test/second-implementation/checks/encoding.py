@@ -12,7 +12,7 @@ from arctic.encoding.text import Refused
 
 
 def reason_of(work):
-    """The reason of a refusal, or None."""
+    """The reason for a refusal, or None."""
     try:
         work()
     except Refused as refused:
@@ -77,7 +77,7 @@ def signatures(vectors):
         yield "cases", case["name"] + " (key)", case["key_reason"], key_reason
         yield "cases", case["name"] + " (key acceptable)", case["key_acceptable"], key_reason is None
         if reason is None:
-            # OpenSSL is laxer than the strict rule at its edges, and never stricter.
+            # OpenSSL is more lenient than the strict rule in edge cases, and never stricter.
             yield "cases", case["name"] + " (library)", case["valid"], _library_verifies(public_key, message, signature)
 
 

@@ -1,4 +1,4 @@
-"""Inverts every expectation in the vector files, one at a time. A check that does not notice is useless."""
+"""Inverts every expectation in the vector files, one at a time. The checks must detect each change."""
 
 import copy
 
@@ -38,7 +38,7 @@ FIELDS = {
     "versions.json": {"next": ["version"], "instants": ["at_ms"], "judged": ["code"], "renewals": ["due_ms"]},
     "vouchers.json": {},
 }
-# The expected result is an index into a list. It is changed to another index of that list.
+# The expected result is an index into a list. Replace it with another index into that list.
 OTHER_INDEX = {"merge.json": [("sets", "kept", "records")]}
 MOVES = {
     "cidrs.json": [("valid", "refused"), ("refused", "valid")],

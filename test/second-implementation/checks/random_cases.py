@@ -1,4 +1,4 @@
-"""Random cases with the first implementation's results (test/conformance/second-implementation.test.ts makes the file)."""
+"""Random cases with the first implementation's results, written by test/conformance/second-implementation.test.ts."""
 
 from arctic import kinds, licenses, messages, network, records, refusals
 from arctic.encoding import ids, strict_json, text

@@ -25,7 +25,7 @@ const founder = operatorOf("founder");
 const service = (label: string) => recordOf(alice, "service", serviceIdOf(label), { body: serviceBody(bob.peerId) });
 const note = (id: string, kind = "app.note") => recordOf(bob, kind, id, { body: { id } });
 
-/** Registries with their hashes, and the hashes of the buckets that are not empty. */
+/** Registries with their hashes, and the hashes of their non-empty buckets. */
 export function digestVectors() {
   return {
     description:
@@ -64,7 +64,7 @@ function place(record: SignedRecord) {
   };
 }
 
-/** Notes whose keys share their bucket with the first one's, so that the order inside a bucket shows. */
+/** Returns notes whose keys all fall into one bucket, to test the order within a bucket. */
 function inOneBucket(): SignedRecord[] {
   const bucketOf = (record: SignedRecord) => crypto.sha256(new TextEncoder().encode(recordKey(record)))[0];
   const all = Array.from({ length: 1200 }, (_, index) => `n-${index}`);

@@ -2,7 +2,7 @@ import { canonicalJson } from "../../../../packages/core/src/encoding/canonical-
 import { parseJson } from "../../../../packages/core/src/encoding/parse-json.ts";
 import { hexFromBytes } from "../../../../packages/core/test/support/fixtures.ts";
 
-/** `json` is the text of a message, `canonical` the signed text. */
+/** `json` is the text of a message, and `canonical` is the text that is signed. */
 export function canonicalJsonVectors() {
   return {
     description:

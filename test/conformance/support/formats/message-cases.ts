@@ -55,7 +55,7 @@ const GROUP: Change = [
 
 type Change = readonly [right: readonly JsonValue[], wrong: readonly JsonValue[]];
 
-/** A valid message of each type, and changes to it. `optional` fields may be left out. */
+/** A valid message of each type, and mutations of that message. `optional` fields may be omitted. */
 export const MESSAGES: readonly {
   readonly message: JsonObject & { readonly type: string };
   readonly optional?: readonly string[];

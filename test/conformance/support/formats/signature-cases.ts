@@ -23,7 +23,7 @@ export interface SignatureCase {
   readonly message: string;
   readonly signature: string;
   readonly valid: boolean;
-  /** Whether a peer may accept the key: it is canonical, not of small order and free of torsion. */
+  /** Whether a peer may accept the key: it must be canonical, torsion-free and not of small order. */
   readonly key_acceptable: boolean;
 }
 
@@ -32,7 +32,7 @@ interface Signer {
   readonly publicKey: Uint8Array;
 }
 
-/** Each forged case satisfies an equation that some verifiers use. The strict rule of docs/protocol.md refuses it. */
+/** Each forgery satisfies an equation that some verifiers use, but the strict rule of docs/protocol.md rejects it. */
 export function signatureCases(): SignatureCase[] {
   const signer = signerOf("signer");
   const honest = crypto.sign(bytesOf("signer"), text("arctic"));
@@ -128,7 +128,7 @@ function sNotBelowL(valid: SignatureCase, honest: Uint8Array): SignatureCase[] {
   ];
 }
 
-/** The message is chosen so that k A = 0. Then S B = R holds for any S: a signature without a secret key. */
+/** The message is chosen so that k A = 0. Then S B = R holds for any S, so signing needs no secret key. */
 function smallOrderKeys(): SignatureCase[] {
   return torsion().map((key, index) => {
     const publicKey = encode(key);
@@ -144,7 +144,10 @@ function smallOrderKeys(): SignatureCase[] {
   });
 }
 
-/** With S = k a, S B = 0 + k A. So the equation holds for R = 0, and the cofactored one for every R of small order. */
+/**
+ * With S = k a, S B = 0 + k A. So the equation holds for R = 0, and the cofactored equation holds for every R of small
+ * order.
+ */
 function smallOrderR(signer: Signer): SignatureCase[] {
   return torsion().map((point, index) => {
     const message = text(`small-order R ${index}`);
@@ -211,7 +214,7 @@ function nonCanonicalZeros() {
   ];
 }
 
-/** R' = R + T for a point T of order 8: 8 S B = 8 R' + 8 k A holds, S B = R' + k A does not. */
+/** With R' = R + T for a point T of order 8, 8 S B = 8 R' + 8 k A holds, but S B = R' + k A does not. */
 function cofactoredOnly(signer: Signer): SignatureCase {
   const message = text("cofactored only");
   const nonce = numberOf(hash512(text("nonce"))) % L;
@@ -227,7 +230,7 @@ function cofactoredOnly(signer: Signer): SignatureCase {
   );
 }
 
-/** With A' = A + T, the equation without the cofactor also holds if 8 divides k. Peers never accept such a key. */
+/** With A' = A + T, the cofactorless equation also holds if 8 divides k. Peers never accept such a key. */
 function mixedOrderKeys(signer: Signer): SignatureCase[] {
   const publicKey = encode(add(decode(signer.publicKey), torsionGenerator()));
   const signed = (wanted: boolean) => {

@@ -13,7 +13,7 @@ import {
 const alice = identityOf("alice");
 const at = (ms: number) => ms * 1024;
 
-/** Versions and their instants, the times of renewals, and the texts of times. */
+/** Versions and their timestamps, renewal times, and times in text form. */
 export function versionVectors() {
   return {
     description:

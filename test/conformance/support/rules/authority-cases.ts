@@ -29,7 +29,7 @@ const [founder, ann, ben, cat] = ["founder", "ann", "ben", "cat"].map((name) => 
 ];
 const outside = operatorOf("the license's operator");
 const [p, q, r] = ["p", "q", "r"].map((name) => identityOf(name).peerId) as [PeerId, PeerId, PeerId];
-/** Another id of p's key. */
+/** A second peer id for p's key. */
 const twin = peerIdFromKey(crypto, identityOf("p").publicKey, NOW);
 const founded = createClient(by(founder, NOW - 30 * DAY_MS), founder, ["admin"]);
 
@@ -42,7 +42,7 @@ interface AuthorityCase {
   readonly left?: readonly PeerId[];
 }
 
-/** The members and clients that follow from a set of decisions. */
+/** The members and clients that result from a set of decisions. */
 export function authorityVectors() {
   return {
     description:

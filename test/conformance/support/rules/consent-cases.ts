@@ -21,7 +21,7 @@ const ann = operatorOf("ann");
 const ben = operatorOf("ben");
 const annsNext = operatorOf("ann's next", ann.clientId);
 
-/** The keys that follow from clients' secrets. */
+/** The keys derived from clients' secrets. */
 export function operatorKeyVectors() {
   const secrets = ["a secret", "", "häl😀lo"];
   const first = operatorKeyFrom(crypto, "a secret", { now: NOW });
@@ -41,7 +41,7 @@ function shown({ keyId, publicKey, secretKey }: ReturnType<typeof operatorKeyFro
   return { key_id: keyId, seed: hexFromBytes(secretKey), public_key: hexFromBytes(publicKey) };
 }
 
-/** Whether the new key in a credential or rotation agrees to it. */
+/** Whether the new key in a credential or rotation has consented to that record. */
 export function consentVectors() {
   const made = createClient(by(founder), ann, ["admin"]);
   const rotated = rotateKey(by(founder), annsNext, [ann.keyId]);

@@ -19,7 +19,7 @@ const hello = greetingOf(initiator, "challenge of the initiator");
 const welcome = greetingOf(responder, "challenge of the responder");
 const binding = bytesOf("binding");
 
-/** An honest handshake, and changes after which it must not verify. `transcript` and `binding` are hex. */
+/** An honest handshake, and mutations that must make verification fail. `transcript` and `binding` are hex. */
 export function handshakeVectors() {
   const transcript = transcriptHash(crypto, hello, welcome, binding);
   const signatures = {

@@ -265,7 +265,7 @@ function stateTable(license: License) {
   ];
 }
 
-/** The same bytes with the unused low bits of the last character set. A lax reader accepts this spelling. */
+/** Encodes the same bytes with nonzero unused bits in the last character. A lax parser accepts this encoding. */
 export function twin(text: string): string {
   const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   return text.slice(0, -1) + alphabet.charAt(alphabet.indexOf(text.slice(-1)) + 1);

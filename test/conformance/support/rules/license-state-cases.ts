@@ -8,7 +8,7 @@ import {
 
 const TICK = 10 * MINUTE_MS;
 
-/** How a peer's license state follows the state that the license's dates give. */
+/** How a peer's license state tracks the state implied by the license's dates. */
 export function licenseStateVectors() {
   return {
     description:

@@ -23,7 +23,7 @@ const decided = (version: number, reason = "") =>
   recordOf(operator, "revocation", bob.peerId, { body: { reason, revoked_at: rfc3339FromMs(NOW) } }, { version });
 const now = versionOf(NOW);
 
-/** Sets of records with one registry key. For every order of arrival, the same record is kept. */
+/** Sets of records that share a registry key. The same record wins in every order of arrival. */
 export function mergeVectors() {
   return {
     description:

@@ -12,7 +12,7 @@ const LIMIT = 2;
 
 type Head = readonly [version: number, id: string];
 
-/** The records that stay if an owner has more of a kind than it may. */
+/** The records that remain if an owner exceeds its quota for a kind. */
 export function quotaVectors() {
   return {
     description:

@@ -31,7 +31,7 @@ const [elder, younger] = [NOW - 9 * DAY_MS, NOW].map((now) =>
   operatorKeyFrom(crypto, "secret of another founder", { now }),
 ) as [ReturnType<typeof operatorKeyFrom>, ReturnType<typeof operatorKeyFrom>];
 
-/** The reason for a dial: to reach a member, or an operator's add. Keys are base64url. */
+/** The reason for a dial: to reach a member, or to add a peer for an operator. Keys are base64url. */
 interface Reason {
   readonly member?: PeerId;
   readonly expect_key?: string;
@@ -43,7 +43,7 @@ interface Invited {
   readonly records: readonly unknown[];
 }
 
-/** The dialling side's answer to the peer that it reached, and a peer's answer to a cluster that invites it. */
+/** How a dialling peer responds to the peer that it reached, and how a peer responds to a cluster's invitation. */
 export function takeoverVectors() {
   return {
     description:
@@ -76,7 +76,7 @@ export function answeringCode({ member, expect_key, admission }: Reason, theirs:
   );
 }
 
-/** Invites the peer with a complete handshake. Returns the code of its refusal, or null if it moves. */
+/** Invites the peer with a complete handshake. Returns the refusal code, or null if the peer moves. */
 export function invitationCode({ open, cluster_id, records }: Invited, inviter: string): string | null {
   const acceptKey = bytesFromBase64url(open?.accept_key ?? "");
   const opened = open === null ? {} : { open: { until: open.until_ms, ...(acceptKey?.length ? { acceptKey } : {}) } };

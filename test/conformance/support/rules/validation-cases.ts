@@ -45,7 +45,7 @@ const note = (
 ) => recordOf(owner, kind, id, { body: content }, head);
 const mixed = recordOfMixedOrderKey("mixed");
 
-/** A client whose first key was replaced four days ago. That key has been invalid for three days. */
+/** A client whose first key was replaced four days ago, and has been invalid for three days. */
 const ann = operatorOf("ann");
 const annsNext = operatorOf("ann's next", ann.clientId);
 /** A client that was revoked two days ago. */
@@ -73,7 +73,7 @@ export interface ValidationCase {
   readonly code: string | null;
 }
 
-/** One receiver with its records, and its answers to records from a link. */
+/** A receiver with its records, and its responses to records that arrive on a link. */
 export function validationVectors() {
   return {
     description:
@@ -196,7 +196,7 @@ function refused(): ValidationCase[] {
   ];
 }
 
-/** If a record has two faults, the first check names it. */
+/** If a record has two faults, the receiver reports the fault that it checks first. */
 function firstFaultWins(): ValidationCase[] {
   const forged = { signature: "A".repeat(86) };
   const of = (code: string, name: string, record: unknown) => ({ name: `first fault: ${name}`, record, code });
@@ -304,7 +304,7 @@ function frames(): { name: string; records: readonly unknown[] }[] {
   ];
 }
 
-/** Records from a guest: all but decisions by keys that no longer open the API are accepted. */
+/** Records from a guest. The receiver accepts all of them except decisions by keys that the API no longer accepts. */
 function guests(): { name: string; records: readonly unknown[] }[] {
   const c = identityOf("c");
   return [
@@ -329,7 +329,10 @@ function sized(bytes: number): SignedRecord {
   return note(bob, "n-1", {}, { x: "x".repeat(bytes - bare) });
 }
 
-/** Two more contents under the version of the held service: one beats it, the other does not. */
+/**
+ * Returns two records with the stored service's version but different content. One wins against the stored record, and
+ * the other loses.
+ */
 function twinsOfWeb() {
   const held = hashed(service(web)).hash;
   const others = Array.from({ length: 64 }, (_, index) =>

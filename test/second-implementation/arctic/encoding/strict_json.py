@@ -8,7 +8,7 @@ HEX = "0123456789abcdefABCDEF"
 
 
 def parse_json(data):
-    """The value in a text or in bytes, or Refused with the reason."""
+    """Parses text or bytes. Raises Refused with the reason if the input is invalid."""
     if isinstance(data, bytes):
         try:
             text = data.decode("utf-8", "strict")
@@ -128,7 +128,7 @@ class _Reader:
             units.append(self.escape() if char == "\\" else char)
         joined = "".join(units)
         try:
-            # Escapes may spell the two halves of one character.
+            # Two escapes may form a surrogate pair.
             return joined.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "strict")
         except UnicodeDecodeError:
             raise Refused("surrogate") from None
