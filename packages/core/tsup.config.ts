@@ -7,6 +7,7 @@ export default defineConfig({
     "src/host.ts",
     "src/channel.ts",
     "src/readers.ts",
+    "src/faults.ts",
     "src/access.ts",
     "src/access/match.ts",
     "src/encoding/cidr.ts",

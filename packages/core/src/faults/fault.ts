@@ -1,0 +1,77 @@
+/** Creates faults and renders them. */
+
+import { FIREWALL_FAULTS } from "./firewall.ts";
+import { HOST_FAULTS } from "./host.ts";
+import { NETWORK_FAULTS } from "./networks.ts";
+import { PATH_FAULTS } from "./paths.ts";
+import { REFUSAL_FAULTS } from "./refusals.ts";
+import { SERVICE_FAULTS } from "./services.ts";
+import { type Facts, type FaultTable, lookUp, type Sentence } from "./table.ts";
+
+const SENTENCES = {
+  ...FIREWALL_FAULTS,
+  ...HOST_FAULTS,
+  ...NETWORK_FAULTS,
+  ...PATH_FAULTS,
+  ...REFUSAL_FAULTS,
+  ...SERVICE_FAULTS,
+};
+
+/** Something that is wrong. `Code` is any string by default, because a fault may come from another release. */
+export interface Fault<Code extends string = string> {
+  readonly code: Code;
+  readonly facts: Facts;
+}
+
+/** The codes that this release knows. */
+export type FaultCode = keyof typeof SENTENCES;
+
+/** The facts that a code requires. */
+export type FactsOf<Code extends FaultCode> = FactsOfEntry<(typeof SENTENCES)[Code]>;
+
+type FactsOfEntry<Entry> = Entry extends Sentence
+  ? FactsOfSentence<Entry>
+  : { [Cause in keyof Entry]: { readonly cause: Cause } & FactsOfSentence<Entry[Cause]> }[keyof Entry];
+
+type FactsOfSentence<Write> = Write extends (facts: infer Read) => unknown
+  ? { readonly [Name in keyof Read]-?: Read[Name] & string }
+  : never;
+
+type FactsArgument<Code extends FaultCode> = [keyof FactsOf<Code>] extends [never] ? [] : [facts: FactsOf<Code>];
+
+/** Creates a fault. A missing or unknown fact is a compile error. */
+export function fault<Code extends FaultCode>(code: Code, ...facts: FactsArgument<Code>): Fault<Code>;
+export function fault(code: string, facts: Facts = {}): Fault {
+  return { code, facts };
+}
+
+/**
+ * Returns a fault's sentence. A fault from another release may have an unknown code or cause, or lack a fact. The result
+ * is then the fact `detail`, which holds that release's sentence, or else the code.
+ */
+export function faultText({ code, facts }: Fault): string {
+  const entry = lookUp<FaultTable[string]>(SENTENCES, code);
+  const sentence = typeof entry === "object" ? lookUp(entry, facts.cause ?? "") : entry;
+  return (sentence && write(sentence, facts)) ?? facts.detail ?? code;
+}
+
+/** Returns undefined if the sentence reads a fact that is missing. */
+function write(sentence: Sentence, facts: Facts): string | undefined {
+  let isComplete = true;
+  // The names of a sentence's facts exist only in its type, so watch which names it reads.
+  const watched = new Proxy(facts, {
+    get(_, name: string) {
+      const value = lookUp(facts, name);
+      if (value === undefined) isComplete = false;
+      return value ?? "";
+    },
+  });
+  const text = sentence(watched as never);
+  return isComplete ? text : undefined;
+}
+
+/** Returns a string that is equal for two faults exactly if their codes and their facts are equal. */
+export function faultKey({ code, facts }: Fault): string {
+  const names = Object.keys(facts).sort();
+  return JSON.stringify([code, names.map((name) => [name, facts[name]])]);
+}

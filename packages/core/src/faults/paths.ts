@@ -1,0 +1,42 @@
+/** Faults of the paths between hosts, and of the uplinks that those paths use. */
+
+import { objectMissing } from "./host.ts";
+import type { Facts, FaultTable } from "./table.ts";
+
+const LOOP_ADVICE =
+  "Narrow the services' routes to the networks that each site has, or give a site's router an unreachable route for the rest";
+
+export const PATH_FAULTS = {
+  no_link: {
+    no_answer: ({ peer_name }: Facts<"peer_name">) => `no link to ${peer_name}: no answer yet`,
+    dial_failed: ({ peer_name, error }: Facts<"peer_name" | "error">) => `no link to ${peer_name}: ${error}`,
+  },
+  no_tunnel: {
+    object_missing: objectMissing,
+    probes_unanswered: ({ peer_name }: Facts<"peer_name">) =>
+      `probes through the tunnel to ${peer_name} get no answer: is its data plane running?`,
+    /** `since` is the time of the last handshake, or empty if there was none. */
+    no_handshake: ({ peer_name, endpoint, since }: Facts<"peer_name" | "endpoint" | "since">) =>
+      `no tunnel handshake with ${peer_name} at ${endpoint} ${since ? `since ${since}` : "yet"}; UDP must pass between the two hosts on that port`,
+  },
+  peer_behind_vpn: ({ peer_name, address, link }: Facts<"peer_name" | "address" | "link">) =>
+    `the way to ${peer_name} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
+  routing_loop: {
+    packets: ({ destinations }: Facts<"destinations">) =>
+      `routing loop: packets of this site to ${destinations} went to another site and came back. ${LOOP_ADVICE}`,
+    connection: ({ service, at, destination, peer_name }: Facts<"service" | "at" | "destination" | "peer_name">) =>
+      `service ${service}: routing loop: at ${at}, a connection to ${destination} went to ${peer_name} and came back. ${LOOP_ADVICE}`,
+  },
+  uplink_unusable: {
+    absent: () => "this host has no such link; it is used when it appears",
+    disabled: ({ link }: Facts<"link">) => `the link is switched off: ip link set ${link} up`,
+    no_carrier: () => "the link has no carrier: check its cable or its modem",
+    no_address: () => "the link has no address: give it one, or check its DHCP client",
+    no_route: () => "no route leads through the link: give it a default route",
+    address_shared: ({ other_link, address }: Facts<"other_link" | "address">) =>
+      `${other_link} has the address ${address}, too, and answers could not be told apart: give one of the modems another network`,
+    no_udp: () => "peers answer TCP on it, but no UDP: let UDP pass to their tunnel ports",
+    no_peer_answers: () => "no peer answers on any uplink, so this one cannot be judged",
+    no_answer: () => "peers answer on another uplink, but not on this one: check the line, and its default route",
+  },
+} satisfies FaultTable;
