@@ -9,6 +9,7 @@ import {
   operatorKeyFrom,
   type PeerId,
   parseScopes,
+  replacePeer,
   revoke,
   rotateKey,
   type ServiceId,
@@ -18,6 +19,7 @@ import { accessMethods } from "./access.ts";
 import { systemClock } from "./base/clock.ts";
 import { type ChangesOptions, followChanges, type ResourceChange, type Resources, type SyncState } from "./changes.ts";
 import { refounded, type UpgradedClient } from "./compat/cluster-upgrade.ts";
+import { isUnknownQuery } from "./compat/old-agents.ts";
 import { idToRevoke, oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
 import { ApiError } from "./http/error.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
@@ -195,12 +197,18 @@ function clientOver(session: Session, extra: CallHeaders) {
       call("updatePeer", { params: { peer_id: peerId }, body }),
     /**
      * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer. A query object
-     * passed in place of `reason` is ignored.
+     * passed in place of `reason` is ignored. `successorName` names the member that takes the peer's place.
      */
-    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">) =>
-      decided("deletePeer", { params: { peer_id: peerId } }, (by) =>
-        revoke(by, peerId, typeof reason === "string" ? reason : "deleted by an operator"),
-      ),
+    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">, successorName?: string) => {
+      const params = { peer_id: peerId };
+      const text = typeof reason === "string" ? reason : "deleted by an operator";
+      if (successorName === undefined) return decided("deletePeer", { params }, (by) => revoke(by, peerId, text));
+      const sign = (by: Decider) => replacePeer(by, peerId, text, successorName);
+      return decided("deletePeer", { params, query: { successor_name: successorName } }, sign).catch((error) => {
+        if (!isUnknownQuery(error)) throw error;
+        return decided("deletePeer", { params }, sign);
+      });
+    },
     removeSelf: () => call("removeSelf"),
 
     listServices: (query: QueryOf<"listServices"> = {}) => call("listServices", { query }),

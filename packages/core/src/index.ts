@@ -107,5 +107,13 @@ export {
 } from "./trust/handshake.ts";
 export type { PeerBookEntry } from "./trust/peer-book.ts";
 export { includesScope, parseScope, parseScopes, ROLES, SCOPES, type Scope, scopeName } from "./trust/scope.ts";
-export { admitPeer, createClient, type Decider, foundCluster, revoke, rotateKey } from "./trust/sign-decision.ts";
+export {
+  admitPeer,
+  createClient,
+  type Decider,
+  foundCluster,
+  replacePeer,
+  revoke,
+  rotateKey,
+} from "./trust/sign-decision.ts";
 export { checkVoucher, complaintOfVoucher, issueVoucher, type Voucher } from "./trust/voucher.ts";

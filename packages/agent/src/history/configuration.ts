@@ -2,6 +2,7 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
+import { successorNameIn } from "../compat/old-revocations.ts";
 import type { ClusterView } from "../problems/cluster-problems.ts";
 
 /** A peer, a service, a network or a rule. Networks and rules have their first name as their id. */
@@ -112,14 +113,10 @@ export function withPeersMapped(settings: Settings, map: (id: string) => string)
   return { ...settings, source_peer_id: map(String(source_peer_id)), target_peer_id: map(String(target_peer_id)) };
 }
 
-/** The reason for revoking a peer that is replaced. {@link successorOf} reads it. */
-export function reasonForReplacing(name: string): string {
-  return `replaced by a new host with the name ${name}`;
-}
-
 /** Returns the id of the member that has replaced a peer, or else the peer's own id. */
 export function successorOf(id: string, peers: readonly Peer[]): string {
-  const { reason } = peers.find((peer) => peer.id === id) ?? {};
-  const [found, another] = peers.filter((peer) => !isEnded(peer) && reasonForReplacing(peer.name) === reason);
+  const { successor_name, reason } = peers.find((peer) => peer.id === id) ?? {};
+  const name = successor_name ?? successorNameIn(reason);
+  const [found, another] = peers.filter((peer) => !isEnded(peer) && peer.name === name);
   return found === undefined || another !== undefined ? id : found.id;
 }

@@ -21,6 +21,15 @@ export function isUnknownRoute(error: unknown): boolean {
   return (error as { readonly code?: unknown } | undefined)?.code === "NOT_FOUND";
 }
 
+/**
+ * True if the agent refused a request because it does not know a query parameter. An agent reports an issue with the
+ * whole query only for that reason.
+ */
+export function isUnknownQuery(error: unknown): boolean {
+  const { details } = (error ?? {}) as { readonly details?: { readonly issues?: readonly { path: string }[] } };
+  return details?.issues?.some(({ path }) => path === "query") === true;
+}
+
 /** Turns the error of an agent that is too old for a list into an empty list. Throws all other errors. */
 export function emptyIfUnknown(error: unknown): never[] {
   if (isUnknownRoute(error)) return [];

@@ -66,6 +66,8 @@ const peerSchema = z.object({
   /** The credential that revoked the peer, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
+  /** For a peer that was replaced: the name of the member that takes its place. Absent before 0.5. */
+  successor_name: z.string().optional(),
   created_at: instant.optional(),
   agent_version: z.string().optional(),
   /** The fingerprint of the peer's API certificate, from its signed record. */
@@ -219,7 +221,11 @@ export const peerOperations = {
     license: "exempt",
     summary: "Revokes a peer everywhere",
     params: onePeer,
-    query: z.strictObject(OLD_FIELDS.deletePeerQuery),
+    query: z.strictObject({
+      /** The name of the member that takes the peer's place. That member may join later. Refused before 0.5. */
+      successor_name: z.string().min(1).max(256).optional(),
+      ...OLD_FIELDS.deletePeerQuery,
+    }),
     reply: peerSchema.extend(OLD_FIELDS.deletedPeer),
   },
 } as const satisfies Record<string, Operation>;

@@ -34,6 +34,8 @@ export interface Ending {
   readonly by: ClientId | "license";
   readonly at: Millis;
   readonly reason: string;
+  /** For a peer that was replaced: the name of the member that takes its place. */
+  readonly successorName?: string;
 }
 
 export interface ClientsInput {
@@ -185,7 +187,10 @@ export class Clients {
 export const endedByLicense: Ending = Object.freeze({ by: "license", at: 0, reason: "the license ends it" });
 
 export function endingOf({ body }: Revocation, by: ClientId): Ending {
-  return Object.freeze({ by, at: msFromRfc3339(body.revoked_at) ?? 0, reason: body.reason });
+  const ending = { by, at: msFromRfc3339(body.revoked_at) ?? 0, reason: body.reason };
+  // The shape does not check this field: a revocation must count on every peer, whether or not the peer knows the field.
+  const successorName = "successor_name" in body ? body.successor_name : undefined;
+  return Object.freeze(typeof successorName === "string" ? { ...ending, successorName } : ending);
 }
 
 /** Returns the earlier of two endings. On a tie, returns the ending whose signer has the smaller id. */

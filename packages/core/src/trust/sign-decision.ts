@@ -96,6 +96,12 @@ export function revoke(by: Decider, id: PeerId | ClientId, reason: string, decis
   return signDecision(by, "revocation", from, { ...body, decisions_until: rfc3339FromMs(decisionsUntil) });
 }
 
+/** Ends a peer, and records that the member named `successorName` takes its place. That member may join later. */
+export function replacePeer(by: Decider, id: PeerId, reason: string, successorName: string): SignedRecord {
+  const body = { reason, revoked_at: rfc3339FromMs(endOf(by)), successor_name: successorName };
+  return signDecision(by, "revocation", id, body);
+}
+
 function endOf({ now, after = 0 }: Decider): Millis {
   return Math.max(now, after + 1);
 }

@@ -2,15 +2,20 @@ import type { Peer } from "@arctic/client/schema";
 import {
   admitPeer,
   bytesFromBase64url,
+  type Decider,
+  isTombstone,
   type PeerBody,
   type PeerId,
   type PeerView,
+  replacePeer,
   revoke,
   rfc3339FromMs,
+  type SignedRecord,
 } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
 import { ownProblems } from "../../compat/api/old-peers.ts";
+import { reasonForReplacing } from "../../compat/old-revocations.ts";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { isDown } from "../../peer/state-report.ts";
@@ -57,10 +62,7 @@ export const peerHandlers: Pick<
         "INVALID_REQUEST",
         "path.peer_id: this peer relays the request, and its links would close before the answer: call another member directly, or leave with DELETE /v1/peers/self",
       );
-    if (peerOrProblem(peer, peer_id).state !== "revoked") {
-      const reason = `deleted by ${callerName(call.caller)}`;
-      applyDecisions(peer, call.decide({ kind: "revocation", id: peer_id, sign: (by) => revoke(by, peer_id, reason) }));
-    }
+    if (peerOrProblem(peer, peer_id).state !== "revoked") applyDecisions(peer, revocation(call));
     return reply({ ...peerOrProblem(peer, peer_id), ...oldDeletedPeerFields(peer_id) });
   },
   removeSelf: ({ peer }) => {
@@ -68,6 +70,20 @@ export const peerHandlers: Pick<
     return reply(undefined);
   },
 };
+
+/** Returns the caller's revocation. Throws Problem if the request names a successor that the revocation does not name. */
+function revocation(call: Call<"deletePeer">): SignedRecord {
+  const { peer_id } = call.params;
+  const { successor_name } = call.query;
+  const sign = (by: Decider) =>
+    successor_name === undefined
+      ? revoke(by, peer_id, `deleted by ${callerName(call.caller)}`)
+      : replacePeer(by, peer_id, reasonForReplacing(successor_name), successor_name);
+  const record = call.decide({ kind: "revocation", id: peer_id, sign });
+  if (successor_name !== undefined && (isTombstone(record) || record.body.successor_name !== successor_name))
+    throw new Problem("INVALID_REQUEST", "X-Arctic-Decision: its successor_name differs from query.successor_name");
+  return record;
+}
 
 const RECORD_LIMIT_MS = 3_000;
 const RECORD_POLL_MS = 25;
@@ -218,6 +234,7 @@ function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutA
     ...(capabilitiesOf(peer.bodyOf(view.peerId)).reportsFaultCodes && { faults: faults ?? [] }),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
+    ...(view.ending?.successorName !== undefined && { successor_name: view.ending.successorName }),
   };
 }
 

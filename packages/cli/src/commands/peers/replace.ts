@@ -49,7 +49,7 @@ export default class PeersReplace extends ClusterCommand {
     await confirm(oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`), flags);
     await this.watchDeviceFiles(client);
     if (isMember) {
-      await client.deletePeer(legacy.id as Peer["id"], reasonForReplacing(name));
+      await client.deletePeer(legacy.id as Peer["id"], reasonForReplacing(name), name || undefined);
       say(oneLine(`Revoked ${name} (${legacy.id}).`));
     }
     const newId = given?.id ?? (await newHost(session, legacy.id));

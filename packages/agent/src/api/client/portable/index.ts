@@ -38,6 +38,7 @@ export {
   topNotes,
   topRowsToAsk,
 } from "@arctic/client/portable";
+export { reasonForReplacing } from "../../../compat/old-revocations.ts";
 export { isUnknownField } from "../../../compat/refusals.ts";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {
@@ -46,7 +47,6 @@ export {
   isAgent,
   isEnded,
   peersIn,
-  reasonForReplacing,
   type Subject,
   settingsOf,
   successorOf,

@@ -1,0 +1,54 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { createClient } from "../../../src/api/client/index.ts";
+import { reasonForReplacing } from "../../../src/compat/old-revocations.ts";
+import { successorOf } from "../../../src/history/configuration.ts";
+import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
+
+let cluster: TestCluster;
+const idOf = (index: number) => cluster.at(index).made.peer_id;
+const HEIR = "peer-1";
+
+/** Returns the successor of a revoked peer, as a member sees it that did not take the request. */
+async function successorAfterGossip(index: number): Promise<string> {
+  const { client } = cluster.at(1);
+  await expect.poll(async () => (await client.getPeer(idOf(index))).state).toBe("revoked");
+  return successorOf(idOf(index), await client.allPeers());
+}
+
+beforeAll(async () => {
+  cluster = await startCluster(7);
+});
+afterAll(() => cluster?.remove());
+
+it("a revocation names the successor, whatever its reason says", async () => {
+  const revoked = await cluster.at(0).client.deletePeer(idOf(2), "burnt down", HEIR);
+  expect(revoked).toMatchObject({ reason: "burnt down", successor_name: HEIR });
+  expect(await successorAfterGossip(2)).toBe(idOf(1));
+});
+
+it("the field counts if the reason names another successor", async () => {
+  await cluster.at(0).client.deletePeer(idOf(3), reasonForReplacing("peer-0"), HEIR);
+  expect(await successorAfterGossip(3)).toBe(idOf(1));
+});
+
+it("a revocation by 0.4 names the successor in its reason", async () => {
+  const revoked = await cluster.at(0).client.deletePeer(idOf(4), `replaced by a new host with the name ${HEIR}`);
+  expect(revoked.successor_name).toBeUndefined();
+  expect(await successorAfterGossip(4)).toBe(idOf(1));
+});
+
+it("a reason that a user has typed names no successor", async () => {
+  await cluster.at(0).client.deletePeer(idOf(5), `replaced by ${HEIR}`);
+  expect(await successorAfterGossip(5)).toBe(idOf(5));
+});
+
+it("an agent that signs for the caller writes the field, and the reason that 0.4 reads", async () => {
+  const { client, agent } = cluster.at(0);
+  const withToken = createClient({
+    endpoints: [`https://${agent.address()}`],
+    trust: { type: "fingerprints", sha256: [agent.agent.status().tlsFingerprint ?? ""] },
+    auth: { type: "token", token: (await client.getToken()).access_token },
+  });
+  const revoked = await withToken.deletePeer(idOf(6), undefined, HEIR).finally(() => withToken.close());
+  expect(revoked).toMatchObject({ reason: reasonForReplacing(HEIR), successor_name: HEIR });
+});
