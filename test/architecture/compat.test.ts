@@ -22,6 +22,7 @@ const FILES_WITH_MESSAGES = [
   "packages/client/src/portable/issued-file.ts",
   "packages/client/src/portable/traffic/gateway-poll.ts",
   "packages/client/src/schema/cluster.ts",
+  "packages/core/src/faults/policy.ts",
 ];
 
 /** A number such as 0.4 or 0.2.0, unless it is part of an address or has a unit. */

@@ -1,18 +1,24 @@
 /** Creates faults and renders them. */
 
+import { AGENT_FAULTS } from "./agent.ts";
+import { CLUSTER_FAULTS } from "./cluster.ts";
 import { FIREWALL_FAULTS } from "./firewall.ts";
 import { HOST_FAULTS } from "./host.ts";
 import { NETWORK_FAULTS } from "./networks.ts";
 import { PATH_FAULTS } from "./paths.ts";
+import { POLICY_FAULTS } from "./policy.ts";
 import { REFUSAL_FAULTS } from "./refusals.ts";
 import { SERVICE_FAULTS } from "./services.ts";
 import { type Facts, type FaultTable, lookUp, type Sentence } from "./table.ts";
 
 const SENTENCES = {
+  ...AGENT_FAULTS,
+  ...CLUSTER_FAULTS,
   ...FIREWALL_FAULTS,
   ...HOST_FAULTS,
   ...NETWORK_FAULTS,
   ...PATH_FAULTS,
+  ...POLICY_FAULTS,
   ...REFUSAL_FAULTS,
   ...SERVICE_FAULTS,
 };
