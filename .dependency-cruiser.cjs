@@ -1,5 +1,6 @@
 /** Which file may import which (ARCHITECTURE.md). Each rule's comment is the reason that a broken build shows. */
 const coreOrder = [
+  "faults",
   "base",
   "encoding",
   "readers",
@@ -81,10 +82,10 @@ module.exports = {
     {
       name: "dataplane-knows-no-cluster",
       comment:
-        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match and the readers.",
+        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match, the readers and the faults.",
       severity: "error",
       from: { path: "^packages/dataplane/src" },
-      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|access/match|readers)\\.ts$" },
+      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|access/match|readers|faults)\\.ts$" },
     },
     {
       name: "cli-speaks-to-the-api",
@@ -106,7 +107,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|internal\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|internal\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -8,6 +8,6 @@
  * ```
  */
 
-export { type FactsOf, type Fault, type FaultCode, fault, faultKey, faultText } from "./faults/fault.ts";
+export { type FactsOf, type Fault, type FaultCode, fault, faultKey, faultText, ownFaultText } from "./faults/fault.ts";
 export type { ChainFacts } from "./faults/firewall.ts";
 export { type Capability, type MissingWireguard, type ModuleEffect, WITHOUT_CAPABILITY } from "./faults/host.ts";

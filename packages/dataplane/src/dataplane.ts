@@ -1,4 +1,6 @@
 import { join } from "node:path";
+import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
+import { hostFaultOf } from "./contract/finding.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import type { HostFault } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
@@ -33,8 +35,6 @@ export interface DataplaneOptions extends PegasusControlOptions {
   readonly onKernelReady?: () => void;
 }
 
-const AGENT_SILENT = "the agent of this host has been silent for too long: start arctic-agent";
-
 /** Starts a data plane: installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
 export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
   const dataplane = new Dataplane(options, await findWireguard(options.runner));
@@ -53,8 +53,8 @@ export class Dataplane {
   readonly #guard: KernelGuard;
   readonly observer: Observer;
   readonly modules: KernelModules;
-  /** What to install, if the host had no WireGuard at the start. */
-  readonly missingWireguard: string | undefined;
+  /** Undefined if the host could run WireGuard at the start. */
+  readonly missingWireguard: MissingWireguard | undefined;
   readonly lossRepair: LossRepair | undefined;
   readonly #twins: TwinWatch;
   readonly #stored: StoredPlan;
@@ -198,12 +198,8 @@ export class Dataplane {
   /** Lists the host's faults. Missing kernel modules come first, because they cause other faults. */
   async faults(): Promise<HostFault[]> {
     const [modules, observed] = await Promise.all([this.modules.findings(this.#desired), this.observer.faults()]);
-    const { error } = this.#twins;
-    return [
-      ...modules.map(({ code, text }) => ({ code, detail: text })),
-      ...observed,
-      ...(error === undefined ? [] : [{ code: "lan_not_probed" as const, detail: error }]),
-    ];
+    const ofTwins = this.#twins.fault === undefined ? [] : [hostFaultOf(this.#twins.fault)];
+    return [...modules.map((found) => hostFaultOf(found)), ...observed, ...ofTwins];
   }
 
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
@@ -355,7 +351,7 @@ export class Dataplane {
   async #silence(isSilent: boolean): Promise<void> {
     const stored = this.#stored.plan;
     if (stored === undefined) return;
-    await this.#makeCurrent(isSilent ? refusingAll(stored, AGENT_SILENT) : stored);
+    await this.#makeCurrent(isSilent ? refusingAll(stored, faultText(fault("agent_silent"))) : stored);
     this.#isSilenced = isSilent;
   }
 

@@ -1,7 +1,8 @@
-import { type Impact, type Inspection, impactText, type Trace, type TraceRequest } from "./contract/inspection.ts";
+import { type FaultCode, fault, faultKey, faultText, type MissingWireguard } from "@arctic/core/faults";
+import { type Finding, impactText, type Part } from "./contract/finding.ts";
+import type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
-import type { Finding } from "./diagnose/conflict-findings.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";
 import { readForeignChains } from "./diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "./diagnose/host-health.ts";
@@ -18,7 +19,6 @@ import { factsOf } from "./pegasus/ends/flow-filter.ts";
 import { createHostAddresses } from "./pegasus/ends/host-addresses.ts";
 import { pegasusPlanFrom } from "./pegasus-plan.ts";
 import { allocate } from "./planning/allocation.ts";
-import type { ServiceFault } from "./planning/desired.ts";
 import type { HostInfo } from "./planning/host-info.ts";
 import { addressesByService } from "./planning/host-links.ts";
 import { NFT_TABLE } from "./planning/names.ts";
@@ -63,11 +63,13 @@ async function traceHost(
   const { runner } = options;
   const { plan } = host;
   const { links, routes, allocations } = host.hostInfo;
-  const findingsFor = (serviceId: string): HostFinding[] => {
+  const faultsFor = (serviceId: string, traffic: Part): string[] => {
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
     // Ignore a closed port unless probes show that it blocks traffic.
-    const stopping = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
-    return [...host.desired.faults.map((fault) => findingFrom(fault, plan)), ...stopping];
+    const proven = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
+    const stopsTraffic = ({ part }: Finding<FaultCode>) => part === "all" || part === "exit" || part === traffic;
+    const own = host.desired.faults.filter((one) => one.serviceId === serviceId && stopsTraffic(one));
+    return [...own.map((one) => textWithService(one, plan)), ...proven.filter(stopsTraffic).map(faultText)];
   };
   const routing = pegasusPlanFrom(plan, allocations, dataplane.pegasus.exits, options);
   const trace = await traceHere(request, {
@@ -78,7 +80,7 @@ async function traceHost(
     observation,
     hasVeth: options.host.hasInnerNamespace,
     routing,
-    faults: ({ service_id }, part) => faultsOf(findingsFor(service_id), service_id, part),
+    faults: ({ service_id }, part) => faultsFor(service_id, part),
     probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, PROBE_LIMIT_MS),
     host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
     runner,
@@ -102,48 +104,53 @@ export async function inspectHost(
   const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
   loops.push(...packetLoopFindings(options.setCounters));
   const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
-  const findings = [...modules, ...problems, ...loops, ...health, ...uplinkFindings(options.uplinks?.observe())].map(
-    (finding) => ({
-      part: impactText(finding),
-      text: finding.text,
-    }),
-  );
+  const findings = [
+    ...modules.map(rendered),
+    ...problems,
+    ...loops.map(rendered),
+    ...health.map(rendered),
+    ...uplinkFindings(options.uplinks?.observe()),
+  ];
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
   const logText = { name: "dataplane log", text: log.text };
   return { findings, texts: [planText, ...tableTexts(host), ...(await kernelTexts(options)), logText] };
 }
 
-/** A problem that blocks services now or soon, and its remedy. */
-export type HostFinding = Impact & Pick<Finding, "serviceId" | "text">;
-
 /**
  * Finds what prevents the services of the last stored plan from working: their own faults, and other programs' settings on
  * this host. Changes nothing, and works with or without a running data plane.
  */
-export async function checkHost(options: DataplaneOptions): Promise<HostFinding[]> {
+export async function checkHost(options: DataplaneOptions): Promise<Inspection["findings"]> {
   const plan = await readPlan(options.state);
-  if (plan === undefined)
-    return [{ severity: "error", part: "all", text: "no plan was ever applied on this host: start arctic-agent" }];
+  if (plan === undefined) return [{ part: "all", text: faultText(fault("no_plan")) }];
   const host = await hostState(plan, options, (await findWireguard(options.runner)).missing);
   const modules = await new KernelModules(options.runner).findings(host.desired);
-  return [...modules.filter(({ severity }) => severity === "error"), ...(await findingsOf(host, options))];
+  return [
+    ...modules.filter(({ severity }) => severity === "error").map(rendered),
+    ...(await findingsOf(host, options)),
+  ];
 }
 
-async function findingsOf(host: HostState, options: DataplaneOptions): Promise<HostFinding[]> {
-  const { plan } = host;
-  const { site, faults } = host.desired;
-  const ofNetworks = site.faults.map(
-    ({ cidr, reason }): HostFinding => ({ severity: "error", part: "exit", text: `network ${cidr}: ${reason}` }),
-  );
-  const others = faults.filter((fault) => !site.faults.some(({ reason }) => reason === fault.reason));
-  return [...ofNetworks, ...others.map((fault) => findingFrom(fault, plan)), ...(await findConflicts(options, host))];
+async function findingsOf(host: HostState, options: DataplaneOptions): Promise<Inspection["findings"]> {
+  const { networkFaults, faults } = host.desired;
+  // A network's fault is also the fault of each leg into that network. List it once.
+  const ofNetworks = new Set([...networkFaults.values()].map(faultKey));
+  const ofServices = faults.filter((found) => !ofNetworks.has(faultKey(found)));
+  return [
+    ...[...networkFaults].map(([cidr, found]) => ({
+      part: "exit" as const,
+      text: `network ${cidr}: ${faultText(found)}`,
+    })),
+    ...ofServices.map((found) => ({ part: impactText(found), text: textWithService(found, host.plan) })),
+    ...(await findConflicts(options, host)).map(rendered),
+  ];
 }
 
 async function hostState(
   plan: NetworkPlan,
   options: DataplaneOptions,
-  missingWireguard: string | undefined,
+  missingWireguard: MissingWireguard | undefined,
 ): Promise<HostState> {
   const { state, runner } = options;
   const reading = await readHost(plan, await observeKernel(runner), await readSysctlJournal(state), options);
@@ -161,20 +168,12 @@ async function hostState(
   return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };
 }
 
-function findingFrom({ serviceId, part, reason }: ServiceFault, plan: NetworkPlan): HostFinding {
-  const name = plan.services.find((service) => service.service_id === serviceId)?.name ?? serviceId;
-  return { severity: "error", part, serviceId, text: `service ${name}: ${reason}` };
-}
+const rendered = (finding: Finding) => ({ part: impactText(finding), text: faultText(finding) });
 
-function faultsOf(findings: readonly HostFinding[], serviceId: string, part: "tcp" | "tunnel" | "exit"): string[] {
-  return findings
-    .filter(
-      (one) =>
-        one.severity === "error" &&
-        ["all", "exit", part].includes(one.part) &&
-        (one.serviceId ?? serviceId) === serviceId,
-    )
-    .map(({ text }) => text);
+/** Renders a fault of the desired state, whose sentence does not name its service. */
+function textWithService(finding: Finding<FaultCode>, plan: NetworkPlan): string {
+  const name = plan.services.find(({ service_id }) => service_id === finding.serviceId)?.name ?? finding.serviceId;
+  return `service ${name}: ${faultText(finding)}`;
 }
 
 /**

@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
+import { WITHOUT_CAPABILITY } from "@arctic/core/faults";
 import { removeEverything } from "./cleanup.ts";
 import { type Config, helpText, readConfig } from "./config.ts";
 import type { Observation } from "./contract/plan.ts";
@@ -87,9 +88,9 @@ async function run(config: Config): Promise<void> {
   const log = createLog({ format: config.logFormat, level: config.logLevel, write });
   await requireNotRunning(config.controlSocket);
   await holdFormerWorkers(join(config.stateDir, PEGASUS_FOLDER));
-  for (const { name, without } of await missingCapabilities())
+  for (const capability of await missingCapabilities())
     log.warn(
-      { capability: name, reason: `${without}: allow it in the unit's CapabilityBoundingSet` },
+      { capability, reason: `${WITHOUT_CAPABILITY[capability]}: allow it in the unit's CapabilityBoundingSet` },
       "capability_missing",
     );
   if (isInUserNamespace())

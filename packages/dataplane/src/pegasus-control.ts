@@ -1,6 +1,8 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { type Fault, type FaultCode, fault, faultText } from "@arctic/core/faults";
 import type { RunSettings } from "./config.ts";
+import type { Finding } from "./contract/finding.ts";
 import type { Site } from "./contract/gateway-report.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import { messageOf } from "./linux/log.ts";
@@ -8,7 +10,6 @@ import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import type { Pegasus, PegasusOptions, StartPegasus } from "./pegasus/contract.ts";
 import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
 import type { Allocations } from "./planning/allocation.ts";
-import type { ServiceFault } from "./planning/desired.ts";
 import type { HostAccess } from "./reconcile/reconciler.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import type { PegasusReport } from "./report/service-state.ts";
@@ -21,7 +22,7 @@ export interface PegasusControlOptions extends HostAccess, RunSettings {
 }
 
 const DRAIN_MS = 3_000;
-const NOT_RUNNING = "Pegasus is not running";
+const NOT_RUNNING = fault("pegasus_failed", { cause: "not_running" });
 
 /** Starts Pegasus, gives it each plan with the state of the exits, and reports its failures. */
 export class PegasusControl {
@@ -29,7 +30,7 @@ export class PegasusControl {
   /** Undefined until Pegasus has started. */
   running: Pegasus | undefined;
   readonly #options: PegasusControlOptions;
-  #error: string | undefined;
+  #fault: Fault<"pegasus_failed"> | undefined;
 
   constructor(options: PegasusControlOptions) {
     this.#options = options;
@@ -56,8 +57,10 @@ export class PegasusControl {
   }
 
   /** Records the reconciler's view of this host. Returns whether the plan must be sent to Pegasus again. */
-  noteSite(site: Site, faults: readonly ServiceFault[]): boolean {
-    const lostServiceIds = new Set(faults.flatMap(({ part, serviceId }) => (part === "exit" ? [serviceId] : [])));
+  noteSite(site: Site, faults: readonly Finding<FaultCode>[]): boolean {
+    const lostServiceIds = new Set(
+      faults.filter(({ part }) => part === "exit").flatMap(({ serviceId }) => serviceId ?? []),
+    );
     const isKnown = isDeepStrictEqual([site, lostServiceIds], [this.exits.site, this.exits.lostServiceIds]);
     Object.assign(this.exits, { site, lostServiceIds });
     return !isKnown;
@@ -67,25 +70,25 @@ export class PegasusControl {
   async apply(plan: NetworkPlan, allocations: Allocations): Promise<void> {
     try {
       await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
-      this.#error = undefined;
+      this.#fault = undefined;
     } catch (error) {
-      this.#error = `Pegasus did not accept the plan: ${messageOf(error)}`;
+      this.#fault = fault("pegasus_failed", { cause: "plan_refused", error: messageOf(error) });
       this.#options.log.error({ reason: messageOf(error) }, "pegasus_apply_failed");
     }
   }
 
   async report(): Promise<PegasusReport> {
-    if (this.#error !== undefined) return { type: "failed", reason: this.#error };
-    if (this.running === undefined) return { type: "failed", reason: NOT_RUNNING };
+    if (this.#fault !== undefined) return { type: "failed", fault: this.#fault };
+    if (this.running === undefined) return { type: "failed", fault: NOT_RUNNING };
     try {
       return { type: "running", counters: await this.running.counters() };
     } catch (error) {
-      return { type: "failed", reason: `Pegasus does not answer: ${messageOf(error)}` };
+      return { type: "failed", fault: fault("pegasus_failed", { cause: "no_answer", error: messageOf(error) }) };
     }
   }
 
   probe(...flow: Parameters<Pegasus["probe"]>): ReturnType<Pegasus["probe"]> {
-    return this.running?.probe(...flow) ?? Promise.resolve({ type: "no_link", reason: NOT_RUNNING });
+    return this.running?.probe(...flow) ?? Promise.resolve({ type: "no_link", reason: faultText(NOT_RUNNING) });
   }
 
   /** Without `remove`, the workers keep their open flows for the next data plane. */

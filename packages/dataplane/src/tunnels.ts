@@ -1,3 +1,4 @@
+import { fault, faultText } from "@arctic/core/faults";
 import type { RunSettings } from "./config.ts";
 import { messageOf } from "./linux/log.ts";
 import { HERE } from "./linux/namespace.ts";
@@ -14,9 +15,6 @@ export interface TunnelEvents {
   /** Polls Tempest's peers. The next poll is scheduled when this poll has finished. */
   onPollDue(): Promise<void>;
 }
-
-const NO_NAMESPACE =
-  "the data plane has no network namespace of its own, so it serves no devices: give it CAP_SYS_ADMIN";
 
 /** The host's two WireGuard interfaces: one for Tempest, whose key rotates, and one for devices. */
 export class Tunnels {
@@ -45,7 +43,8 @@ export class Tunnels {
       within: inner?.within ?? HERE,
       tunnelKey: () => this.rotation.current,
     });
-    const missing = inner === undefined ? NO_NAMESPACE : found.missing;
+    const cause = inner === undefined ? "no_namespace" : found.missing;
+    const missing = cause && fault("devices_failed", { cause });
     const place = { name: DEVICE_LINK, runner, inner: undefined, onLost };
     const wireguard = missing === undefined ? openWireguard(found, place) : undefined;
     this.devices = new DeviceTunnel({ wireguard, missing, state, port: host.devicePort ?? 0, onDue: events.onChange });
@@ -69,7 +68,9 @@ export class Tunnels {
       },
       onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
     });
-    if (this.backend === "none") log.error({ reason: this.#found.missing }, "wireguard_missing");
+    const cause = this.#found.missing;
+    if (cause !== undefined)
+      log.error({ reason: faultText(fault("wireguard_failed", { cause })) }, "wireguard_missing");
   }
 
   schedulePoll(): void {

@@ -56,9 +56,21 @@ export function fault(code: string, facts: Facts = {}): Fault {
  * is then the fact `detail`, which holds that release's sentence, or else the code.
  */
 export function faultText({ code, facts }: Fault): string {
-  const entry = lookUp<FaultTable[string]>(SENTENCES, code);
-  const sentence = typeof entry === "object" ? lookUp(entry, facts.cause ?? "") : entry;
+  const sentence = sentenceOf(code, facts);
   return (sentence && write(sentence, facts)) ?? facts.detail ?? code;
+}
+
+/**
+ * Like {@link faultText}, but does not check for missing facts. Use it on a hot path, for a fault that this process has
+ * created.
+ */
+export function ownFaultText({ code, facts }: Fault<FaultCode>): string {
+  return sentenceOf(code, facts)?.(facts as never) ?? facts.detail ?? code;
+}
+
+function sentenceOf(code: string, facts: Facts): Sentence | undefined {
+  const entry = lookUp<FaultTable[string]>(SENTENCES, code);
+  return typeof entry === "object" ? lookUp(entry, facts.cause ?? "") : entry;
 }
 
 /** Returns undefined if the sentence reads a fact that is missing. */

@@ -7,6 +7,7 @@ import { OVERLAY_NETWORK } from "./overlay.ts";
  */
 
 const METADATA = "a metadata address";
+const LOOPBACK = "loopback";
 
 /** The first network that contains an address determines the kind. */
 const IPV4: readonly (readonly [network: string, kind: string])[] = [
@@ -19,7 +20,7 @@ const IPV4: readonly (readonly [network: string, kind: string])[] = [
   // Oracle Cloud Classic.
   ["192.0.0.192/32", METADATA],
   ["0.0.0.0/8", "unspecified"],
-  ["127.0.0.0/8", "loopback"],
+  ["127.0.0.0/8", LOOPBACK],
   ["169.254.0.0/16", "link-local"],
   ["224.0.0.0/4", "multicast"],
   ["255.255.255.255/32", "broadcast"],
@@ -41,7 +42,7 @@ const IPV6: readonly (readonly [network: string, kind: string])[] = [
   ["fd00:42::42/128", METADATA],
   [OVERLAY_NETWORK, "an address inside the tunnels"],
   ["::/128", "unspecified"],
-  ["::1/128", "loopback"],
+  ["::1/128", LOOPBACK],
   ["::/96", "an IPv4-compatible address"],
   ["fe80::/10", "link-local"],
   ["fec0::/10", "site-local"],
@@ -66,6 +67,11 @@ const FORBIDDEN: readonly Forbidden[] = [
 export function forbiddenKindOf(address: IpAddress): string | undefined {
   return FORBIDDEN.find(({ network }) => isInCidr(network, address))?.kind;
 }
+
+const LOOPBACK_NETWORKS = [...IPV4, ...IPV6].filter(([, kind]) => kind === LOOPBACK).map(read);
+
+export const isLoopback = (address: IpAddress): boolean =>
+  LOOPBACK_NETWORKS.some(({ network }) => isInCidr(network, address));
 
 /** The forbidden networks, without any that lie inside another. */
 export const FORBIDDEN_NETWORKS: readonly Cidr[] = outermost(FORBIDDEN.map(({ network }) => network));

@@ -1,3 +1,4 @@
+import { type Fault, type FaultCode, fault, ownFaultText } from "@arctic/core/faults";
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS, type Traffic } from "@arctic/core/match";
 import {
   type Cidr,
@@ -13,7 +14,7 @@ import type { HostFacts } from "./gateway-report.ts";
 import { joinsNetworks, type Leg } from "./legs.ts";
 import { policyWithinSite } from "./mapped-addresses.ts";
 import type { RouteKind, RouteMatch } from "./match.ts";
-import type { PlanRoute } from "./plan.ts";
+import type { PlanRoute, PlanService } from "./plan.ts";
 import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
 
 /**
@@ -34,18 +35,21 @@ export interface Flow extends Traffic {
   readonly deviceNames?: { readonly from: string | undefined; readonly to: string | undefined };
 }
 
-export type Verdict =
-  | Carried
-  /**
-   * `refused`: Arctic blocks the flow. `ignored`: the host's own routes handle it. `reason` tells the user what to do.
-   */
-  | {
-      readonly type: "refused" | "ignored";
-      readonly reason: string;
-      readonly leg?: Leg | undefined;
-      /** True if a rule allows the flow between a device and that device's own site. */
-      readonly isAllowed?: true;
-    };
+export type Verdict = Carried | NotCarried;
+
+/** The code and the facts say why Arctic does not carry the flow. */
+interface NotCarried extends Fault {
+  /** `refused`: Arctic blocks the flow. `ignored`: the host's own routes handle it. */
+  readonly type: "refused" | "ignored";
+  /** The fault's sentence, which tells the user what to do. */
+  readonly reason: string;
+  readonly leg?: Leg | undefined;
+  /** True if a rule allows the flow between a device and that device's own site. */
+  readonly isAllowed?: true;
+}
+
+/** A fault for which a flow is not carried. */
+type Refusal = Fault<FaultCode>;
 
 export interface Carried {
   readonly type: "carried";
@@ -64,7 +68,7 @@ export interface Carried {
 export function decide(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const { source, destination } = flow;
   if (source.family !== destination.family)
-    return refused(`${text(source)} and ${text(destination)} belong to two families: give a source of the same family`);
+    return refused(fault("families_differ", { source: text(source), destination: text(destination) }));
   return flow.from === undefined ? atEntry(table, flow, host) : atExit(table, flow, flow.from, host);
 }
 
@@ -83,8 +87,8 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const [first, ...others] = routes;
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
-  const reason = leg.refuse ?? (joinsNetworks(leg) ? faultAt(source, host) : undefined);
-  if (reason !== undefined) return refused(reason, leg);
+  const refusal = refusalOf(leg) ?? (joinsNetworks(leg) ? faultAt(source, host) : undefined);
+  if (refusal !== undefined) return refused(refusal, leg);
   return carried([leg, ...others.map(legOf)], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
 }
 
@@ -101,15 +105,13 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
   const policy = policyWithinSite(table, host.policy);
   const { sources } = policy;
   const hasInternet = table.access?.devices?.has_internet === true;
-  const reason =
+  const refusal =
     (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)) ? notAmongSources(source) : undefined) ??
     checkDestination(table, real, real, hasInternet && !isOwn(table, real.destination), { ...host, policy }) ??
     checkNetwork(table, real.destination, host) ??
     faultAt(source, host) ??
-    (isHere || hasInternet ? undefined : `this host is no gateway for ${text(destination)}`);
-  return reason === undefined
-    ? { type: "ignored", reason: "a rule allows it within this site", isAllowed: true }
-    : refused(reason);
+    (isHere || hasInternet ? undefined : fault("not_a_gateway", { destination: text(destination) }));
+  return refusal === undefined ? ALLOWED_WITHIN_SITE : refused(refusal);
 }
 
 export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
@@ -138,38 +140,31 @@ export function isMasqueradedForDevices(table: RouteTable, server: IpAddress): b
 const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): boolean =>
   access?.captured.some((one) => isIn(one.dest_cidr, destination) && isIn(one.source_cidr, source)) === true;
 
-function denialOf(flow: Flow): string {
-  const from = text(flow.source);
-  const to = text(flow.destination);
-  const ports = portsOf(flow);
-  const sides = `--from ${flow.deviceNames?.from ?? from} --to ${flow.deviceNames?.to ?? to}`;
-  return `no access rule lets ${from} reach ${ports} of ${to} from this host: arctic access allow ${sides} --ports ${ports}`;
+function denialOf(flow: Flow): Refusal {
+  const source = text(flow.source);
+  const destination = text(flow.destination);
+  const from = flow.deviceNames?.from ?? source;
+  const to = flow.deviceNames?.to ?? destination;
+  return fault("no_rule", { cause: "at_entry", source, destination, ports: portsOf(flow), from, to });
 }
 
-const notAmongSources = (source: IpAddress): string => `this host's exit_sources does not name ${text(source)}`;
+const notAmongSources = (source: IpAddress): Refusal => fault("source_not_allowed", { source: text(source) });
 
 function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host: HostFacts): Verdict {
-  const from = text(atOtherSites(table, flow.source));
-  const to = text(flow.destination);
-  const ignored = (reason: string): Verdict => ({ type: "ignored", reason });
+  const destination = text(flow.destination);
   const kind = forbiddenKindOf(flow.destination);
-  if (kind !== undefined) return ignored(`${to} is ${kind}, and no service carries such traffic`);
-  if (own !== undefined)
-    return ignored(
-      `this host is in the network ${formatCidr(own)} itself, so it sends packets for ${to} there directly: no service is needed, or the route must be more specific`,
-    );
+  if (kind !== undefined) return ignored(fault("address_forbidden", { cause: "at_entry", destination, kind }));
+  if (own !== undefined) return ignored(fault("destination_connected", { destination, cidr: formatCidr(own) }));
   const { unmapped = [] } = table.access ?? {};
   if (isCaptured(table, flow))
     return refused(faultAt(flow.source, host) ?? denialOf({ ...flow, source: atOtherSites(table, flow.source) }));
   if (isOwn(table, flow.source) && unmapped.some((cidr) => isIn(cidr, flow.destination)))
-    return refused(`${to} is valid only at its own site: use its mapped address, see arctic networks list`);
+    return refused(fault("destination_unmapped", { destination }));
   const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
-  if (near === undefined)
-    return ignored(`no network or service leads to ${to}: name its LAN with arctic networks add CIDR --peer PEER`);
-  const { name } = near.service;
-  return ignored(
-    `${name} leads to ${to}, but its route ${routeText(near.route)} does not cover the client ${from}: arctic routes add --service ${name} --source-cidr NETWORK --dest-cidr NETWORK`,
-  );
+  if (near === undefined) return ignored(fault("destination_unknown", { destination }));
+  const source = text(atOtherSites(table, flow.source));
+  const service = near.service.name ?? near.service.serviceId;
+  return ignored(fault("source_not_routed", { source, destination, service, route: routeText(near.route) }));
 }
 
 function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, host: HostFacts): Verdict {
@@ -183,40 +178,41 @@ function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, 
   const [leg, ...others] = mayUseInterface ? table.legsBy(key).filter(isOnInterface) : routed.map(legOf);
   if (leg === undefined) {
     const [named] = from.serviceId === undefined ? [] : table.legsBy(key);
-    const fault = faultAt(real.destination, host);
-    return refused(named?.refuse ?? fault ?? missAtExit(table, flow, key, named), named);
+    return refused(refusalOf(named) ?? faultAt(real.destination, host) ?? missAtExit(table, flow, key, named), named);
   }
-  const reason =
-    leg.refuse ??
+  const refusal =
+    refusalOf(leg) ??
     checkSource(table, flow, leg, host) ??
     checkDestination(table, flow, real, joinsNetworks(leg), host) ??
     (joinsNetworks(leg) ? checkNetwork(table, real.destination, host) : undefined);
-  return reason === undefined ? carried([leg, ...others], routed[0]?.route, real, rules) : refused(reason, leg);
+  return refusal === undefined ? carried([leg, ...others], routed[0]?.route, real, rules) : refused(refusal, leg);
 }
 
-function missAtExit(table: RouteTable, flow: Flow, key: string, named: Leg | undefined): string {
-  const from = text(flow.source);
-  const to = text(flow.destination);
+function missAtExit(table: RouteTable, flow: Flow, via: string, named: Leg | undefined): Refusal {
+  const source = text(flow.source);
+  const destination = text(flow.destination);
   if (flow.from?.byInterface === true)
     return named?.interface === undefined
-      ? `${key} has no interface of its own`
-      : `${from} is in no network of the interface of ${key}`;
-  if (table.matcher(key)(flow).length > 0) return `no access rule lets ${from} reach ${portsOf(flow)} of ${to}`;
-  return `no route of ${key} leads from ${from} to ${to}`;
+      ? fault("no_service_interface", { via })
+      : fault("source_outside_interface", { via, source });
+  if (table.matcher(via)(flow).length > 0)
+    return fault("no_rule", { cause: "at_exit", source, destination, ports: portsOf(flow) });
+  return fault("flow_not_routed", { via, source, destination });
 }
 
-/** Returns the reason to refuse the flow, or undefined. The checks below follow the same convention. */
-function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): string | undefined {
+/** Returns the fault for which the flow is refused, or undefined. The checks below follow the same convention. */
+function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): Refusal | undefined {
   const { source } = flow;
   const { sources } = host.policy;
-  const kind = forbiddenKindOf(source) ?? (host.isHostAddress(source) ? "this host itself" : undefined);
-  if (kind !== undefined) return `the source ${text(source)} is ${kind}`;
+  const kind = forbiddenKindOf(source);
+  if (kind !== undefined) return fault("address_forbidden", { cause: "source", source: text(source), kind });
+  if (host.isHostAddress(source)) return fault("source_is_host", { source: text(source) });
   if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source))) return notAmongSources(source);
   const isOfSite = isOwn(table, source);
   if (sources.length === 0 && leg.fullyTransparent && (isOfSite || host.isNeighbour(source)))
-    return `${text(source)} lies in a network of this host, and exit_sources does not name it`;
+    return fault("source_is_local", { cause: "transparent", source: text(source) });
   if (isOfSite && table.isBetweenNetworks("entry", flow))
-    return `${text(source)} lies in a network of this host, whose rules do not apply to traffic from other sites`;
+    return fault("source_is_local", { cause: "onward_by_rule", source: text(source) });
   return undefined;
 }
 
@@ -226,11 +222,12 @@ function checkDestination(
   real: Flow,
   isIntoNetwork: boolean,
   host: HostFacts,
-): string | undefined {
+): Refusal | undefined {
   const { destination } = flow;
   const { allow, allowHost } = host.policy;
   const kind = forbiddenKindOf(destination) ?? forbiddenKindOf(real.destination);
-  if (kind !== undefined) return `the destination ${text(destination)} is ${kind}`;
+  if (kind !== undefined)
+    return fault("address_forbidden", { cause: "destination", destination: text(destination), kind });
   if (host.isHostAddress(real.destination)) {
     const protocol = flow.protocol === ICMPV6 ? PROTOCOLS.icmp : flow.protocol;
     const forms = [real.destination, atOtherSites(table, real.destination)];
@@ -241,33 +238,49 @@ function checkDestination(
         (one.port === undefined || one.port === flow.port),
     );
     if (isOpen) return undefined;
-    const cluster = host.clusterPorts?.includes(flow.port ?? 0) ? `, port ${flow.port} the cluster's own` : "";
+    const cluster_port = host.clusterPorts?.includes(flow.port ?? 0) ? String(flow.port) : "";
     if (!isIntoNetwork || !host.portForwards.includes(text(destination)))
-      return `the destination ${text(destination)} is this host itself${cluster}: exit_allow_host there opens it`;
+      return fault("destination_is_host", { destination: text(destination), cluster_port });
   } else if (isIntoNetwork && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
-    return `${text(destination)} is another gateway of this network, which decides about its own addresses`;
+    return fault("destination_is_twin", { destination: text(destination) });
   const isAllowed = allow.length === 0 || allow.some((cidr) => isIn(cidr, destination));
-  return isAllowed ? undefined : `this host's exit_allow does not name ${text(destination)}`;
+  return isAllowed ? undefined : fault("destination_not_allowed", { destination: text(destination) });
 }
 
 const PROTOCOL_BY_NAME: Readonly<Record<string, number>> = { ...PROTOCOLS, "ipv6-icmp": PROTOCOLS.icmp };
 
 /** Checks that the server is in a working network of this host or on the internet. Rules lead nowhere else. */
-function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): string | undefined {
+function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): Refusal | undefined {
   if (isOwn(table, server)) return faultAt(server, host);
   const lan = host.lans.longestAround(single(server));
-  return lan && `${text(server)} is in the exit's LAN ${formatCidr(lan)}, not on the internet: name it as a network`;
+  return lan && fault("destination_in_lan", { destination: text(server), cidr: formatCidr(lan) });
 }
 
-const faultAt = (address: IpAddress, { refusals }: HostFacts): string | undefined =>
-  refusals.find(({ cidr }) => isIn(cidr, address))?.reason;
+/** Returns the fault of the network that contains the address. A gateway's report has its sentence, but not its facts. */
+function faultAt(address: IpAddress, { refusals }: HostFacts): Refusal | undefined {
+  const reported = refusals.find(({ cidr }) => isIn(cidr, address));
+  return reported && { code: reported.code, facts: { detail: reported.reason } };
+}
+
+/** Returns the fault of a leg that the plan refuses. */
+export function refusalOf(leg: Pick<Leg | PlanService, "refuse"> | undefined): Refusal | undefined {
+  return leg?.refuse === undefined ? undefined : fault("service_refused", { refusal: leg.refuse });
+}
 
 function carried(legs: Carried["legs"], route: Carried["route"], next: Traffic, rules: readonly Rule[]): Carried {
   const isProxied = next.protocol === PROTOCOLS.tcp && rules.every((rule) => rule.isProxied);
   return { type: "carried", legs, route, source: next.source, destination: next.destination, isProxied };
 }
 
-const refused = (reason: string, leg?: Leg): Verdict => ({ type: "refused", reason, leg });
+export function refused(found: Refusal, leg?: Leg): NotCarried {
+  return { type: "refused", code: found.code, facts: found.facts, reason: ownFaultText(found), leg };
+}
+
+function ignored(found: Refusal): NotCarried {
+  return { type: "ignored", code: found.code, facts: found.facts, reason: ownFaultText(found) };
+}
+
+const ALLOWED_WITHIN_SITE: NotCarried = { ...ignored(fault("allowed_within_site")), isAllowed: true };
 
 /** Formats a route, such as `10.1.0.0/16 → 10.2.0.0/16`. */
 export const routeText = ({ source_cidr, dest_cidr }: PlanRoute): string =>

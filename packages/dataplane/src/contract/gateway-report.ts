@@ -25,6 +25,7 @@ export const gatewayRequestSchema = z.strictObject({ twins: z.array(probedSchema
  * - `twin_reaches_more`: the gateway has yielded to another gateway.
  */
 export const NETWORK_FAULTS = ["no_route", "no_namespace", "link_down", "twin_reaches_more"] as const;
+export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 
 export const gatewayReportSchema = z.object({
   /**
@@ -42,7 +43,10 @@ export const gatewayReportSchema = z.object({
     allow: z.array(cidr),
     sources: z.array(cidr),
   }),
-  /** `cidr` is the network's real address range at its own site. `reason` tells the user what to do. */
+  /**
+   * `cidr` is the network's real address range at its own site, and `reason` is the fault's sentence. The facts are left
+   * out, because the report must fit into one record.
+   */
   faults: z.array(z.object({ cidr, code: z.enum(NETWORK_FAULTS), reason: z.string() })),
   probed: probedSchema,
 });

@@ -44,18 +44,6 @@ export const inspectRequestSchema = z.strictObject({
   with_texts: z.boolean(),
 });
 
-/**
- * A finding's effect on traffic. An error stops part of the traffic (`tunnel`: everything except TCP), a warning slows
- * it down, and `info` does neither.
- */
-export type Impact =
-  | { readonly severity: "error"; readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit" }
-  | { readonly severity: "warning" | "info"; readonly part?: undefined };
-
-/** The API and the log have one field for both the severity and the part. */
-export const impactText = ({ severity, part }: Impact): Inspection["findings"][number]["part"] =>
-  part ?? (severity === "warning" ? "speed" : "nothing");
-
 export const inspectionSchema = z.strictObject({
   /** Problems that block the services, and their remedies. */
   findings: z.array(
@@ -68,7 +56,7 @@ export const inspectionSchema = z.strictObject({
 });
 export type Inspection = z.infer<typeof inspectionSchema>;
 
-/** The codes of host faults. The agent's problem catalog has the severity and the remedy for each code. */
+/** The codes of host faults. The agent's problem catalog has the severity of each code. */
 export const FAULT_CODES = [
   "kernel_incomplete",
   "pegasus_failed",
@@ -93,13 +81,19 @@ export const FAULT_CODES = [
   "optional_module_missing",
   "lan_not_probed",
 ] as const;
+export type HostFaultCode = (typeof FAULT_CODES)[number];
 
-/** `code` is any string, so that an agent can pass on a code that only a newer data plane knows. */
+/**
+ * A fault as the control socket sends it. `code` is any string, so that an agent can pass on a code that only a newer data
+ * plane knows.
+ */
 export const hostFaultSchema = z.object({
   code: z.string(),
-  /** The finding, and the command that corrects it. */
+  /** Absent before 0.5. */
+  facts: z.record(z.string(), z.string()).optional(),
+  /** The fault's sentence, for a reader that cannot render the facts. */
   detail: z.string(),
   /** The other end, if the fault concerns one peer. */
   peer_id: z.string().optional(),
 });
-export type HostFault = z.infer<typeof hostFaultSchema> & { readonly code: (typeof FAULT_CODES)[number] };
+export type HostFault = z.infer<typeof hostFaultSchema> & { readonly code: HostFaultCode };

@@ -87,9 +87,7 @@ function onLines(input: Readable | null, onLine: (line: string) => void): void {
   if (input) createInterface({ input }).on("line", onLine);
 }
 
-/** Says what to install if this host has no DHCP client. */
-export async function findMissingDhcpClient(runner: Runner): Promise<string | undefined> {
+export async function hasDhcpClient(runner: Runner): Promise<boolean> {
   const { code, stdout } = await runner.run(["busybox", "--list"]);
-  if (code === 0 && /^udhcpc$/m.test(stdout)) return undefined;
-  return "this host has no DHCP client: install the package busybox";
+  return code === 0 && /^udhcpc$/m.test(stdout);
 }

@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from "node:util";
+import { fault } from "@arctic/core/faults";
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, moved, networkOf } from "../addresses/cidr.ts";
-import type { HostFault, Impact } from "../contract/inspection.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
@@ -9,18 +11,11 @@ import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { mayLeadOutward } from "../planning/host-links.ts";
 import { DEVICE_LINK } from "../planning/names.ts";
 import { VETH } from "../planning/veth.ts";
-import { chainText, dropText, forwardOpenings } from "./firewall-advice.ts";
+import { chainFacts, dropFacts, forwardOpenings } from "./firewall-advice.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
 
-/** A conflict with other programs' rules or settings, and how to resolve it. */
-export type Finding = Impact & {
-  readonly code: HostFault["code"];
-  /** Absent if the finding concerns all services. */
-  readonly serviceId?: string;
-  /** Tells the user where the conflict is, what it blocks, and which line to change. */
-  readonly text: string;
-};
+/** Finds conflicts with other programs' rules and settings. */
 
 export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   readonly chains: readonly ForeignChain[];
@@ -51,18 +46,14 @@ export function findingsFrom(input: ConflictInput): Finding[] {
       ? [...services.flatMap((service) => forwardFindings(service, input)), ...uplinkFindings(input)]
       : []),
     ...(services.some(({ role }) => role === "exit") ? portFindings(input, "tcp", pegasusPort) : []),
-    ...(tunnelPort === undefined ? [] : portFindings(input, "udp", tunnelPort)),
+    ...(tunnelPort === undefined ? [] : portFindings(input, "tunnel", tunnelPort)),
     ...devicePortFindings(input),
     ...(input.hasBbr ? [] : [NO_BBR]),
     ...vpnFindings(input),
   ];
 }
 
-const NO_BBR: Finding = {
-  code: "no_bbr",
-  severity: "warning",
-  text: "TCP over long or lossy paths is slow, because this kernel has no BBR: install a kernel with the module tcp_bbr (Debian's has it) and restart arctic-dataplane",
-};
+const NO_BBR: Finding = { ...fault("no_bbr"), severity: "warning" };
 
 /**
  * Returns the interfaces through which the host reaches a network or parts of it. For clients at any address (/0),
@@ -160,11 +151,15 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
   const dropsUdp = blocked.every(({ probes }) => dropperOf(probes.map((probe) => ({ ...probe, protocol: "udp" }))));
   const part = blocked.length < ways.length ? "route" : dropsUdp ? "all" : "tcp";
   return blocked.map(({ probes, chain }) => {
-    const links = [...new Set(probes.map(({ inLink }) => inLink))].join(" and ");
-    const what = `the packets of ${service.name} from ${links} to ${formatCidr(probes[0]?.destination ?? everything(4))}`;
     const openings = probes.flatMap((probe) => forwardOpenings(probe, chains));
-    const text = dropText(chain, chains, what, openings);
-    return { code: "firewall_drops", severity: "error", part, serviceId: service.service_id, text };
+    const found = fault("firewall_drops", {
+      cause: "service",
+      service: service.name,
+      in_links: [...new Set(probes.map(({ inLink }) => inLink))].join(" "),
+      destination: formatCidr(probes[0]?.destination ?? everything(4)),
+      ...dropFacts(chain, chains, openings),
+    });
+    return stopping(part, found, service.service_id);
   });
 }
 
@@ -187,25 +182,20 @@ function uplinkFindings(input: ConflictInput): Finding[] {
     return found.slice(0, 1);
   });
   return open.map(({ uplink, lan, chain }) => ({
-    code: "uplink_open",
+    ...fault("uplink_open", { ...chainFacts(chain), uplink, lan: lan ?? "", veth: VETH.host.name }),
     severity: "info",
-    text: `${chainText(chain)} keeps machines on the uplink ${uplink} out of ${lan}, but lets them into ${VETH.host.name} and so to the far site: in the rule that accepts packets to arx-*, name the incoming link ${lan}`,
   }));
 }
 
-/**
- * Reports a chain that drops packets to one of the data plane's ports on every interface of the host, in either family.
- * Traffic may still pass, because this host also dials out.
- */
-function portFindings(
-  { chains, links }: ConflictInput,
-  protocol: "tcp" | "udp",
-  port: number,
-  what = protocol === "tcp"
-    ? `the links of other hosts on TCP port ${port}`
-    : `the tunnel's packets on UDP port ${port}`,
-): Finding[] {
-  const texts = ([4, 6] as const).flatMap((family) => {
+/** Reports a closed port of Pegasus or of the tunnel. Traffic may still pass, because this host also dials out. */
+function portFindings(input: ConflictInput, part: "tcp" | "tunnel", port: number): Finding[] {
+  const drops = portDrops(input, part === "tcp" ? "tcp" : "udp", port);
+  return drops.map((drop) => stopping(part, fault("port_closed", { cause: part, ...drop })));
+}
+
+/** Returns the facts of each chain that drops packets to a port on every interface of the host, in either family. */
+function portDrops({ chains, links }: ConflictInput, protocol: "tcp" | "udp", port: number) {
+  const drops = ([4, 6] as const).flatMap((family) => {
     const anywhere = { source: everything(family), destination: everything(family) };
     const passages = links
       .filter(
@@ -216,28 +206,22 @@ function portFindings(
       .map(({ name }) => passageOf(chains, { ...anywhere, inLink: name, protocol, port, state: "new" }));
     const [first] = passages;
     if (first?.type !== "dropped" || passages.some(({ type }) => type !== "dropped")) return [];
-    return [dropText(first.chain, chains, what, [{ family, protocol, port }])];
+    return { ...dropFacts(first.chain, chains, [{ family, protocol, port }]), port: String(port) };
   });
-  return [...new Set(texts)].map((text) => ({
-    code: "port_closed",
-    severity: "error",
-    part: protocol === "tcp" ? "tcp" : "tunnel",
-    text,
-  }));
+  // One chain can serve both families.
+  return isDeepStrictEqual(drops[0], drops[1]) ? drops.slice(0, 1) : drops;
 }
 
 /** Reports a closed device port as `info`, because it does not stop any service. */
 function devicePortFindings(input: ConflictInput): Finding[] {
   const { devicePort: port } = input;
-  const found =
-    port === undefined ? [] : portFindings(input, "udp", port, `the packets of devices on UDP port ${port}`);
-  return found.map(({ text }) => ({ code: "device_port_closed", severity: "info", text }));
+  const drops = port === undefined ? [] : portDrops(input, "udp", port);
+  return drops.map((drop) => ({ ...fault("device_port_closed", drop), severity: "info" }));
 }
 
 function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
   return peersBehindVpn.map(({ peer, address, link }) => ({
-    code: "peer_behind_vpn",
+    ...fault("peer_behind_vpn", { peer_name: peer, address, link }),
     severity: "info",
-    text: `the way to ${peer} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   }));
 }

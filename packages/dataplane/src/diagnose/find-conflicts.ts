@@ -1,4 +1,5 @@
-import { impactText } from "../contract/inspection.ts";
+import { faultKey, faultText } from "@arctic/core/faults";
+import { type Finding, impactText } from "../contract/finding.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RouteTable } from "../contract/route-table.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";
@@ -10,7 +11,7 @@ import type { Runner } from "../linux/runner.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { type HostLink, isForeignLink } from "../planning/host-links.ts";
-import { type Finding, findingsFrom } from "./conflict-findings.ts";
+import { findingsFrom } from "./conflict-findings.ts";
 import { readForeignChains } from "./foreign-ruleset.ts";
 
 /** Access to this host, and its settings. */
@@ -37,7 +38,7 @@ const SEARCH_EVERY_MS = 15_000;
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
   #conflicts: readonly Finding[] = [];
-  /** By a finding's text: its service's connection count when the finding appeared, or when nftables last changed. */
+  /** By a fault's key: its service's connection count when the finding appeared, or when nftables last changed. */
   readonly #connectedBefore = new Map<string, number>();
   #lastSearch: { readonly at: number; readonly nft: number | undefined; readonly desired: DesiredState } | undefined;
 
@@ -53,8 +54,9 @@ export class ConflictMonitor {
     const connected = new Map(services.map(({ serviceId, connects }) => [serviceId, connects?.connected ?? 0]));
     return this.#conflicts.filter((finding) => {
       const count = connected.get(finding.serviceId ?? "") ?? 0;
-      const before = Math.min(count, this.#connectedBefore.get(finding.text) ?? count);
-      this.#connectedBefore.set(finding.text, before);
+      const key = faultKey(finding);
+      const before = Math.min(count, this.#connectedBefore.get(key) ?? count);
+      this.#connectedBefore.set(key, before);
       return count === before || (finding.part !== "all" && finding.part !== "tcp");
     });
   }
@@ -71,12 +73,13 @@ export class ConflictMonitor {
     if (last !== undefined && last.nft === nft && last.desired === host.desired && at - last.at < SEARCH_EVERY_MS)
       return;
     this.#lastSearch = { at, nft, desired: host.desired };
-    const known = new Set(this.#conflicts.map(({ text }) => text));
+    const known = new Set(this.#conflicts.map(faultKey));
     this.#conflicts = await findConflicts(this.#options, host);
-    for (const text of known)
-      if (last?.nft !== nft || !this.#conflicts.some((one) => one.text === text)) this.#connectedBefore.delete(text);
+    const current = new Set(this.#conflicts.map(faultKey));
+    for (const key of known) if (last?.nft !== nft || !current.has(key)) this.#connectedBefore.delete(key);
     for (const conflict of this.#conflicts)
-      if (!known.has(conflict.text)) log.warn({ stops: impactText(conflict), reason: conflict.text }, "conflict_found");
+      if (!known.has(faultKey(conflict)))
+        log.warn({ stops: impactText(conflict), reason: faultText(conflict) }, "conflict_found");
   }
 }
 

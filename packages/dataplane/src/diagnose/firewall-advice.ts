@@ -1,3 +1,4 @@
+import type { ChainFacts } from "@arctic/core/faults";
 import { type Cidr, formatCidr } from "../addresses/cidr.ts";
 import { FAMILY } from "../nftables/nft-objects.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
@@ -17,20 +18,18 @@ export interface Opening extends Partial<Pick<Probe, "inLink" | "outLink" | "pro
   readonly isReply?: boolean;
 }
 
-/** Describes a chain, such as `the firewall's chain forward of table inet site`. */
-export function chainText({ tool, family, table, name }: ForeignChain): string {
-  return `the firewall's chain ${name} of table ${family} ${table}${tool === "nft" ? "" : `, which ${tool} lists,`}`;
+export function chainFacts({ tool, family, table, name }: ForeignChain): ChainFacts {
+  return { tool, family, table, chain: name };
 }
 
-/** @param what a human-readable description of the packets. */
-export function dropText(
+/** Returns the facts of a chain that drops packets, with the command that opens it for them. */
+export function dropFacts(
   chain: ForeignChain,
   chains: readonly ForeignChain[],
-  what: string,
   openings: readonly Opening[],
-): string {
+): ChainFacts & { readonly command: string } {
   const commands = [...new Set(openings.flatMap((opening) => commandsFor(opening, chain, chains)))];
-  return `${chainText(chain)} drops ${what}; if they should pass, add to its own configuration, so that it stays: ${commands.join("; ")}`;
+  return { ...chainFacts(chain), command: commands.join("; ") };
 }
 
 /** Returns a rule for the forwarded packets, and a second rule for their replies if the firewall drops those too. */

@@ -1,9 +1,10 @@
 import { statfs } from "node:fs/promises";
+import { type Capability, fault } from "@arctic/core/faults";
 import koffi from "koffi";
+import { type Finding, stopping } from "../contract/finding.ts";
 import { missingCapabilities } from "../linux/prerequisites.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
-import type { Finding } from "./conflict-findings.ts";
 
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
 export interface HostHealth {
@@ -15,54 +16,36 @@ export interface HostHealth {
   readonly isClockKept?: boolean | undefined;
   /** Free space where the data plane keeps its state. */
   readonly freeBytes?: number | undefined;
-  /** Capabilities that the data plane lacks, and the consequence of each. */
-  readonly missingCapabilities: readonly { readonly name: string; readonly without: string }[];
+  /** Capabilities that the data plane lacks. */
+  readonly missingCapabilities: readonly Capability[];
 }
 
 const FULL = 0.9;
 const LITTLE_SPACE_BYTES = 50 * 1024 * 1024;
 
-/** Finds resource problems that stop services now or soon, and gives their remedies. Pure. */
+/** Finds resource problems that stop services now or soon. Pure. */
 export function healthFindings(health: HostHealth): Finding[] {
-  const { trackedConnections: tracked, neighbours, isClockKept, freeBytes } = health;
+  const { trackedConnections, neighbours, isClockKept, freeBytes = Infinity } = health;
+  const freeMib = Math.floor(freeBytes / 1024 / 1024);
+  const notes = [
+    ...(isClockKept === false ? [fault("clock_not_kept")] : []),
+    ...(freeBytes < LITTLE_SPACE_BYTES ? [fault("disk_low", { free_mib: String(freeMib) })] : []),
+    ...health.missingCapabilities.map((capability) => fault("capability_missing", { capability })),
+  ];
   return [
-    ...(tracked !== undefined && tracked.count > FULL * tracked.most
-      ? [tableFinding("connection tracking table", tracked, "net.netfilter.nf_conntrack_max")]
-      : []),
-    ...(neighbours !== undefined && neighbours.count > FULL * neighbours.most
-      ? [tableFinding("neighbour table (ARP)", neighbours, "net.ipv4.neigh.default.gc_thresh3")]
-      : []),
-    ...(isClockKept === false ? [CLOCK] : []),
-    ...(freeBytes !== undefined && freeBytes < LITTLE_SPACE_BYTES
-      ? [
-          {
-            code: "disk_low" as const,
-            severity: "info" as const,
-            text: `the disk with the data plane's state has only ${Math.floor(freeBytes / 1024 / 1024)} MiB left, and a restart waits for the agent when it is full: free some space`,
-          },
-        ]
-      : []),
-    ...health.missingCapabilities.map(({ name, without }) => ({
-      code: "capability_missing" as const,
-      severity: "info" as const,
-      text: `arctic-dataplane lacks ${name}, so ${without}: allow it in the unit's CapabilityBoundingSet or the container's cap_add`,
-    })),
+    ...tableFindings("conntrack", trackedConnections, "net.netfilter.nf_conntrack_max"),
+    ...tableFindings("neighbours", neighbours, "net.ipv4.neigh.default.gc_thresh3"),
+    ...notes.map((note): Finding => ({ ...note, severity: "info" })),
   ];
 }
 
-const CLOCK: Finding = {
-  code: "clock_not_kept",
-  severity: "info",
-  text: "no time service keeps this host's clock, and a wrong clock makes peers refuse its records: timedatectl set-ntp true, or install chrony",
-};
-
-function tableFinding(what: string, { count, most }: { count: number; most: number }, setting: string): Finding {
-  return {
-    code: "table_nearly_full",
-    severity: "error",
-    part: "tcp",
-    text: `this host's ${what} is nearly full (${count} of ${most}), and new connections fail when it is: sysctl -w ${setting}=${most * 4}`,
-  };
+/** Reports a kernel table that is nearly full. `setting` is the sysctl that limits its size. */
+function tableFindings(cause: "conntrack" | "neighbours", fill: HostHealth["neighbours"], setting: string): Finding[] {
+  const isNearlyFull = fill !== undefined && fill.count > FULL * fill.most;
+  if (!isNearlyFull) return [];
+  const command = `sysctl -w ${setting}=${fill.most * 4}`;
+  const found = fault("table_nearly_full", { cause, count: String(fill.count), most: String(fill.most), command });
+  return [stopping("tcp", found)];
 }
 
 /** Reads the host's resources. `folder` contains the data plane's state. Never throws: unreadable values are undefined. */

@@ -1,8 +1,9 @@
+import { fault, faultText } from "@arctic/core/faults";
 import { type Cidr, formatAddress, type IpAddress, single } from "../addresses/cidr.ts";
 import type { Hop, TraceRequest } from "../contract/inspection.ts";
 import type { Runner } from "../linux/runner.ts";
 import { VETH } from "../planning/veth.ts";
-import { chainText, dropText, forwardOpenings } from "./firewall-advice.ts";
+import { chainFacts, dropFacts, forwardOpenings } from "./firewall-advice.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
 
@@ -83,17 +84,17 @@ function firewallHop(
   clients: Cidr = single(source),
 ): Hop {
   const probe: Probe = { ...links, source: clients, destination: single(destination), protocol, port, state: "new" };
-  const way = `from ${links.inLink ?? "this host"} to ${links.outLink ?? "this host"}`;
+  const direction = { in_link: links.inLink ?? "", out_link: links.outLink ?? "" };
   const passage = passageOf(chains, probe);
-  if (passage.type === "dropped")
-    return failing(
-      name,
-      dropText(passage.chain, chains, `its packets ${way}`, forwardOpenings(probe, chains, { protocol, port })),
-    );
-  if (passage.type === "passes")
-    return { name, status: "ok", text: `the host routes it ${way}, and no firewall rule drops it` };
-  const text = `the host routes it ${way}. Not tested: ${chainText(passage.chain)} has rules that may drop or change it`;
-  return { name, status: "unknown", text };
+  if (passage.type === "dropped") {
+    const drop = dropFacts(passage.chain, chains, forwardOpenings(probe, chains, { protocol, port }));
+    return failing(name, faultText(fault("firewall_drops", { cause: "traced_flow", ...direction, ...drop })));
+  }
+  if (passage.type === "passes") {
+    const way = `from ${links.inLink ?? "this host"} to ${links.outLink ?? "this host"}`;
+    return ok(name, `the host routes it ${way}, and no firewall rule drops it`);
+  }
+  return unknown(name, faultText(fault("firewall_not_tested", { ...direction, ...chainFacts(passage.chain) })));
 }
 
 interface Route {

@@ -1,7 +1,8 @@
+import { type FactsOf, fault, type ModuleEffect } from "@arctic/core/faults";
+import { type Finding, stopping } from "../contract/finding.ts";
 import { hasConntrackNetlink } from "../linux/netlink/conntrack.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { DesiredObjects } from "../planning/desired.ts";
-import type { Finding } from "./conflict-findings.ts";
 
 /**
  * Finds the kernel modules that this host lacks, by using each module once in a temporary network namespace. Reading a
@@ -12,8 +13,8 @@ type Objects = Pick<DesiredObjects, "links" | "limits">;
 
 interface Module {
   readonly name: string;
-  /** Completes the sentence "Without it, …". */
-  readonly without: string;
+  /** What happens without the module. */
+  readonly effect: ModuleEffect;
   /** A line of batch input that uses the module. */
   readonly line: string;
   /** Whether the host needs the module for these objects. If absent, the host needs it whenever it carries traffic. */
@@ -22,7 +23,7 @@ interface Module {
 
 /** A program, and the modules that it can try. */
 interface Trial {
-  readonly command: readonly string[];
+  readonly command: readonly [program: string, ...string[]];
   readonly debianPackage: string;
   /** The module that the other modules' trials depend on. Its line precedes theirs. */
   readonly base: Module;
@@ -30,12 +31,10 @@ interface Trial {
 }
 
 const hasLimits = ({ limits }: Objects): boolean => limits.length > 0;
-const NO_TRAFFIC = "this host carries no traffic";
-const NO_LIMITS = "bandwidth limits apply only to TCP";
 
 const rule = (name: string, type: "filter" | "nat", hook: string, text: string): Module => ({
   name,
-  without: NO_TRAFFIC,
+  effect: "no_traffic",
   line: `table inet trial { chain ${name} { type ${type} hook ${hook} priority 0; ${text}; }; }`,
 });
 
@@ -43,20 +42,25 @@ const TRIALS: readonly Trial[] = [
   {
     command: ["ip", "-batch", "-"],
     debianPackage: "iproute2",
-    base: { name: "veth", without: NO_TRAFFIC, line: "link add name trial0 type veth peer name trial1" },
+    base: { name: "veth", effect: "no_traffic", line: "link add name trial0 type veth peer name trial1" },
     others: [
-      { name: "vxlan", without: "only TCP is carried", line: "link add name trial2 type vxlan id 1 dstport 4789" },
-      { name: "macvlan", without: NO_TRAFFIC, line: "link add name trial3 link trial0 type macvlan mode bridge" },
+      { name: "vxlan", effect: "only_tcp", line: "link add name trial2 type vxlan id 1 dstport 4789" },
+      { name: "macvlan", effect: "no_traffic", line: "link add name trial3 link trial0 type macvlan mode bridge" },
     ],
   },
   {
     command: ["tc", "-batch", "-"],
     debianPackage: "iproute2",
-    base: { name: "sch_htb", without: NO_LIMITS, line: "qdisc add dev lo root handle 1: htb", isNeeded: hasLimits },
+    base: {
+      name: "sch_htb",
+      effect: "only_tcp_limited",
+      line: "qdisc add dev lo root handle 1: htb",
+      isNeeded: hasLimits,
+    },
     others: [
       {
         name: "sch_tbf",
-        without: "the queues of bandwidth limits are too long",
+        effect: "long_queues",
         // The kernel logs a warning if the burst is below the interface's MTU.
         line: "qdisc replace dev lo root handle 2: tbf rate 10mbit burst 100000b limit 100000b",
         isNeeded: hasLimits,
@@ -66,7 +70,7 @@ const TRIALS: readonly Trial[] = [
   {
     command: ["nft", "-f", "-"],
     debianPackage: "nftables",
-    base: { name: "nf_tables", without: NO_TRAFFIC, line: "add table inet trial" },
+    base: { name: "nf_tables", effect: "no_traffic", line: "add table inet trial" },
     others: [
       rule("nft_ct", "filter", "prerouting", "ct mark 1 accept"),
       rule("nft_chain_nat", "nat", "postrouting", "accept"),
@@ -82,9 +86,9 @@ const TRIALS: readonly Trial[] = [
   },
 ];
 
-const CONNTRACK_NETLINK = {
-  name: "nf_conntrack_netlink",
-  without: "running flows do not follow a change of the rules",
+const NO_CONNTRACK_NETLINK: Missing = {
+  module: {},
+  facts: { cause: "no_module", module: "nf_conntrack_netlink", effect: "outdated_flows" },
 };
 
 /** The runner's exit codes for a program that hung and for a program that is missing. */
@@ -95,7 +99,7 @@ const RETRY_MS = 60_000;
 
 interface Missing {
   readonly module: Pick<Module, "isNeeded">;
-  readonly text: string;
+  readonly facts: FactsOf<"module_missing">;
 }
 
 /** Tries the modules on first use. Afterwards it repeats only the failed trials, at most once a minute. */
@@ -115,15 +119,15 @@ export class KernelModules {
     if (this.#last === undefined || performance.now() - this.#last.atMs > RETRY_MS)
       this.#last = { atMs: performance.now(), missing: this.#findMissing() };
     const namespaces = [desired?.host, desired?.inner].filter((objects) => objects !== undefined);
-    return (await this.#last.missing).map(({ module, text }) =>
+    return (await this.#last.missing).map(({ module, facts }) =>
       namespaces.some((objects) => module.isNeeded?.(objects) ?? objects.links.length > 0)
-        ? { code: "module_missing", severity: "error", part: "all", text }
-        : { code: "optional_module_missing", severity: "info", text },
+        ? stopping("all", fault("module_missing", facts))
+        : { ...fault("optional_module_missing", facts), severity: "info" },
     );
   }
 
   async #findMissing(): Promise<Missing[]> {
-    const missing: Missing[] = hasConntrackNetlink() ? [] : [{ module: {}, text: moduleText(CONNTRACK_NETLINK) }];
+    const missing: Missing[] = hasConntrackNetlink() ? [] : [NO_CONNTRACK_NETLINK];
     const trials = this.#openTrials;
     // Without CAP_SYS_ADMIN nothing can be tried.
     if (trials.length === 0 || (await this.#runner.run(["unshare", "--net", "true"])).code !== 0) return missing;
@@ -138,21 +142,21 @@ async function runTrial(runner: Runner, { command, debianPackage, base, others }
     runner.run(["unshare", "--net", ...command], modules.map(({ line }) => `${line}\n`).join(""));
   const { code } = await attempt(base, ...others);
   if (code === 0 || code === HUNG) return [];
-  if (code === MISSING) {
-    const text = `this host has no program ${command[0]}. Without it, ${base.without}: install the package ${debianPackage}`;
-    return [{ module: base, text }];
-  }
+  const [program] = command;
+  if (code === MISSING)
+    return [
+      { module: base, facts: { cause: "no_program", program, debian_package: debianPackage, effect: base.effect } },
+    ];
   const missing: Missing[] = [];
   for (const module of [base, ...others]) {
     const result = await (module === base ? attempt(base) : attempt(base, module));
     if (result.code === 0 || result.code === HUNG) continue;
-    const answer = `${command[0]} says: ${result.stderr.trim().split("\n")[0]}`;
-    missing.push({ module, text: `${moduleText(module)} (${answer})` });
+    const [error = ""] = result.stderr.trim().split("\n");
+    missing.push({
+      module,
+      facts: { cause: "trial_failed", module: module.name, effect: module.effect, program, error },
+    });
     if (module === base) break;
   }
   return missing;
 }
-
-const moduleText = ({ name, without }: Pick<Module, "name" | "without">): string =>
-  `this host's kernel lacks the module ${name}. Without it, ${without}: run modprobe ${name}, and if that fails, install the ` +
-  "kernel's extra modules, on Ubuntu with apt install linux-modules-extra-$(uname -r)";

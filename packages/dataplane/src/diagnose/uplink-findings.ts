@@ -1,4 +1,4 @@
-import type { Impact, Trace } from "../contract/inspection.ts";
+import type { Inspection, Trace } from "../contract/inspection.ts";
 import type { UplinkObservation } from "../contract/uplinks.ts";
 
 /** Describes the uplinks in traces and inspections. Pure. */
@@ -14,11 +14,11 @@ export function withUplinks(trace: Trace, uplinks: readonly UplinkObservation[] 
 }
 
 /** Reports the uplinks that do not work. Services continue over the other uplinks. */
-export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): (Impact & { readonly text: string })[] {
+export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): Inspection["findings"] {
   return uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(({ name, is_backup, reason }) => ({
-      severity: "warning",
+      part: "speed",
       text: `${is_backup ? "backup " : ""}uplink ${name}: ${reason}`,
     }));
 }

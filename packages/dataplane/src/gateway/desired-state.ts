@@ -1,5 +1,6 @@
+import { type Fault, faultText } from "@arctic/core/faults";
 import { type Cidr, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
-import { hostFactsOf, type Site } from "../contract/gateway-report.ts";
+import { hostFactsOf, type NetworkFaultCode, type Site } from "../contract/gateway-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
@@ -45,6 +46,8 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly exitNetworks: readonly string[];
   readonly routes: RouteTable;
   readonly site: Site;
+  /** Why this host cannot serve a network, by the network's real address range. */
+  readonly networkFaults: ReadonlyMap<string, Fault<NetworkFaultCode>>;
   /** Builds the tests that identify the conntrack entries that this state makes outdated. */
   readonly outdatedFlows: () => ReturnType<typeof outdatedFlows>;
   readonly interfaces: DesiredKernel["interfaces"]["made"];
@@ -68,7 +71,12 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const routes = kernel.table;
   const networks = exitNetworksFrom(routes, hostInfo);
   const losses = lossesOf(routes, networks, hostInfo, config);
-  const site = { ...kernel.site, faults: losses.ofNetworks };
+  const reported = [...losses.ofNetworks].map(([cidr, found]) => ({
+    cidr,
+    code: found.code,
+    reason: faultText(found),
+  }));
+  const site = { ...kernel.site, faults: reported };
   const captures = capturesFrom(plan, routes, hostInfo, config);
   const facts = hostFactsOf({ ...site, exit_policy: config.exitPolicy });
   const shared = {
@@ -78,6 +86,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     faults: [...kernel.faults, ...losses.ofLegs],
     routes,
     site,
+    networkFaults: losses.ofNetworks,
     outdatedFlows: () =>
       outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures, hasGuard: hasTraffic(plan) }),
     returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,

@@ -1,44 +1,31 @@
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import type { Capability } from "@arctic/core/faults";
 
 /** Checks the privileges and the kernel that the data plane needs. */
 
-/** The data plane's use of each capability (capabilities(7)). The number is its bit. */
-const NEEDED = [
-  { name: "CAP_CHOWN", bit: 0, without: "the control socket cannot belong to the agent's group" },
-  { name: "CAP_KILL", bit: 5, without: "worker processes cannot be ended" },
-  { name: "CAP_SETGID", bit: 6, without: "worker processes run as root" },
-  { name: "CAP_SETUID", bit: 7, without: "worker processes run as root" },
-  { name: "CAP_SETPCAP", bit: 8, without: "worker processes keep all capabilities" },
-  { name: "CAP_NET_BIND_SERVICE", bit: 10, without: "leased addresses are neither renewed in time nor released" },
-  { name: "CAP_NET_ADMIN", bit: 12, without: "the kernel's network cannot be changed" },
-  { name: "CAP_NET_RAW", bit: 13, without: "clients' addresses cannot be kept, and DHCP does not work" },
-  {
-    name: "CAP_SYS_ADMIN",
-    bit: 21,
-    without:
-      "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use networks or services, it maps no addresses, it passes no traffic on as a hub, and TFTP needs Transparent Mode",
-  },
-] as const;
-
-export interface MissingCapability {
-  readonly name: string;
-  /** The human-readable consequence. */
-  readonly without: string;
-}
+/** The capabilities that the data plane uses, with their bits (capabilities(7)). */
+const NEEDED: readonly { readonly name: Capability; readonly bit: number }[] = [
+  { name: "CAP_CHOWN", bit: 0 },
+  { name: "CAP_KILL", bit: 5 },
+  { name: "CAP_SETGID", bit: 6 },
+  { name: "CAP_SETUID", bit: 7 },
+  { name: "CAP_SETPCAP", bit: 8 },
+  { name: "CAP_NET_BIND_SERVICE", bit: 10 },
+  { name: "CAP_NET_ADMIN", bit: 12 },
+  { name: "CAP_NET_RAW", bit: 13 },
+  { name: "CAP_SYS_ADMIN", bit: 21 },
+];
 
 /**
  * Finds capabilities that this process lacks although it runs as root, for example because a service manager dropped
  * them.
  */
-export async function missingCapabilities(statusPath = "/proc/self/status"): Promise<MissingCapability[]> {
+export async function missingCapabilities(statusPath = "/proc/self/status"): Promise<Capability[]> {
   const mask = /^CapEff:\s*([0-9a-f]+)$/m.exec(await readFile(statusPath, "utf8"))?.[1];
   if (mask === undefined) return [];
   const effective = BigInt(`0x${mask}`);
-  return NEEDED.filter(({ bit }) => ((effective >> BigInt(bit)) & 1n) === 0n).map(({ name, without }) => ({
-    name,
-    without,
-  }));
+  return NEEDED.filter(({ bit }) => ((effective >> BigInt(bit)) & 1n) === 0n).map(({ name }) => name);
 }
 
 /**

@@ -1,6 +1,9 @@
+import type { FaultCode } from "@arctic/core/faults";
 import { without } from "@arctic/core/match";
 import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
+import { refusalOf } from "../contract/decide.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
 import { hostFactsOf } from "../contract/gateway-report.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { inBothForms, policyWithinSite, realRules, withMapped } from "../contract/mapped-addresses.ts";
@@ -15,9 +18,8 @@ import {
   type DesiredRoute,
   type DesiredRule,
   merged,
-  type ServiceFault,
 } from "./desired.ts";
-import { routeFaults, tcpFaults } from "./faults.ts";
+import { notCarried, routeFaults, tcpFaults } from "./faults.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type NumberedService } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
 import { interfacesFrom, usesDhcp } from "./macvlan.ts";
@@ -63,20 +65,17 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
 function numberServices(
   plan: NetworkPlan,
   allocations: Allocations,
-): { services: NumberedService[]; faults: ServiceFault[] } {
-  const faults: ServiceFault[] = [];
+): { services: NumberedService[]; faults: Finding<FaultCode>[] } {
+  const faults: Finding<FaultCode>[] = [];
   const services = plan.services.flatMap((service): NumberedService[] => {
     const { service_id: serviceId } = service;
-    if (service.refuse !== undefined) faults.push({ serviceId, part: "all", reason: service.refuse });
+    const refusal = refusalOf(service);
+    if (refusal !== undefined) faults.push(stopping("all", refusal, serviceId));
     const serviceIndex = allocations.services.taken[serviceId];
     const peerIndex = allocations.peers.taken[service.peer_id];
     const capturePort = allocations.capture_ports.taken[serviceId];
     if (serviceIndex === undefined || peerIndex === undefined) {
-      faults.push({
-        serviceId,
-        part: "all",
-        reason: "this host has the maximum number of services or peers: delete some",
-      });
+      faults.push(stopping("all", notCarried({ cause: "too_many_services" }), serviceId));
       return [];
     }
     const role = service.role === "entry" ? ENTRY_ROLE : EXIT_ROLE;

@@ -1,3 +1,5 @@
+import type { FaultCode } from "@arctic/core/faults";
+import type { Finding } from "../contract/finding.ts";
 import type { Site } from "../contract/gateway-report.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
@@ -62,17 +64,7 @@ export interface DesiredKernel extends DesiredObjects {
   /** The packet mark of each service. A service without an allocated number has no mark. */
   readonly markByService: ReadonlyMap<string, number>;
   /** Why services cannot be carried, completely or in part. */
-  readonly faults: readonly ServiceFault[];
-}
-
-export interface ServiceFault {
-  readonly serviceId: string;
-  /**
-   * The broken part: everything, TCP, everything except TCP, the service's own interface, one of its routes, or the
-   * path from the exit into its networks.
-   */
-  readonly part: "all" | "tcp" | "tunnel" | "interface" | "route" | "exit";
-  readonly reason: string;
+  readonly faults: readonly Finding<FaultCode>[];
 }
 
 export interface DesiredTunnel {
@@ -218,5 +210,5 @@ export interface InterfaceParts {
   readonly addresses: DesiredAddress[];
   readonly routes: DesiredRoute[];
   readonly sysctls: DesiredSysctl[];
-  readonly faults: ServiceFault[];
+  readonly faults: Finding[];
 }

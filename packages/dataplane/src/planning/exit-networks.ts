@@ -1,9 +1,10 @@
+import { type Fault, fault } from "@arctic/core/faults";
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
-import type { Site } from "../contract/gateway-report.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
+import type { NetworkFaultCode } from "../contract/gateway-report.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
-import type { ServiceFault } from "./desired.ts";
 import type { HostConfig, HostInfo, HostRoute } from "./host-info.ts";
 import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 import { unroutedNetworks } from "./site.ts";
@@ -53,12 +54,11 @@ function lansOfDevices({ networks, devices }: RouteTable): Cidr[] {
 export interface Losses {
   /** The networks that packets from other sites must not reach through a default route. */
   readonly guarded: readonly Cidr[];
-  readonly ofNetworks: Site["faults"];
+  /** By the network's real address range. */
+  readonly ofNetworks: ReadonlyMap<string, Fault<NetworkFaultCode>>;
   /** Pegasus reports the exits among these legs to their entries, which then use other exits. */
-  readonly ofLegs: readonly ServiceFault[];
+  readonly ofLegs: readonly Finding<NetworkFaultCode>[];
 }
-
-type Loss = Omit<Site["faults"][number], "cidr">;
 
 /** The networks that this host cannot serve. @param remembered from {@link exitNetworksFrom}. */
 export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: HostInfo, config: HostConfig): Losses {
@@ -68,7 +68,7 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
   const connected = Map.groupBy(connectedNetworksOf(host.links), ({ network }) => formatCidr(network));
   const routes = host.routes.filter(({ network, selectors }) => network.prefix > 0 && selectors?.length !== 0);
   const routed = new Set(routes.map(({ network }) => formatCidr(network)));
-  const lossOf = (destination: Cidr): Loss | undefined => {
+  const lossOf = (destination: Cidr): Fault<NetworkFaultCode> | undefined => {
     const network = own.longestAround(destination);
     if (network === undefined) return undefined;
     const text = formatCidr(network);
@@ -76,40 +76,32 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     if (links.length > 0) return linkLoss(links);
     const isPartlyRouted = unrouted.includes(destination) && routes.some((one) => overlaps(one.network, network));
     if (routed.has(text) || isPartlyRouted) return undefined;
-    const what = remembered.some((one) => formatCidr(one) === text) ? "has lost its route" : "has no route";
-    const reason = `this host ${what} to ${text}, and the default route would send the traffic out unencrypted: correct the network's addresses, give the host an address there, or run ip route add ${text} via GATEWAY`;
-    return { code: "no_route", reason };
+    const cause = remembered.some((one) => formatCidr(one) === text) ? "lost" : "absent";
+    return fault("no_route", { cause, cidr: text });
   };
-  const faultOf = ({ real, seen }: OwnNetwork): Loss | undefined => {
-    if (!config.hasInnerNamespace && real !== seen) return NO_NAMESPACE;
-    return lossOf(real) ?? (host.yieldedNetworks?.has(formatCidr(real)) ? YIELDED : undefined);
+  const faultOf = ({ real, seen }: OwnNetwork): Fault<NetworkFaultCode> | undefined => {
+    if (!config.hasInnerNamespace && real !== seen) return fault("no_namespace");
+    return lossOf(real) ?? (host.yieldedNetworks?.has(formatCidr(real)) ? fault("twin_reaches_more") : undefined);
   };
-  const faults = new Map(table.networks.map((network) => [formatCidr(network.real), faultOf(network)]));
-  const ofLegs = table.legs.flatMap((leg): ServiceFault[] => {
+  const ofNetworks = new Map<string, Fault<NetworkFaultCode>>();
+  for (const network of table.networks) {
+    const found = faultOf(network);
+    if (found !== undefined) ofNetworks.set(formatCidr(network.real), found);
+  }
+  const ofLegs = table.legs.flatMap((leg): Finding<NetworkFaultCode>[] => {
     const { serviceId, role, routes: all } = leg;
-    if (joinsNetworks(leg) && all.length === 0) return [{ serviceId, part: "exit", reason: NO_NAMESPACE.reason }];
+    if (joinsNetworks(leg) && all.length === 0) return [stopping("exit", fault("no_namespace"), serviceId)];
     if (role === "entry") return [];
     const named = (one: Cidr) => table.networks.find(({ real }) => overlaps(real, one) && real.prefix <= one.prefix);
     const losses = realDestinations(leg, table).map((one) => {
       const network = joinsNetworks(leg) ? named(one) : undefined;
-      return network === undefined ? lossOf(one) : faults.get(formatCidr(network.real));
+      return network === undefined ? lossOf(one) : ofNetworks.get(formatCidr(network.real));
     });
-    const reason = losses.includes(undefined) ? undefined : losses[0]?.reason;
-    return reason === undefined ? [] : [{ serviceId, part: "exit", reason }];
+    const found = losses.includes(undefined) ? undefined : losses[0];
+    return found === undefined ? [] : [stopping("exit", found, serviceId)];
   });
-  return { guarded, ofLegs, ofNetworks: [...faults].flatMap(([cidr, loss]) => (loss ? { cidr, ...loss } : [])) };
+  return { guarded, ofLegs, ofNetworks };
 }
-
-const NO_NAMESPACE: Loss = {
-  code: "no_namespace",
-  reason:
-    "the data plane has no network namespace of its own, so it cannot map addresses: give it CAP_SYS_ADMIN, or remove --as from the network",
-};
-
-const YIELDED: Loss = {
-  code: "twin_reaches_more",
-  reason: "another gateway reaches machines of this network that this host cannot: check its port at the switch",
-};
 
 /** Returns a leg's destinations. A route without a destination leads to all addresses of its family. */
 export function destinationsOf({ routes }: Pick<Leg, "routes">): Cidr[] {
@@ -129,9 +121,8 @@ const distinct = (networks: readonly Cidr[]): Cidr[] => [
   ...new Map(networks.map((one) => [formatCidr(one), one])).values(),
 ];
 
-function linkLoss(links: readonly HostLink[]): Loss | undefined {
+function linkLoss(links: readonly HostLink[]): Fault<NetworkFaultCode> | undefined {
   const [first] = links;
   if (first === undefined || links.some(({ isUp, hasCarrier }) => isUp && hasCarrier)) return undefined;
-  const remedy = first.isUp ? "has no carrier: check its cable or switch" : `is down: ip link set ${first.name} up`;
-  return { code: "link_down", reason: `${first.name}, the link into its network, ${remedy}` };
+  return fault("link_down", { cause: first.isUp ? "no_carrier" : "disabled", link: first.name });
 }

@@ -1,38 +1,42 @@
+import { type FactsOf, type Fault, fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import type { ServiceFault } from "./desired.ts";
 import type { HostInfo } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
 
 /** Faults of services that follow from the plan and the host's interfaces alone. */
 
+/** Creates the fault that says why this host cannot set up its end of a service. */
+export const notCarried = (facts: FactsOf<"traffic_not_carried">): Fault<"traffic_not_carried"> =>
+  fault("traffic_not_carried", facts);
+
 /** Services whose other end has no known Pegasus. */
-export function tcpFaults(plan: NetworkPlan): ServiceFault[] {
+export function tcpFaults(plan: NetworkPlan): Finding[] {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
-  return plan.services.flatMap((service): ServiceFault[] => {
-    const peer = peersById.get(service.peer_id);
-    const fault = (reason: string): ServiceFault[] => [{ serviceId: service.service_id, part: "tcp", reason }];
-    if (peer === undefined) return fault(`nothing is known about its other end, ${service.peer_id}`);
+  return plan.services.flatMap(({ service_id, peer_id }) => {
+    const peer = peersById.get(peer_id);
+    if (peer === undefined)
+      return stopping("tcp", notCarried({ cause: "peer_unknown", unknown_id: peer_id }), service_id);
     if (peer.pegasus === undefined)
-      return fault(`${peer.name} has not announced its Pegasus port: is its data plane running?`);
+      return stopping("tcp", notCarried({ cause: "peer_without_pegasus", peer_name: peer.name }), service_id);
     return [];
   });
 }
 
 /** Reports routes to networks that this host is directly connected to. Packets to those networks are not captured. */
-export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ServiceFault[] {
+export function routeFaults(plan: NetworkPlan, { links }: HostInfo): Finding[] {
   const linkByNetwork = new Map(
     connectedNetworksOf(links).map(({ link, network }) => [formatCidr(network), link.name]),
   );
   return plan.services
     .filter(({ role }) => role === "entry")
     .flatMap((service) =>
-      service.routes.flatMap(({ dest_cidr: destination }): ServiceFault[] => {
-        const network = networkOf(destination ?? "");
+      service.routes.flatMap(({ dest_cidr: destination = "" }) => {
+        const network = networkOf(destination);
         const link = network && linkByNetwork.get(formatCidr(network));
         if (link === undefined) return [];
-        const reason = `its route to ${destination} has no effect, because this host is in that network itself, by ${link}`;
-        return [{ serviceId: service.service_id, part: "route", reason }];
+        return stopping("route", notCarried({ cause: "route_connected", destination, link }), service.service_id);
       }),
     );
 }

@@ -1,3 +1,4 @@
+import type { MissingWireguard } from "@arctic/core/faults";
 import type { Cidr } from "../addresses/cidr.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
 import type { ExitPolicy, PlanService } from "../contract/plan.ts";
@@ -51,10 +52,10 @@ export interface HostInfo {
   /** The measured path MTU of the tunnel by peer id, for paths where it is smaller than usual. */
   readonly pathMtus: ReadonlyMap<string, number>;
   readonly allocations: Allocations;
-  /** Installation advice if the host has no WireGuard. */
-  readonly missingWireguard: string | undefined;
-  /** Installation advice if the host has no DHCP client. */
-  readonly missingDhcpClient: string | undefined;
+  /** Undefined if the host can run WireGuard. */
+  readonly missingWireguard: MissingWireguard | undefined;
+  /** Whether a service needs a DHCP client, and the host has none. */
+  readonly lacksDhcpClient: boolean;
   /** Addresses of service interfaces from DHCP, with their prefix lengths, by service id. */
   readonly leasedCidrs: ReadonlyMap<string, string>;
   /** The MACs of other hosts that already use an address meant for a service's interface, by address. */

@@ -1,7 +1,10 @@
+import type { Fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { macFrom } from "../addresses/overlay.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
 import type { PlanService } from "../contract/plan.ts";
-import type { DesiredSysctl, InterfaceParts, ServiceFault, ServiceInterface } from "./desired.ts";
+import type { DesiredSysctl, InterfaceParts, ServiceInterface } from "./desired.ts";
+import { notCarried } from "./faults.ts";
 import { type HostInfo, type NumberedService, uplinksOf } from "./host-info.ts";
 import { type HostLink, linkInNetworkOf, mayLeadOutward } from "./host-links.ts";
 import { ALIAS_PREFIX, serviceLinkName, serviceTable } from "./names.ts";
@@ -9,28 +12,30 @@ import { ALIAS_PREFIX, serviceLinkName, serviceTable } from "./names.ts";
 /** Higher than the metric of the parent's connected routes, so that the host's own traffic keeps its path. */
 const CONNECTED_METRIC = 4000;
 
+type InterfaceFault = Fault<"traffic_not_carried">;
+
 export function interfacesFrom(services: readonly NumberedService[], hostInfo: HostInfo): InterfaceParts {
   const made: ServiceInterface[] = [];
-  const faults: ServiceFault[] = [];
+  const faults: Finding[] = [];
   const names = new Set<string>();
   for (const numbered of services) {
     if (numbered.service.role !== "entry" || numbered.service.interface === undefined) continue;
     const found = interfaceOf(numbered, hostInfo, names);
-    if (typeof found !== "string") {
+    if (!("code" in found)) {
       made.push(found);
       names.add(found.link);
     } else {
       // The service still carries the traffic of its routes.
       const part = numbered.service.routes.length === 0 ? "all" : "interface";
-      faults.push({ serviceId: numbered.service.service_id, part, reason: found });
+      faults.push(stopping(part, found, numbered.service.service_id));
     }
   }
   for (const one of made) {
     const { service_id: serviceId, ...service } = one.numbered.service;
     if (!usesDhcp(service) || one.cidrs.length > 0) continue;
-    const why = hostInfo.missingDhcpClient ?? "is there a DHCP server?";
-    const reason = `its interface ${one.link} has no address yet from DHCP on ${one.parent}: ${why}`;
-    faults.push({ serviceId, part: service.routes.length === 0 ? "all" : "interface", reason });
+    const cause = hostInfo.lacksDhcpClient ? "no_dhcp_client" : "no_lease";
+    const found = notCarried({ cause, link: one.link, parent: one.parent });
+    faults.push(stopping(service.routes.length === 0 ? "all" : "interface", found, serviceId));
   }
   const parts = made.map(partsOf);
   return {
@@ -52,52 +57,54 @@ function interfaceOf(
   numbered: NumberedService,
   hostInfo: HostInfo,
   names: ReadonlySet<string>,
-): ServiceInterface | string {
+): ServiceInterface | InterfaceFault {
   const { service, capturePort } = numbered;
   const wanted = service.interface;
   const addresses = [wanted?.ipv4_cidr, wanted?.ipv6_cidr].filter((cidr) => cidr !== undefined);
   const first = addresses[0];
-  if (capturePort === undefined) return "no loopback port is left for its interface: delete services with interfaces";
+  if (capturePort === undefined) return notCarried({ cause: "no_capture_port" });
   const link = serviceLinkName(service.service_id);
-  if (names.has(link)) return `its interface's name ${link} is also that of another service: create the service again`;
+  if (names.has(link)) return notCarried({ cause: "name_taken", link });
   if (hostInfo.links.some((found) => found.name === link && !found.isOurs)) {
-    return `a link named ${link} already exists and belongs to another program: remove it or give it another name`;
+    return notCarried({ cause: "foreign_link", link });
   }
   const conflict = conflictOnHost(addresses, link, hostInfo.links) ?? conflictOnLan(addresses, hostInfo);
   if (conflict !== undefined) return conflict;
   const parent = first === undefined ? dhcpParent(service, hostInfo) : parentOf(wanted?.parent, first, hostInfo.links);
   const leased = usesDhcp(service) ? hostInfo.leasedCidrs.get(service.service_id) : undefined;
   const cidrs = leased === undefined ? addresses : [leased];
-  return typeof parent === "string" ? parent : { numbered, link, parent: parent.name, capturePort, cidrs };
+  return "code" in parent ? parent : { numbered, link, parent: parent.name, capturePort, cidrs };
 }
 
-function conflictOnHost(addresses: readonly string[], link: string, links: readonly HostLink[]): string | undefined {
+function conflictOnHost(
+  addresses: readonly string[],
+  link: string,
+  links: readonly HostLink[],
+): InterfaceFault | undefined {
   const wanted = new Set(addresses.map((cidr) => cidr.split("/")[0]));
   for (const found of links) {
     const same = found.addresses.find((own) => found.name !== link && wanted.has(own.cidr.split("/")[0]));
-    if (same !== undefined) return `${same.cidr} is already an address of ${found.name}: give its interface another`;
+    if (same !== undefined) return notCarried({ cause: "address_on_host", cidr: same.cidr, link: found.name });
   }
   return undefined;
 }
 
-function conflictOnLan(addresses: readonly string[], { addressOwners }: HostInfo): string | undefined {
+function conflictOnLan(addresses: readonly string[], { addressOwners }: HostInfo): InterfaceFault | undefined {
   for (const address of addresses.map((cidr) => cidr.split("/")[0] ?? "")) {
     const mac = addressOwners.get(address);
-    if (mac !== undefined)
-      return `${address} belongs to another host on the LAN, whose MAC is ${mac}: give its interface another`;
+    if (mac !== undefined) return notCarried({ cause: "address_on_lan", address, mac });
   }
   return undefined;
 }
 
 /** IPv6 addresses that another host uses, as the kernel's duplicate address detection (RFC 4862) found. */
-function duplicateFaults(made: readonly ServiceInterface[], links: readonly HostLink[]): ServiceFault[] {
+function duplicateFaults(made: readonly ServiceInterface[], links: readonly HostLink[]): Finding[] {
   return made.flatMap(({ numbered, link }) => {
     const duplicates = links.find(({ name }) => name === link)?.addresses.filter(({ dadFailed }) => dadFailed) ?? [];
-    return duplicates.map(({ cidr }) => ({
-      serviceId: numbered.service.service_id,
-      part: "interface" as const,
-      reason: `${cidr.split("/")[0]} belongs to another host on the LAN: give its interface another`,
-    }));
+    return duplicates.map(({ cidr }) => {
+      const found = notCarried({ cause: "address_on_lan", address: cidr.split("/")[0] ?? "", mac: "" });
+      return stopping("interface", found, numbered.service.service_id);
+    });
   });
 }
 
@@ -106,7 +113,7 @@ function duplicateFaults(made: readonly ServiceInterface[], links: readonly Host
  * that interface. A gateway uses its LAN and never an uplink, because other machines on the uplink could then reach the
  * remote site.
  */
-function dhcpParent({ interface: wanted, routes }: PlanService, hostInfo: HostInfo): HostLink | string {
+function dhcpParent({ interface: wanted, routes }: PlanService, hostInfo: HostInfo): HostLink | InterfaceFault {
   const { links } = hostInfo;
   if (wanted?.parent !== undefined) return parentOf(wanted.parent, "", links);
   const hasIpv4 = ({ addresses }: HostLink): boolean => addresses.some(({ cidr }) => !cidr.includes(":"));
@@ -117,21 +124,18 @@ function dhcpParent({ interface: wanted, routes }: PlanService, hostInfo: HostIn
   const sources = routes.map(({ source_cidr }) => linkInNetworkOf(lans, source_cidr?.split("/")[0] ?? ""));
   const [only, ...others] = lans.length === 1 ? lans : new Set(sources.filter((link) => link !== undefined));
   if (only !== undefined && others.length === 0) return parentOf(only.name, "", links);
-  const choice = all.map(({ name }) => name).join(", ") || "none";
-  return `its interface uses DHCP, and this host cannot tell which link is its LAN (it has ${choice}): ${NAME_PARENT}`;
+  return notCarried({ cause: "parent_ambiguous", links: all.map(({ name }) => name).join(", ") });
 }
 
-const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
-
-function parentOf(named: string | undefined, cidr: string, links: readonly HostLink[]): HostLink | string {
+function parentOf(named: string | undefined, cidr: string, links: readonly HostLink[]): HostLink | InterfaceFault {
   const address = cidr.split("/")[0] ?? "";
   const parent = named === undefined ? linkInNetworkOf(links, address) : links.find((link) => link.name === named);
   if (parent === undefined) {
     return named === undefined
-      ? `no link of this host is in the network of ${address}: ${NAME_PARENT}`
-      : `this host has no link ${named}, the parent of its interface`;
+      ? notCarried({ cause: "parent_not_found", address })
+      : notCarried({ cause: "parent_absent", parent: named });
   }
-  return parent.isUp ? parent : `${parent.name}, the parent of its interface, is down: ip link set ${parent.name} up`;
+  return parent.isUp ? parent : notCarried({ cause: "parent_down", parent: parent.name });
 }
 
 function partsOf({

@@ -1,4 +1,6 @@
+import { type Fault, fault } from "@arctic/core/faults";
 import { OVERLAY_NETWORK, overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } from "../addresses/overlay.ts";
+import { type Finding, stopping } from "../contract/finding.ts";
 import type { NetworkPlan, PlanPeer } from "../contract/plan.ts";
 import { packetPort } from "./allocation.ts";
 import type {
@@ -9,8 +11,8 @@ import type {
   DesiredSysctl,
   DesiredTunnel,
   DesiredTunnelPeer,
-  ServiceFault,
 } from "./desired.ts";
+import { notCarried } from "./faults.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./host-info.ts";
 import { type HostLink, isTunnelLink } from "./host-links.ts";
 import { ALIAS_PREFIX, LAST_RESORT_METRIC, tunnelTable, vxlanName } from "./names.ts";
@@ -39,10 +41,6 @@ export const fragmentSendersSet = (family: 4 | 6, mtu: number): string => `fragm
 /** The size of an inner packet after VXLAN encapsulation, as WireGuard receives it. */
 export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
 
-const MISSING_IPV6 =
-  "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. " +
-  "The setting net.ipv6.conf.all.disable_ipv6=1 keeps IPv6 off on the host's own links";
-
 /** The owner of objects that all tunnels share. */
 export const TUNNEL_OWNER = "tunnel";
 
@@ -51,18 +49,18 @@ export function tunnelledPeers(
   plan: NetworkPlan,
   hostInfo: HostInfo,
   config: HostConfig,
-): { peers: TunnelledPeer[]; faults: ServiceFault[] } {
+): { peers: TunnelledPeer[]; faults: Finding[] } {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
   const live = plan.services.filter((service) => service.refuse === undefined);
   const peerIdByVni = new Map<number, string>();
   const peers: TunnelledPeer[] = [];
-  const faults: ServiceFault[] = [];
+  const faults: Finding[] = [];
   for (const peerId of [...new Set(live.map((service) => service.peer_id))].sort()) {
     const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), hostInfo, config, peerIdByVni);
-    if (typeof found !== "string") peers.push({ ...found, ...meteredEnd(plan, peersById.get(peerId)) });
+    if (!("code" in found)) peers.push({ ...found, ...meteredEnd(plan, peersById.get(peerId)) });
     else {
       const own = live.filter((service) => service.peer_id === peerId);
-      faults.push(...own.map((service) => ({ serviceId: service.service_id, part: "tunnel" as const, reason: found })));
+      faults.push(...own.map((service) => stopping("tunnel", found, service.service_id)));
     }
   }
   return { peers, faults };
@@ -121,29 +119,27 @@ function tunnelledPeer(
   hostInfo: HostInfo,
   config: HostConfig,
   peerIdByVni: Map<number, string>,
-): TunnelledPeer | string {
+): TunnelledPeer | Fault<"traffic_not_carried" | "wireguard_failed"> {
   const peerIndex = hostInfo.allocations.peers.taken[peerId];
-  if (peer === undefined || peerIndex === undefined) return `nothing is known about its other end, ${peerId}`;
-  if (hostInfo.missingWireguard !== undefined) return hostInfo.missingWireguard;
-  if (!familiesOf(hostInfo).includes(6)) return MISSING_IPV6;
+  if (peer === undefined || peerIndex === undefined) return notCarried({ cause: "peer_unknown", unknown_id: peerId });
+  if (hostInfo.missingWireguard !== undefined) return fault("wireguard_failed", { cause: hostInfo.missingWireguard });
+  if (!familiesOf(hostInfo).includes(6)) return notCarried({ cause: "no_ipv6" });
   const link = vxlanName(peerId);
   for (const name of [config.tunnelInterface, ...(config.hasInnerNamespace ? [] : [link])]) {
     if (hostInfo.links.some((found) => found.name === name && !found.isOurs && !isOwnTunnel(found, config))) {
-      return `a link named ${name} already exists and belongs to another program: remove it or give it another name`;
+      return notCarried({ cause: "foreign_link", link: name });
     }
   }
-  if (peer.tunnel === undefined)
-    return `${peer.name} has no tunnel, because it lacks WireGuard or its data plane has never run: run "arctic-dataplane check" there`;
+  if (peer.tunnel === undefined) return notCarried({ cause: "peer_without_tunnel", peer_name: peer.name });
   const { port } = peer.tunnel;
   const direct = peer.addresses.map((address) => ({ address, port }));
   // The links to the peer can carry the tunnel's packets, too.
   const links = peer.pegasus === undefined ? [] : [{ address: "127.0.0.1", port: packetPort(peerIndex) }];
   const [endpoint, ...alternatives] = [...direct, ...links];
-  if (endpoint === undefined) return `no address of ${peer.name} is known`;
+  if (endpoint === undefined) return notCarried({ cause: "peer_without_address", peer_name: peer.name });
   const vni = pairVni(ownPeerId, peerId);
   const other = peerIdByVni.get(vni);
-  if (other !== undefined)
-    return `its tunnel number ${vni} is also that of ${other}: bootstrap one of the two peers again`;
+  if (other !== undefined) return notCarried({ cause: "vni_taken", vni: String(vni), other_peer_id: other });
   peerIdByVni.set(vni, peerId);
   return {
     peerId,

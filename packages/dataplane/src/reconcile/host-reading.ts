@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { findMissingDhcpClient } from "../dhcp/dhcp-client.ts";
+import { hasDhcpClient } from "../dhcp/dhcp-client.ts";
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
 import type { HostLink } from "../planning/host-links.ts";
@@ -17,7 +17,7 @@ export type HostReading = Pick<
   | "localNetworks"
   | "foreignRulePriorities"
   | "localRulePriorities"
-  | "missingDhcpClient"
+  | "lacksDhcpClient"
   | "baseSysctl"
 >;
 
@@ -33,7 +33,7 @@ export async function readHost(
     localNetworks: foreign.localNetworks,
     foreignRulePriorities: foreign.rulePriorities,
     localRulePriorities: foreign.localRulePriorities,
-    missingDhcpClient: plan.services.some(usesDhcp) ? await findMissingDhcpClient(runner) : undefined,
+    lacksDhcpClient: plan.services.some(usesDhcp) && !(await hasDhcpClient(runner)),
     baseSysctl: await readBaseSysctls(sysctls, journal, links),
   };
 }

@@ -1,3 +1,4 @@
+import type { Fault, MissingWireguard } from "@arctic/core/faults";
 import type { ExitReports } from "../contract/exit-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -45,8 +46,8 @@ export interface HostAccess extends KernelAccess {
 export interface ReconcilerOptions extends HostAccess {
   readonly tunnel: TunnelController;
   readonly devices?: DeviceTunnel;
-  /** Installation advice if the host has no WireGuard. */
-  readonly missingWireguard: string | undefined;
+  /** Undefined if the host can run WireGuard. */
+  readonly missingWireguard: MissingWireguard | undefined;
   /** The addresses that services' interfaces got by DHCP, by service id. */
   readonly leasedCidrs: () => ReadonlyMap<string, string>;
   /** The state of the exits, as Pegasus reports it. */
@@ -76,8 +77,8 @@ export interface KernelReport {
   readonly restored: readonly string[];
   readonly pending: readonly Pending[];
   readonly sysctlFailures: readonly SysctlFailure[];
-  readonly tunnelError: string | undefined;
-  readonly deviceError?: string | undefined;
+  readonly tunnelFault: Fault<"wireguard_failed"> | undefined;
+  readonly deviceFault?: Fault<"devices_failed"> | undefined;
   /** By the public key in the plan. */
   readonly tunnelPeers: ReadonlyMap<string, TunnelPeerStatus>;
 }
@@ -290,8 +291,8 @@ export class Reconciler {
       restored,
       pending: pending.flat(),
       sysctlFailures: parts.flatMap(({ writer }) => writer.sysctlFailures),
-      tunnelError: tunnel.error,
-      deviceError: this.#options.devices?.error,
+      tunnelFault: tunnel.fault,
+      deviceFault: this.#options.devices?.fault,
       tunnelPeers: await tunnel.status(),
     };
   }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import * as z from "zod";
 import { formatAddress } from "../addresses/cidr.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
@@ -24,7 +25,7 @@ export interface TwinWatchOptions {
 export class TwinWatch extends TwinProbes {
   readonly shared = new SharedAddresses();
   /** Why the last round failed. */
-  error: string | undefined;
+  fault: Fault<"lan_not_probed"> | undefined;
   readonly #options: TwinWatchOptions;
   #networks: readonly OwnNetwork[] = [];
   #host: Pick<HostInfo, "links" | "routes"> = { links: [], routes: [] };
@@ -54,10 +55,10 @@ export class TwinWatch extends TwinProbes {
   async #tick(): Promise<void> {
     const [failure] = await this.#runRound().catch((error: unknown) => [messageOf(error)]);
     if (this.#networks.length === 0) this.stop();
-    const error =
-      failure && `this gateway cannot probe its LAN, so it may not give way to the other gateway: ${failure}`;
-    if (error !== undefined && this.error === undefined) this.#options.log.warn({ reason: error }, "lan_not_probed");
-    this.error = this.#timer === undefined ? undefined : error;
+    const found = failure === undefined ? undefined : fault("lan_not_probed", { error: failure });
+    if (found !== undefined && this.fault === undefined)
+      this.#options.log.warn({ reason: faultText(found) }, "lan_not_probed");
+    this.fault = this.#timer === undefined ? undefined : found;
   }
 
   /** Returns the errors of the probes that the kernel has refused. Throws if the neighbour table cannot be read. */

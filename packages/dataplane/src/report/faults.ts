@@ -1,39 +1,51 @@
-import type { HostFault } from "../contract/inspection.ts";
-import { joinsNetworks, legsOf } from "../contract/legs.ts";
-import { type Observed, pathFaults } from "./service-state.ts";
+import { type Fault, fault } from "@arctic/core/faults";
+import { hostFaultOf } from "../contract/finding.ts";
+import type { HostFault, HostFaultCode } from "../contract/inspection.ts";
+import { joinsNetworks, type Leg, legsOf } from "../contract/legs.ts";
+import { type Observed, type PathFaults, pathFaults } from "./service-state.ts";
 
 /**
  * Lists the causes behind the states of services, each cause once. The faults of networks are in the gateway's report.
  * Pure.
  */
 export function faultsFrom(observed: Observed): HostFault[] {
-  const { plan, kernel, pegasus, conflicts } = observed;
-  const { missingWireguard } = kernel.hostInfo;
+  const { plan, kernel, conflicts } = observed;
   const live = legsOf(plan).filter(({ refuse }) => refuse === undefined);
   const paths = pathFaults(observed);
-  const whole = (code: HostFault["code"], details: readonly (string | undefined)[]): HostFault[] =>
-    details.flatMap((detail) => (detail === undefined || live.length === 0 ? [] : { code, detail }));
-  const ofPeers = [...Map.groupBy(live, ({ peerId }) => peerId)].flatMap(([peer_id, legs]) => {
-    const isEntry = legs.some(({ role }) => role === "entry");
-    return [
-      ...whole("no_link", pegasus.type === "running" ? paths.link(peer_id, isEntry) : []),
-      ...whole("no_tunnel", kernel.tunnelError === undefined ? paths.tunnel(peer_id) : []),
-    ].map((fault) => ({ ...fault, peer_id }));
-  });
-  // Report these faults only for the legs of rules, because a service's own state already names them.
-  const peerByLeg = new Map(live.filter(joinsNetworks).map(({ serviceId, peerId }) => [serviceId, peerId]));
-  const ofLegs = kernel.desired.faults.flatMap(({ serviceId, part, reason: detail }): HostFault[] => {
-    const peer_id = peerByLeg.get(serviceId);
-    if (peer_id === undefined || part === "exit" || detail === missingWireguard) return [];
-    return [{ code: "traffic_not_carried", detail, peer_id }];
-  });
+  const ofHost = [...(live.length === 0 ? [] : componentFaults(observed, paths)), kernel.deviceFault, ...conflicts];
   return [
-    ...whole("kernel_incomplete", paths.host.slice(0, 1)),
-    ...whole("pegasus_failed", [pegasus.type === "failed" ? pegasus.reason : undefined]),
-    ...whole("wireguard_failed", [missingWireguard ?? kernel.tunnelError]),
-    ...(kernel.deviceError === undefined ? [] : [{ code: "devices_failed" as const, detail: kernel.deviceError }]),
-    ...conflicts.map(({ code, text }) => ({ code, detail: text })),
-    ...ofLegs,
-    ...ofPeers,
+    ...ofHost.flatMap((found) => (found === undefined ? [] : hostFaultOf(found))),
+    ...ruleLegFaults(observed, live),
+    ...peerFaults(observed, paths, live),
   ];
+}
+
+/** Returns the faults of the kernel, Pegasus and WireGuard, with undefined for a component that works. */
+function componentFaults({ kernel, pegasus }: Observed, paths: PathFaults): (Fault<HostFaultCode> | undefined)[] {
+  const { missingWireguard } = kernel.hostInfo;
+  return [
+    paths.host[0],
+    pegasus.type === "failed" ? pegasus.fault : undefined,
+    missingWireguard === undefined ? kernel.tunnelFault : fault("wireguard_failed", { cause: missingWireguard }),
+  ];
+}
+
+/** Reports only the legs of rules, because a service's own state already names its faults. */
+function ruleLegFaults({ kernel }: Observed, live: readonly Leg[]): HostFault[] {
+  const peerByLeg = new Map(live.filter(joinsNetworks).map(({ serviceId, peerId }) => [serviceId, peerId]));
+  return kernel.desired.faults.flatMap(({ code, facts, serviceId = "" }) => {
+    const peerId = peerByLeg.get(serviceId);
+    // A leg's other faults belong to a network or to the whole host, and are reported there.
+    return peerId !== undefined && code === "traffic_not_carried" ? hostFaultOf({ code, facts }, peerId) : [];
+  });
+}
+
+/** Reports the link and the tunnel to each peer, unless Pegasus or WireGuard has failed as a whole. */
+function peerFaults({ kernel, pegasus }: Observed, paths: PathFaults, live: readonly Leg[]): HostFault[] {
+  return [...Map.groupBy(live, ({ peerId }) => peerId)].flatMap(([peerId, legs]) => {
+    const isEntry = legs.some(({ role }) => role === "entry");
+    const ofLink = pegasus.type === "running" ? paths.link(peerId, isEntry) : [];
+    const ofTunnel = kernel.tunnelFault === undefined ? paths.tunnel(peerId) : [];
+    return [...ofLink, ...ofTunnel].map((found) => hostFaultOf(found, peerId));
+  });
 }

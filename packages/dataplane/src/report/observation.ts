@@ -1,5 +1,5 @@
+import type { Finding } from "../contract/finding.ts";
 import type { NetworkPlan, Observation, PlanService, ServiceObservation } from "../contract/plan.ts";
-import type { Finding } from "../diagnose/conflict-findings.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../nftables/nft.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";

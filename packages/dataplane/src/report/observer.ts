@@ -1,6 +1,6 @@
+import { type Finding, hostFaultOf } from "../contract/finding.ts";
 import type { HostFault } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation } from "../contract/plan.ts";
-import type { Finding } from "../diagnose/conflict-findings.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
 import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
@@ -44,13 +44,9 @@ export class Observer {
       last.pegasus.type === "running"
         ? connectionLoopFindings(last.plan, last.pegasus.counters.services, last.now)
         : [];
-    const others = [...loops, ...(await this.#healthFindings())];
     const excessClients = last.pegasus.type === "running" ? last.pegasus.counters.excessClients : undefined;
-    return [
-      ...faultsFrom(last),
-      ...others.map(({ code, text }) => ({ code, detail: text })),
-      ...excessFaults(excessClients ?? [], last.now),
-    ];
+    const others = [...loops, ...(await this.#healthFindings()), ...excessFaults(excessClients ?? [], last.now)];
+    return [...faultsFrom(last), ...others.map((found) => hostFaultOf(found))];
   }
 
   #healthFindings(): Promise<Finding[]> {

@@ -1,7 +1,8 @@
+import { type Fault, fault, faultText } from "@arctic/core/faults";
+import type { Finding, Part } from "../contract/finding.ts";
+import type { HostFaultCode } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanService, ServiceObservation } from "../contract/plan.ts";
-import type { Finding } from "../diagnose/conflict-findings.ts";
 import type { PegasusCounters } from "../pegasus/contract.ts";
-import type { ServiceFault } from "../planning/desired.ts";
 import { TUNNEL_OWNER } from "../planning/tunnel.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";
 import type { TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
@@ -13,7 +14,7 @@ export type ServiceState = Pick<ServiceObservation, "state" | "reason" | "probed
 /** Pegasus' counters, or why there are none. */
 export type PegasusReport =
   | { readonly type: "running"; readonly counters: PegasusCounters }
-  | { readonly type: "failed"; readonly reason: string };
+  | { readonly type: "failed"; readonly fault: Fault<"pegasus_failed"> };
 
 export interface Observed {
   readonly plan: NetworkPlan;
@@ -31,13 +32,12 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
     conflicts.filter(({ code }) => code !== "port_closed"),
     ({ serviceId }) => serviceId,
   );
-  const conflictTexts = (serviceId: string, isWanted: (conflict: Finding) => boolean): string[] =>
-    [...(conflictsByService.get(undefined) ?? []), ...(conflictsByService.get(serviceId) ?? [])]
-      .filter(isWanted)
-      .map(({ text }) => text);
-  const stops = (serviceId: string, part: Finding["part"]) => conflictTexts(serviceId, (one) => one.part === part);
+  const conflictsOf = (serviceId: string): Finding[] => [
+    ...(conflictsByService.get(undefined) ?? []),
+    ...(conflictsByService.get(serviceId) ?? []),
+  ];
   const faultsByService = Map.groupBy(kernel.desired.faults, ({ serviceId }) => serviceId);
-  const withClosedPorts = (faults: readonly string[], part: "tcp" | "tunnel"): string[] =>
+  const withClosedPorts = (faults: readonly Fault[], part: "tcp" | "tunnel"): Fault[] =>
     faults.length === 0 ? [] : [...faults, ...closedPorts(observed, part)];
   const pegasusFaults = {
     entry: perPeer((peerId) => withClosedPorts(paths.link(peerId, true), "tcp")),
@@ -54,22 +54,21 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
   return (service) => ({ ...stateOf(service), ...probedAt(service.peer_id) });
 
   function stateOf({ service_id: serviceId, peer_id: peerId, role }: PlanService): ServiceState {
-    const faults = faultsByService.get(serviceId) ?? [];
-    const all = [...reasonsOf(faults, "all"), ...reasonsOf(faults, "exit"), ...paths.host, ...stops(serviceId, "all")];
-    if (all.length > 0) return { state: "inactive", reason: all.join("; ") };
-    const tcp = [...reasonsOf(faults, "tcp"), ...pegasusFaults[role](peerId), ...stops(serviceId, "tcp")];
-    const tunnel = [...reasonsOf(faults, "tunnel"), ...tunnelFaults(peerId), ...stops(serviceId, "tunnel")];
+    const planned = (part: Part) => faultsByService.get(serviceId)?.filter((one) => one.part === part) ?? [];
+    const conflicting = (part: Part) => conflictsOf(serviceId).filter((one) => one.part === part);
+    const all = [...planned("all"), ...planned("exit"), ...paths.host, ...conflicting("all")];
+    if (all.length > 0) return { state: "inactive", reason: all.map(faultText).join("; ") };
+    const tcp = [...planned("tcp"), ...pegasusFaults[role](peerId), ...conflicting("tcp")];
+    const tunnel = [...planned("tunnel"), ...tunnelFaults(peerId), ...conflicting("tunnel")];
+    const others = [...planned("interface"), ...planned("route"), ...conflicting("route"), ...paths.pending(serviceId)];
     const reasons = [
-      ...tcp.map((reason) => `TCP is not carried: ${reason}`),
-      ...tunnel.map((reason) => `traffic other than TCP is not carried: ${reason}`),
-      ...reasonsOf(faults, "interface"),
-      ...reasonsOf(faults, "route"),
-      ...stops(serviceId, "route"),
-      ...paths.pending(serviceId),
+      ...tcp.map((found) => `TCP is not carried: ${faultText(found)}`),
+      ...tunnel.map((found) => `traffic other than TCP is not carried: ${faultText(found)}`),
+      ...others.map(faultText),
     ];
-    const slow = conflictTexts(serviceId, ({ severity }) => severity === "warning");
+    const slow = conflictsOf(serviceId).filter(({ severity }) => severity === "warning");
     if (reasons.length === 0)
-      return slow.length === 0 ? { state: "active" } : { state: "active", reason: slow.join("; ") };
+      return slow.length === 0 ? { state: "active" } : { state: "active", reason: slow.map(faultText).join("; ") };
     return { state: tcp.length > 0 && tunnel.length > 0 ? "inactive" : "degraded", reason: reasons.join("; ") };
   }
 }
@@ -84,29 +83,32 @@ function perPeer<T>(compute: (peerId: string) => T): (peerId: string) => T {
   };
 }
 
-const reasonsOf = (faults: readonly ServiceFault[], part: ServiceFault["part"]): string[] =>
-  faults.filter((fault) => fault.part === part).map(({ reason }) => reason);
-
-function tableFaults({ isTableCurrent }: KernelReport): string[] {
-  if (isTableCurrent) return [];
-  return ["another program has changed the nftables table inet arctic, which will be restored within a second"];
+function tableFaults({ isTableCurrent }: KernelReport): Fault<HostFaultCode>[] {
+  return isTableCurrent ? [] : [fault("kernel_incomplete", { cause: "table_changed" })];
 }
 
-function pendingText(pending: KernelReport["pending"]): string[] {
-  const first = pending[0];
+/** Returns one fault for all the missing kernel objects. */
+function pendingFaults(
+  code: "kernel_incomplete" | "no_tunnel",
+  pending: KernelReport["pending"] = [],
+): Fault<HostFaultCode>[] {
+  const [first] = pending;
   if (first === undefined) return [];
-  const more = pending.length === 1 ? "" : ` (and ${pending.length - 1} more)`;
-  return [`the kernel lacks "${first.line}"${more}${first.error === undefined ? "" : `: ${first.error}`}`];
+  const more = String(pending.length - 1);
+  return [fault(code, { cause: "object_missing", command: first.line, more, error: first.error ?? "" })];
 }
 
-function sysctlFaults({ sysctlFailures }: KernelReport): string[] {
+function sysctlFaults({ sysctlFailures }: KernelReport): Fault<HostFaultCode>[] {
   if (sysctlFailures.length === 0) return [];
-  return [`a setting could not be written: ${sysctlFailures.map(({ command }) => command).join(", ")}`];
+  const commands = sysctlFailures.map(({ command }) => command).join(", ");
+  return [fault("kernel_incomplete", { cause: "sysctl_failed", commands })];
 }
 
 /** The findings about closed ports. A closed port counts as a fault only while no traffic reaches the peer. */
-const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): string[] =>
-  conflicts.filter((one) => one.code === "port_closed" && one.part === part).map(({ text }) => text);
+const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): Fault[] =>
+  conflicts.filter((one) => one.code === "port_closed" && one.part === part);
+
+export type PathFaults = ReturnType<typeof pathFaults>;
 
 /**
  * The reasons why the host as a whole, or its path to one peer, carries no traffic. Each lookup takes constant time.
@@ -118,7 +120,7 @@ export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
   const tunnelPeers = byPeer(kernel.desired.tunnel?.peers ?? [], ({ peerId }) => peerId);
   const pendingByOwner = Map.groupBy(kernel.pending, ({ owner }) => owner);
   const nameOf = (peerId: string): string => peers.get(peerId)?.name ?? peerId;
-  const pending = (owner: string): string[] => pendingText(pendingByOwner.get(owner) ?? []);
+  const pending = (owner: string) => pendingFaults("kernel_incomplete", pendingByOwner.get(owner));
   const isLinked = (peerId: string): boolean => (links.get(peerId)?.open ?? 0) > 0;
   const tunnelStatus = (peerId: string): TunnelPeerStatus | undefined =>
     kernel.tunnelPeers.get(tunnelPeers.get(peerId)?.publicKey ?? "");
@@ -128,26 +130,27 @@ export function pathFaults({ plan, kernel, pegasus, now }: Observed) {
     tunnelStatus,
     host: [...tableFaults(kernel), ...pending("host"), ...sysctlFaults(kernel)],
     /** An entry needs an open link. An exit knows only the links that it dials itself. */
-    link(peerId: string, isEntry: boolean): string[] {
-      if (pegasus.type === "failed") return [pegasus.reason];
+    link(peerId: string, isEntry: boolean): Fault<HostFaultCode>[] {
+      if (pegasus.type === "failed") return [pegasus.fault];
       const link = links.get(peerId);
       if (link === undefined || link.open > 0 || (link.lastError === undefined && !isEntry)) return [];
-      return [`no link to ${nameOf(peerId)}: ${link.lastError ?? "no answer yet"}`];
+      const peer_name = nameOf(peerId);
+      if (link.lastError === undefined) return [fault("no_link", { cause: "no_answer", peer_name })];
+      return [fault("no_link", { cause: "dial_failed", peer_name, error: link.lastError })];
     },
-    tunnel(peerId: string): string[] {
+    tunnel(peerId: string): Fault<HostFaultCode>[] {
       const peer = tunnelPeers.get(peerId);
       if (peer === undefined) return [];
-      if (kernel.tunnelError !== undefined) return [kernel.tunnelError];
-      const missing = [...pending(TUNNEL_OWNER), ...pending(peerId)];
+      if (kernel.tunnelFault !== undefined) return [kernel.tunnelFault];
+      const missing = [TUNNEL_OWNER, peerId].flatMap((owner) => pendingFaults("no_tunnel", pendingByOwner.get(owner)));
       if (missing.length > 0) return missing;
       const { handshakeAt, probeAgeMs } = tunnelStatus(peerId) ?? {};
       if (probeAgeMs !== undefined) return [];
+      const peer_name = nameOf(peerId);
       if (handshakeAt !== undefined && now - handshakeAt < HANDSHAKE_FRESH_MS)
-        return [`probes through the tunnel to ${nameOf(peerId)} get no answer: is its data plane running?`];
-      const when = handshakeAt === undefined ? "yet" : `since ${new Date(handshakeAt).toISOString()}`;
-      return [
-        `no tunnel handshake with ${nameOf(peerId)} at ${endpointText(peer.endpoint)} ${when}; UDP must pass between the two hosts on that port`,
-      ];
+        return [fault("no_tunnel", { cause: "probes_unanswered", peer_name })];
+      const since = handshakeAt === undefined ? "" : new Date(handshakeAt).toISOString();
+      return [fault("no_tunnel", { cause: "no_handshake", peer_name, endpoint: endpointText(peer.endpoint), since })];
     },
   };
 }

@@ -1,3 +1,4 @@
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
@@ -23,7 +24,7 @@ export interface DeviceTunnelOptions {
   /** Undefined if this host cannot serve devices. */
   readonly wireguard: Wireguard | undefined;
   /** The reason why this host cannot serve devices. */
-  readonly missing: string | undefined;
+  readonly missing: Fault<"devices_failed"> | undefined;
   readonly state: StateDir;
   readonly port: number;
   /** Called when a device has expired. */
@@ -45,7 +46,7 @@ export class DeviceTunnel {
   #saver: NodeJS.Timeout | undefined;
   #saving: Promise<void> = Promise.resolve();
   /** Why the devices of the plan cannot connect. */
-  error: string | undefined;
+  fault: Fault<"devices_failed"> | undefined;
 
   constructor(options: DeviceTunnelOptions) {
     this.#options = options;
@@ -60,7 +61,7 @@ export class DeviceTunnel {
     return isNew;
   }
 
-  /** Makes the interface serve these devices, except those that have expired. Failures are in `error`. */
+  /** Makes the interface serve these devices, except those that have expired. Failures are in `fault`. */
   async follow(devices: PlanDevices | undefined): Promise<void> {
     const { wireguard, missing, state, port, onDue } = this.#options;
     const ends = ({ expires_at }: PlanDevices["peers"][number]) => (expires_at ? Date.parse(expires_at) : Infinity);
@@ -69,12 +70,16 @@ export class DeviceTunnel {
     clearTimeout(this.#timer);
     if (live.length > 0)
       this.#timer = setTimeout(onDue, Math.min(MAX_DELAY_MS, ...live.map((one) => ends(one) - now))).unref();
-    this.error = devices && missing;
+    this.fault = devices && missing;
     if (wireguard === undefined) return;
     try {
       if (devices === undefined) return await this.#remove();
       this.#key ??= await state.recall(DEVICE_KEY_FILE, z.string());
-      if (this.#key === undefined) throw new Error("the agent has not sent the key for devices: upgrade arctic-agent");
+      if (this.#key === undefined) {
+        this.#state = undefined;
+        this.fault = fault("devices_failed", { cause: "no_key", port: String(port) });
+        return;
+      }
       await wireguard.up();
       // Start a handshake with each device if the interface is new. A device does not notice that its session is lost,
       // and would keep using the session for 15 seconds before its next handshake.
@@ -98,7 +103,7 @@ export class DeviceTunnel {
       this.#saver ??= setInterval(() => this.#save(), SAVE_EVERY_MS).unref();
     } catch (error) {
       this.#state = undefined;
-      this.error = `devices cannot connect: ${messageOf(error)}. If another program has UDP port ${port}, set ARCTIC_DEVICE_PORT`;
+      this.fault = fault("devices_failed", { cause: "setup_failed", error: messageOf(error), port: String(port) });
     }
   }
 
@@ -113,7 +118,13 @@ export class DeviceTunnel {
       bytes_out: bytesOut,
       handshake_at: handshakeAt === undefined ? undefined : new Date(handshakeAt).toISOString(),
     }));
-    return { port, missing, has_device_path: true, peers, history: await this.#handshakes.history() };
+    return {
+      port,
+      missing: missing && faultText(missing),
+      has_device_path: true,
+      peers,
+      history: await this.#handshakes.history(),
+    };
   }
 
   /** Removes the interface, because only a running data plane can lock a device out. */

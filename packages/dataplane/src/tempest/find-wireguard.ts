@@ -1,22 +1,20 @@
+import type { MissingWireguard } from "@arctic/core/faults";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { kernelWireguard } from "./kernel-wireguard.ts";
 import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
 import type { Wireguard } from "./wireguard.ts";
 
-/** The WireGuard implementation that this host can use, or the package to install. */
+/** The WireGuard implementation that this host can use, or why it has none. */
 export type FoundWireguard =
   | { readonly backend: "kernel" | "userspace"; readonly missing?: undefined }
-  | { readonly backend: "none"; readonly missing: string };
+  | { readonly backend: "none"; readonly missing: MissingWireguard };
 
 /** Prefers the kernel's WireGuard, which needs the program `wg`, to `wireguard-go`. */
 export async function findWireguard(runner: Runner): Promise<FoundWireguard> {
   const isInKernel = await hasKernelWireguard(runner);
   if (isInKernel && (await runner.run(["wg", "--version"])).code === 0) return { backend: "kernel" };
   if ((await runner.run(["wireguard-go", "--version"])).code === 0) return { backend: "userspace" };
-  const missing = isInKernel
-    ? "this host has no program wg: install the package wireguard-tools and restart arctic-dataplane"
-    : "this host's kernel has no WireGuard: install the package wireguard-go and restart arctic-dataplane";
-  return { backend: "none", missing };
+  return { backend: "none", missing: isInKernel ? "no_wg" : "no_wireguard" };
 }
 
 /** Returns undefined if the host has no WireGuard. */

@@ -1,5 +1,6 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
+import { type Fault, fault } from "@arctic/core/faults";
 import { messageOf } from "../linux/log.ts";
 import type { Within } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -50,7 +51,7 @@ export class TunnelController {
   /** Unknown at first, because a killed predecessor may have left an interface. */
   #state: "unknown" | "up" | "down" = "unknown";
   #tunnel: DesiredTunnel | undefined;
-  #error: string | undefined;
+  #fault: Fault<"wireguard_failed"> | undefined;
   #peerKeys: PeerKeys | undefined;
   readonly #clock = new SteadyClock();
   readonly #endpoints = new EndpointSearch();
@@ -68,8 +69,8 @@ export class TunnelController {
   }
 
   /** Why the tunnel is not as desired. Undefined if it is. */
-  get error(): string | undefined {
-    return this.#error;
+  get fault(): Fault<"wireguard_failed"> | undefined {
+    return this.#fault;
   }
 
   /** How soon to call `poll`. Undefined if there is no tunnel. */
@@ -108,21 +109,24 @@ export class TunnelController {
     this.#endpoints.wake(peerId, this.#clock.now());
   }
 
-  /** Configures the tunnel. Failures are in `error`. */
+  /** Configures the tunnel. Failures are in `fault`. */
   async start(tunnel: DesiredTunnel | undefined): Promise<void> {
     const { wireguard } = this.#options;
     this.#tunnel = tunnel;
     if (tunnel === undefined || wireguard === undefined) return;
     this.#probes.setPeers(tunnel);
     try {
-      if (this.#state !== "up") await requirePort(wireguard, tunnel.listenPort);
+      if (this.#state !== "up" && !(await canListen(wireguard, tunnel.listenPort))) {
+        this.#fault = fault("wireguard_failed", { cause: "port_taken", port: String(tunnel.listenPort) });
+        return;
+      }
       const delayMs = await wireguard.up();
       this.#endpoints.setPeers(tunnel.peers, this.#clock.now() + delayMs);
       this.#state = "up";
       await this.#configure(wireguard, tunnel);
-      this.#error = undefined;
+      this.#fault = undefined;
     } catch (error) {
-      this.#error = messageOf(error);
+      this.#fault = fault("wireguard_failed", { cause: "setup_failed", error: messageOf(error) });
     }
   }
 
@@ -130,7 +134,7 @@ export class TunnelController {
   async stopIfUnwanted(tunnel: DesiredTunnel | undefined): Promise<boolean> {
     if (tunnel !== undefined || this.#state === "down") return false;
     await this.stop();
-    this.#error = undefined;
+    this.#fault = undefined;
     return true;
   }
 
@@ -254,15 +258,12 @@ export class TunnelController {
   }
 }
 
-/** Throws if another program has the port. `wireguard-go` would neither report that nor retry. */
-async function requirePort(wireguard: Wireguard, port: number): Promise<void> {
+/** Returns false if another program has the port. `wireguard-go` would neither report that nor retry. */
+async function canListen(wireguard: Wireguard, port: number): Promise<boolean> {
   // The kernel's interface outlives a data plane, with its peers and its port.
-  if (!(await isPortTaken(port)) || (await wireguard.status()).size > 0) return;
+  if (!(await isPortTaken(port)) || (await wireguard.status()).size > 0) return true;
   await wireguard.down();
-  if (await isPortTaken(port))
-    throw new Error(
-      `the tunnel cannot listen on UDP port ${port}: another process listens there; stop it or set ARCTIC_TUNNEL_PORT`,
-    );
+  return !(await isPortTaken(port));
 }
 
 function isPortTaken(port: number): Promise<boolean> {

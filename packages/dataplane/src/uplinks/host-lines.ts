@@ -1,3 +1,4 @@
+import { type FactsOf, type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
 import { sourceAmong } from "../addresses/source-address.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -13,27 +14,26 @@ export interface HostLine {
   readonly name: string;
   /** The address that the kernel would use as the source comes first. */
   readonly addresses: readonly string[];
-  /** Why the uplink cannot be used, and what to do. */
-  readonly fault: string | undefined;
+  /** Why the uplink cannot be used. */
+  readonly fault: Fault<"uplink_unusable"> | undefined;
 }
 
 export function hostLine(name: string, uplinks: readonly string[], host: Host): HostLine {
+  const addresses = byPreference(name, host).filter((address) => ownerOf(address, uplinks, host) === name);
+  const facts = whyUnusable(name, uplinks, host);
+  return { name, addresses, fault: facts && fault("uplink_unusable", facts) };
+}
+
+function whyUnusable(name: string, uplinks: readonly string[], host: Host): FactsOf<"uplink_unusable"> | undefined {
   const link = host.links.find((one) => one.name === name && !one.isOurs);
-  const all = byPreference(name, host);
-  const addresses = all.filter((address) => ownerOf(address, uplinks, host) === name);
-  const taken = all.slice(0, 1).find((address) => !addresses.includes(address));
-  const faults = [
-    [link === undefined, "this host has no such link; it is used when it appears"],
-    [link?.isUp !== true, `the link is switched off: ip link set ${name} up`],
-    [link?.hasCarrier !== true, "the link has no carrier: check its cable or its modem"],
-    [all.length === 0, "the link has no address: give it one, or check its DHCP client"],
-    [routesBy(name, host).length === 0, "no route leads through the link: give it a default route"],
-    [
-      taken !== undefined,
-      `${ownerOf(taken ?? "", uplinks, host)} has the address ${taken}, too, and answers could not be told apart: give one of the modems another network`,
-    ],
-  ] as const;
-  return { name, addresses, fault: faults.find(([applies]) => applies)?.[1] };
+  if (link === undefined) return { cause: "absent" };
+  if (!link.isUp) return { cause: "disabled", link: name };
+  if (!link.hasCarrier) return { cause: "no_carrier" };
+  const [address] = byPreference(name, host);
+  if (address === undefined) return { cause: "no_address" };
+  if (routesBy(name, host).length === 0) return { cause: "no_route" };
+  const owner = ownerOf(address, uplinks, host);
+  return owner === name ? undefined : { cause: "address_shared", other_link: owner ?? "", address };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
@@ -37,10 +38,10 @@ const INVITE_EVERY_MS = 5_000;
 /** Above this loss rate, even peers that answer no probes are moved off an uplink, unless it is the best uplink. */
 const POOR_LOSS = 0.03;
 
-const REASONS: Readonly<Partial<Record<UplinkState, string>>> = {
-  tcp_only: "peers answer TCP on it, but no UDP: let UDP pass to their tunnel ports",
-  unknown: "no peer answers on any uplink, so this one cannot be judged",
-  down: "peers answer on another uplink, but not on this one: check the line, and its default route",
+const FAULT_BY_STATE: Readonly<Partial<Record<UplinkState, Fault>>> = {
+  tcp_only: fault("uplink_unusable", { cause: "no_udp" }),
+  unknown: fault("uplink_unusable", { cause: "no_peer_answers" }),
+  down: fault("uplink_unusable", { cause: "no_answer" }),
 };
 
 /**
@@ -155,7 +156,7 @@ export class Uplinks {
     const { lines, usable } = this.#selector;
     return lines.map((line) => {
       const { name, state, rttMs, loss } = line;
-      const { addresses = [], fault = REASONS[state] } = this.#lineByName.get(name) ?? {};
+      const { addresses = [] } = this.#lineByName.get(name) ?? {};
       const { bytesIn, bytesOut } = this.#traffic.totalOf(name);
       const [rateIn, rateOut] = this.#traffic.bitsPerSecond(name);
       const place = state === "down" || state === "missing" ? -1 : usable.indexOf(line);
@@ -163,7 +164,7 @@ export class Uplinks {
         name,
         is_backup: line.isBackup,
         state,
-        reason: fault,
+        reason: this.#reasonFor(name, state),
         addresses: [...addresses],
         loss,
         carries: place < 0 ? "nothing" : place === 0 ? "all" : "tcp",
@@ -212,7 +213,7 @@ export class Uplinks {
   #advance(now: number): void {
     const isSurveyDue = now - this.#surveyedAt >= SURVEY_EVERY_MS;
     if (isSurveyDue) this.#survey(now);
-    const present = [...this.#lineByName.values()].flatMap(({ name, fault }) => (fault === undefined ? name : []));
+    const present = [...this.#lineByName.values()].flatMap((line) => (line.fault === undefined ? line.name : []));
     const { udp, tcp } = this.#selector.advance(new Set(present), this.#traffic.isBusy(now), now);
     for (const probe of udp) this.#sendUdp(probe);
     for (const probe of tcp) this.#sendTcp(probe);
@@ -323,11 +324,17 @@ export class Uplinks {
     return { tunnelPort: this.#options.host.tunnelPort, uplinks: this.#names, sources, evictions };
   }
 
+  /** Says why an uplink does not work. Undefined if it does. */
+  #reasonFor(name: string, state: UplinkState): string | undefined {
+    const found = this.#lineByName.get(name)?.fault ?? FAULT_BY_STATE[state];
+    return found && faultText(found);
+  }
+
   #logStates(): void {
     for (const { name, state } of this.#selector.lines) {
       if ((this.#stateByName.get(name) ?? "unknown") === state) continue;
       this.#stateByName.set(name, state);
-      const reason = this.#lineByName.get(name)?.fault ?? REASONS[state];
+      const reason = this.#reasonFor(name, state);
       this.#options.log[state === "up" ? "info" : "warn"]({ uplink: name, state, reason }, "uplink_changed");
     }
   }

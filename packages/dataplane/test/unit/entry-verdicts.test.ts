@@ -62,7 +62,7 @@ test.each([
 
 test("a service that leads there for other clients is named", () => {
   const only = plan([service(OFFICE, "entry", { name: "office", routes: [route("10.71.3.0/24", "10.71.1.0/24")] })]);
-  expect(verdictOf(only, "10.71.8.9", "10.71.3.5", [])).toEqual({
+  expect(verdictOf(only, "10.71.8.9", "10.71.3.5", [])).toMatchObject({
     type: "ignored",
     reason: expect.stringMatching(/^office leads to 10\.71\.3\.5, but .* does not cover the client 10\.71\.8\.9/),
   });

@@ -89,11 +89,16 @@ test("a host without services gets no links, routes or rules, and existing ones 
 
 test("without a tunnel to the peer, nftables refuses everything except TCP", () => {
   const of = plan([routed("entry")]);
-  const desired = desiredFromPlan(of, hostInfoFor(of, { missingWireguard: "install wireguard-go" }), CONFIG);
+  const desired = desiredFromPlan(of, hostInfoFor(of, { missingWireguard: "no_wireguard" }), CONFIG);
   expect(desired.ruleset.marksWithoutTunnel).toEqual([0x00010012]);
   expect(desired.tunnel).toBeUndefined();
-  expect(desired.faults).toEqual([
-    { serviceId: of.services[0]?.service_id, part: "tunnel", reason: expect.stringContaining("install wireguard-go") },
+  expect(desired.faults).toMatchObject([
+    {
+      serviceId: of.services[0]?.service_id,
+      part: "tunnel",
+      code: "wireguard_failed",
+      facts: { cause: "no_wireguard" },
+    },
   ]);
 });
 

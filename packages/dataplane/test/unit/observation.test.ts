@@ -1,9 +1,14 @@
+import { fault, faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
-import { observationSchema } from "../../src/contract/plan.ts";
+import { stopping } from "../../src/contract/finding.ts";
+import { type NetworkPlan, observationSchema } from "../../src/contract/plan.ts";
 import { desiredState } from "../../src/gateway/desired-state.ts";
+import type { HostInfo } from "../../src/planning/host-info.ts";
 import type { KernelReport } from "../../src/reconcile/reconciler.ts";
+import { faultsFrom } from "../../src/report/faults.ts";
 import { observationFrom } from "../../src/report/observation.ts";
 import type { PegasusReport } from "../../src/report/service-state.ts";
+import { gatewayPlan } from "./networks/example.ts";
 import { CONFIG, hostInfoFor, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
 
 const NOW = Date.parse("2026-01-01T00:00:00Z");
@@ -45,7 +50,7 @@ const kernel = (more: Partial<KernelReport> = {}): KernelReport => ({
   restored: [],
   pending: [],
   sysctlFailures: [],
-  tunnelError: undefined,
+  tunnelFault: undefined,
   tunnelPeers: new Map([[KEY, { handshakeAt: NOW - 30_000, bytesIn: 7, bytesOut: 8, probeAgeMs: 4_000, mtu: 1350 }]]),
   ...more,
 });
@@ -94,10 +99,10 @@ test("links that the peer has opened count for the path, but do not replace an e
 });
 
 test("a service that is carried slowly is active and says why", () => {
-  const slow = [{ code: "no_bbr", severity: "warning", text: "this kernel has no BBR" }] as const;
+  const slow = [{ ...fault("no_bbr"), severity: "warning" }] as const;
   expect(observationFrom(PLAN, kernel(), running(), NOW, slow).services[0]).toMatchObject({
     state: "active",
-    reason: "this kernel has no BBR",
+    reason: expect.stringContaining("this kernel has no BBR"),
   });
 });
 
@@ -121,7 +126,8 @@ test("without a link to the peer TCP is reported", () => {
 });
 
 test("without either it is inactive", () => {
-  expect(stateOf(kernel({ tunnelPeers: new Map() }), { type: "failed", reason: "Pegasus is not running" })).toMatch(
+  const failed = { type: "failed", fault: fault("pegasus_failed", { cause: "not_running" }) } as const;
+  expect(stateOf(kernel({ tunnelPeers: new Map() }), failed)).toMatch(
     /^inactive: TCP is not carried: Pegasus is not running; traffic other than TCP is not carried: no tunnel handshake/,
   );
 });
@@ -151,9 +157,10 @@ test("a setting that could not be written is reported with its command", () => {
 });
 
 test("a closed port of this host is a reason only while nothing crosses to the peer", () => {
-  const closed = (["tcp", "tunnel"] as const).map(
-    (part) => ({ severity: "error", part, code: "port_closed", text: `${part} is closed` }) as const,
-  );
+  const drop = { tool: "nft", family: "inet", table: "site", chain: "input", port: "61000", command: "nft insert" };
+  const tcp = stopping("tcp", fault("port_closed", { cause: "tcp", ...drop }));
+  const tunnel = stopping("tunnel", fault("port_closed", { cause: "tunnel", ...drop }));
+  const closed = [tcp, tunnel];
   const observed = (report: KernelReport, pegasus: PegasusReport, own = PLAN) =>
     observationFrom(own, report, pegasus, NOW, closed).services[0];
   const exit = plan([{ ...routed("exit"), peer_id: PEER_B }]);
@@ -162,7 +169,43 @@ test("a closed port of this host is a reason only while nothing crosses to the p
   expect(observed(kernel(), running())).toMatchObject({ state: "active" });
   expect(observed(kernel(), undialled)).toMatchObject({ state: "active" });
   expect(observed(kernel(), running(), exit)).toMatchObject({ state: "active" });
-  expect(observed(kernel(), undialled, exit)?.reason).toBe("TCP is not carried: tcp is closed");
-  expect(observed(kernel(), running("refused"))?.reason).toMatch(/refused; TCP is not carried: tcp is closed$/);
-  expect(observed(silent, running())?.reason).toMatch(/tunnel is closed$/);
+  expect(observed(kernel(), undialled, exit)?.reason).toBe(`TCP is not carried: ${faultText(tcp)}`);
+  expect(observed(kernel(), running("refused"))?.reason).toMatch(
+    new RegExp(`refused; TCP is not carried: ${faultText(tcp)}$`),
+  );
+  expect(observed(silent, running())?.reason).toMatch(new RegExp(`${faultText(tunnel)}$`));
+});
+
+test("the agent gets each fault with its facts, its sentence and its peer", () => {
+  const pending = [{ line: "-4 rule add x", owner: PEER_B }];
+  const observed = { plan: PLAN, kernel: kernel({ pending }), pegasus: running("refused"), now: NOW, conflicts: [] };
+  expect(faultsFrom(observed)).toEqual([
+    {
+      code: "no_link",
+      facts: { cause: "dial_failed", peer_name: "b", error: "refused" },
+      detail: "no link to b: refused",
+      peer_id: PEER_B,
+    },
+    {
+      code: "no_tunnel",
+      facts: { cause: "object_missing", command: "-4 rule add x", more: "0", error: "" },
+      detail: 'the kernel lacks "-4 rule add x"',
+      peer_id: PEER_B,
+    },
+  ]);
+});
+
+test("a missing WireGuard is one fault of the host, and a peer without a tunnel is a fault of a rule's leg", () => {
+  const faultsWith = (of: NetworkPlan, more: Partial<HostInfo>) => {
+    const hostInfo = hostInfoFor(of, more);
+    const report = kernel({ hostInfo, desired: desiredState(of, hostInfo, CONFIG) });
+    return faultsFrom({ plan: of, kernel: report, pegasus: running(), now: NOW, conflicts: [] });
+  };
+  const rules = gatewayPlan({ cidr: "10.71.1.0/24" });
+  expect(faultsWith(rules, { missingWireguard: "no_wg" })).toMatchObject([
+    { code: "wireguard_failed", facts: { cause: "no_wg" } },
+  ]);
+  const peers = rules.peers.map(({ tunnel: _, ...peer }) => peer);
+  const ofLeg = { code: "traffic_not_carried", facts: { cause: "peer_without_tunnel" }, peer_id: PEER_B };
+  expect(faultsWith({ ...rules, peers }, {})).toMatchObject([ofLeg, ofLeg]);
 });

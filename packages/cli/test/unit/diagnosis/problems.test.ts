@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Fault, Report } from "@arctic/agent/client";
 import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
+import { faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
 import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
 import { healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
@@ -62,9 +63,9 @@ test("a host's resources are reported with a remedy", () => {
     neighbours: { count: 1_020, most: 1_024 },
     isClockKept: false,
     freeBytes: 9 * 1024 ** 2,
-    missingCapabilities: [{ name: "CAP_NET_RAW", without: "no DHCP" }],
+    missingCapabilities: ["CAP_NET_RAW"],
   });
-  expect(found.map(({ code, text }) => `${code} ${text}`)).toEqual(
+  expect(found.map((one) => `${one.code} ${faultText(one)}`)).toEqual(
     [
       /^table_nearly_full .*nf_conntrack_max=262144/,
       /^table_nearly_full .*gc_thresh3=4096/,

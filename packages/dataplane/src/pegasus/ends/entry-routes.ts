@@ -1,6 +1,6 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import type { IpAddress } from "../../addresses/cidr.ts";
-import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import { forbiddenKindOf, isLoopback } from "../../addresses/forbidden-addresses.ts";
 import { decide, type Verdict } from "../../contract/decide.ts";
 import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table.ts";
 import { PEER_MASK, peerMark } from "../../planning/mark.ts";
@@ -50,8 +50,7 @@ export class EntryRoutes {
   /** Returns the services in the order to use them, or the reason why there is none. */
   servicesFor(opening: Opening, port: number): readonly PegasusService[] | string {
     // Traffic to loopback is not captured, so a process on this host has connected to the port itself.
-    if (forbiddenKindOf(opening.destination.address) === "loopback")
-      return "a process on this host connected to the capture port itself";
+    if (isLoopback(opening.destination.address)) return "a process on this host connected to the capture port itself";
     if (port !== this.#options.capturePort) {
       const service = this.#servicesByPort.get(port);
       return service === undefined ? "its service was removed" : [service];

@@ -1,5 +1,6 @@
+import { fault } from "@arctic/core/faults";
 import { PROTOCOLS } from "@arctic/core/match";
-import { decide, type Verdict } from "../../contract/decide.ts";
+import { decide, refusalOf, refused, type Verdict } from "../../contract/decide.ts";
 import { type HostFacts, hostFactsOf } from "../../contract/gateway-report.ts";
 import { RouteTable } from "../../contract/route-table.ts";
 import type { PegasusPlan } from "../contract.ts";
@@ -17,12 +18,11 @@ export function createFlowFilter(plan: PegasusPlan, addresses: HostAddresses): F
   const fingerprintByPeer = new Map(plan.peers.map(({ peerId, tlsFingerprint }) => [peerId, tlsFingerprint]));
   return ({ serviceId, byInterface, transparent, source, destination: { address, port } }, linkFingerprint) => {
     const [leg] = table.legsBy(serviceId);
-    const refused = (reason: string): Verdict => ({ type: "refused", leg, reason });
-    if (leg === undefined) return refused(`service ${serviceId} does not end here`);
+    if (leg === undefined) return refused(fault("service_unknown", { via: serviceId }));
     if (fingerprintByPeer.get(leg.peerId) !== linkFingerprint)
-      return refused(`the flow did not come from ${leg.peerId}`);
+      return refused(fault("wrong_peer", { expected_id: leg.peerId }), leg);
     if (transparent !== leg.fullyTransparent)
-      return refused(leg.refuse ?? `the entry and the exit differ about whether ${serviceId} is transparent`);
+      return refused(refusalOf(leg) ?? fault("transparency_differs", { via: serviceId }), leg);
     const flow = { source: source.address, destination: address, protocol: PROTOCOLS.tcp, port };
     return decide(table, { ...flow, from: { serviceId, byInterface } }, host);
   };

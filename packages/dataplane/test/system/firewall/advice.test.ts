@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { WITH_FIREWALLD } from "../../../../../test/support/firewalld.ts";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { dropText, forwardOpenings, type Opening } from "../../../src/diagnose/firewall-advice.ts";
+import { dropFacts, forwardOpenings, type Opening } from "../../../src/diagnose/firewall-advice.ts";
 import { type Probe, passageOf } from "../../../src/diagnose/firewall-walk.ts";
 import { missingForWorld } from "../support/world.ts";
 import { arrivals, makeRouter, PROBES, readerOn } from "./router.ts";
@@ -31,7 +31,7 @@ describeUnlessMissing(await missingForWorld(), "the commands that Arctic advises
         const chains = await read();
         const passage = passageOf(chains, probe);
         if (passage.type !== "dropped") throw new Error(`${probe.protocol} ${probe.port} is ${passage.type}`);
-        const [, commands = ""] = dropText(passage.chain, chains, "it", openings(chains)).split("so that it stays: ");
+        const commands = dropFacts(passage.chain, chains, openings(chains)).command;
         const shell = ["env", "PATH=/usr/sbin:/usr/bin", "sh", "-c", `${commands} && echo followed`];
         await world
           .start("router", "nsenter", "-m", "-t", String(host.process.pid), ...shell)

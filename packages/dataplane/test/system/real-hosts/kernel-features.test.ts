@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { KernelModules } from "../../../src/diagnose/kernel-modules.ts";
@@ -30,7 +31,8 @@ describeUnlessMissing(await missingForWorld(), "the features of a host's kernel"
     ["nft_tproxy", "tproxy"],
   ])("a missing module %s is named, and no other", async (module, word) => {
     const findings = await new KernelModules(runnerWithout(word)).findings(desiredFor(routed("entry"), onLan("entry")));
-    expect(findings).toMatchObject([{ code: "module_missing", text: expect.stringContaining(`modprobe ${module},`) }]);
+    expect(findings).toMatchObject([{ code: "module_missing" }]);
+    expect(findings.map(faultText)).toEqual([expect.stringContaining(`modprobe ${module},`)]);
   });
 
   test("a missing module that no service needs is only a note", async () => {

@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import { describe, expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import { desiredState } from "../../../src/gateway/desired-state.ts";
@@ -22,7 +23,7 @@ import {
 } from "../support/example.ts";
 
 const faultsOf = (of: NetworkPlan, more: Partial<HostInfo> = {}): string[] =>
-  desiredState(of, hostInfoFor(of, more), CONFIG).faults.map(({ part, reason }) => `${part}: ${reason}`);
+  desiredState(of, hostInfoFor(of, more), CONFIG).faults.map((found) => `${found.part}: ${faultText(found)}`);
 
 const GATEWAY = { routes: [...routesOf(LINKS), route("0.0.0.0/0", "wan0")] };
 const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
@@ -39,8 +40,8 @@ test("an interface without an address gets one by DHCP on the LAN, not on the up
   expect(faultsOf(of, GATEWAY)).toEqual([
     "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on lan0: is there a DHCP server?",
   ]);
-  expect(faultsOf(of, { ...GATEWAY, missingDhcpClient: "install the package busybox" })).toEqual([
-    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on lan0: install the package busybox",
+  expect(faultsOf(of, { ...GATEWAY, lacksDhcpClient: true })).toEqual([
+    "all: its interface svc-EVGEMMVR2 has no address yet from DHCP on lan0: this host has no DHCP client: install the package busybox",
   ]);
   const leased = hostInfoFor(of, { ...GATEWAY, leasedCidrs: new Map([[ON_LAN, "10.71.1.77/24"]]) });
   const desired = desiredState(of, leased, CONFIG);
@@ -94,7 +95,7 @@ test("an address of another host on the LAN is not given to a service", () => {
   const of = plan([onLan("entry")]);
   const addressOwners = new Map([["10.71.1.50", "02:00:00:00:00:09"]]);
   const desired = desiredFromPlan(of, hostInfoFor(of, { addressOwners }), CONFIG);
-  expect(desired.faults).toEqual([
+  expect(desired.faults.map((found) => ({ ...found, reason: faultText(found) }))).toMatchObject([
     {
       serviceId: ON_LAN,
       part: "all",

@@ -27,7 +27,7 @@ test.each([
 ])("missing capabilities are found in a process with %s", async (_, mask, expected) => {
   const status = join(folder, "status");
   writeFileSync(status, `Name:\tnode\nCapPrm:\t000001ffffffffff\nCapEff:\t${mask}\nCapBnd:\t000001ffffffffff\n`);
-  expect((await missingCapabilities(status)).map(({ name }) => name)).toEqual(expected);
+  expect(await missingCapabilities(status)).toEqual(expected);
 });
 
 test("a kernel that is too old is refused by name, with what to do", () => {

@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import type { ExitReport } from "../../../src/contract/exit-report.ts";
@@ -108,8 +109,8 @@ test("an exit without a carrier into a service's network reports it", () => {
     );
   expect(lostBy()).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"]))).toEqual([]);
-  expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false }))).toMatchObject([
-    { part: "exit", reason: expect.stringContaining("lan1, the link into its network, has no carrier") },
+  expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false })).map(faultText)).toEqual([
+    expect.stringContaining("lan1, the link into its network, has no carrier"),
   ]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false }), link("lan2", ["10.71.3.4/24"]))).toEqual([]);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { formatAddress, type IpAddress } from "../../../src/addresses/cidr.ts";
+import { hostFaultOf } from "../../../src/contract/finding.ts";
 import { FairShares, MAX_PENDING_ATTEMPTS } from "../../../src/pegasus/shares/fair-shares.ts";
 import { excessFaults } from "../../../src/report/excess-faults.ts";
 
@@ -110,7 +111,7 @@ test("a client is named once, with the worker's reason, until a minute after its
   fill(client(1), "diverted");
   clock.now = 4000;
   shares.report(client(1), "rate");
-  expect(excessFaults(shares.excessClients, 64_000)).toEqual([
+  expect(excessFaults(shares.excessClients, 64_000).map((found) => hostFaultOf(found))).toMatchObject([
     { code: "client_over_share", detail: expect.stringMatching(/^the client 10\.0\.0\.1 .* open TCP connections/) },
   ]);
   expect(excessFaults(shares.excessClients, 64_001)).toEqual([]);

@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import { type ConflictInput, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
 import { LINKS, ROUTED, route, routesOf, service } from "./example.ts";
 
@@ -21,5 +22,5 @@ export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<Confli
     hasBbr: true,
     peersBehindVpn: [],
     ...input,
-  }).map((finding) => `${finding.part ?? finding.severity}: ${finding.text}`);
+  }).map((finding) => `${finding.part ?? finding.severity}: ${faultText(finding)}`);
 }

@@ -80,7 +80,7 @@ export function hostInfoFor(of: NetworkPlan, more: Partial<HostInfo> = {}): Host
     links: LINKS,
     allocations: allocate(NO_ALLOCATIONS, of),
     missingWireguard: undefined,
-    missingDhcpClient: undefined,
+    lacksDhcpClient: false,
     leasedCidrs: new Map(),
     addressOwners: new Map(),
     exitReports: new Map(),

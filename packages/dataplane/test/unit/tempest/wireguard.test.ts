@@ -1,3 +1,4 @@
+import { fault, faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
 import { findWireguard } from "../../../src/tempest/find-wireguard.ts";
 import { deviceFromDump, wgSetArguments } from "../../../src/tempest/kernel-wireguard.ts";
@@ -199,7 +200,8 @@ test.each([
     return (program === "wg" ? has.wg : has.go) ? {} : undefined;
   });
   const found = await findWireguard(runner);
-  if (found.backend === "none") expect(found.missing).toContain(expected);
+  if (found.backend === "none")
+    expect(faultText(fault("wireguard_failed", { cause: found.missing }))).toContain(expected);
   else expect(found.backend).toBe(expected);
   const links = runner.recorded.filter(({ argv }) => argv[0] === "ip").map(({ argv }) => argv[2]);
   expect(links).toEqual(has.kernel ? ["add", "delete"] : ["add"]);

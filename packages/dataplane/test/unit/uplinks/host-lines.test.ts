@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import { describe, expect, test } from "vitest";
 import { hostLine, sourceFor } from "../../../src/uplinks/host-lines.ts";
 import { link, route } from "../support/example.ts";
@@ -32,7 +33,9 @@ describe("of two uplinks with one address", () => {
   const faults = (hasCarrier: boolean) => {
     const links = [link("wan1", ["192.168.8.100/24"], { hasCarrier }), link("wan2", ["192.168.8.100/24"])];
     const routes = links.map(({ name }) => byDefault(name, "192.168.8.1"));
-    return ["wan1", "wan2"].map((name) => hostLine(name, ["wan2", "wan1"], { links, routes }).fault);
+    return ["wan1", "wan2"]
+      .map((name) => hostLine(name, ["wan2", "wan1"], { links, routes }).fault)
+      .map((found) => found && faultText(found));
   };
 
   test("the second is unusable, and says why", () => {
