@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { fault } from "@arctic/core/faults";
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, moved, networkOf } from "../addresses/cidr.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import { rankRoutes } from "../contract/match.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";

@@ -1,5 +1,5 @@
 import { faultKey, faultText } from "@arctic/core/faults";
-import { type Finding, impactText } from "../contract/finding.ts";
+import { type Finding, impactText } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RouteTable } from "../contract/route-table.ts";
 import type { DesiredState } from "../gateway/desired-state.ts";

@@ -1,7 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { type Capability, fault } from "@arctic/core/faults";
 import koffi from "koffi";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import { missingCapabilities } from "../linux/prerequisites.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";

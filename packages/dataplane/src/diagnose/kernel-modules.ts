@@ -1,5 +1,5 @@
 import { type FactsOf, fault, type ModuleEffect } from "@arctic/core/faults";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import { hasConntrackNetlink } from "../linux/netlink/conntrack.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { DesiredObjects } from "../planning/desired.ts";

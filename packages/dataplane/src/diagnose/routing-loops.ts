@@ -1,6 +1,6 @@
 import { fault } from "@arctic/core/faults";
 import { addressFromBytes, formatAddress } from "../addresses/cidr.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { routingLoopSet } from "../gateway/ruleset/forward-checks.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";

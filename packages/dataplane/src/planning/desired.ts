@@ -1,6 +1,6 @@
 import type { FaultCode } from "@arctic/core/faults";
-import type { Finding } from "../contract/finding.ts";
 import type { Site } from "../contract/gateway-report.ts";
+import type { Finding } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
 import type { Ruleset } from "./ruleset.ts";

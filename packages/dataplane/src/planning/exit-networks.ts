@@ -1,8 +1,8 @@
 import { type Fault, fault } from "@arctic/core/faults";
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, Prefixes, parseCidr } from "../addresses/cidr.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
 import type { NetworkFaultCode } from "../contract/gateway-report.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
 import type { HostConfig, HostInfo, HostRoute } from "./host-info.ts";

@@ -1,6 +1,6 @@
 import { type FactsOf, type Fault, fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { HostInfo } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";

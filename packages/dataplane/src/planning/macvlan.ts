@@ -1,7 +1,7 @@
 import type { Fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import { macFrom } from "../addresses/overlay.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { DesiredSysctl, InterfaceParts, ServiceInterface } from "./desired.ts";
 import { notCarried } from "./faults.ts";

@@ -1,6 +1,6 @@
 import { type Fault, fault } from "@arctic/core/faults";
 import { OVERLAY_NETWORK, overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } from "../addresses/overlay.ts";
-import { type Finding, stopping } from "../contract/finding.ts";
+import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanPeer } from "../contract/plan.ts";
 import { packetPort } from "./allocation.ts";
 import type {

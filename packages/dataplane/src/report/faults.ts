@@ -1,6 +1,6 @@
 import { type Fault, fault } from "@arctic/core/faults";
-import { hostFaultOf } from "../contract/finding.ts";
 import type { HostFault, HostFaultCode } from "../contract/inspection.ts";
+import { hostFaultOf } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg, legsOf } from "../contract/legs.ts";
 import { type Observed, type PathFaults, pathFaults } from "./service-state.ts";
 

@@ -1,4 +1,4 @@
-import type { Finding } from "../contract/finding.ts";
+import type { Finding } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService, ServiceObservation } from "../contract/plan.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../nftables/nft.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../pegasus/contract.ts";

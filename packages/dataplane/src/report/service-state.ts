@@ -1,6 +1,5 @@
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import type { Finding, Part } from "../contract/finding.ts";
-import type { HostFaultCode } from "../contract/inspection.ts";
+import type { Finding, HostFaultCode, Part } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanService, ServiceObservation } from "../contract/plan.ts";
 import type { PegasusCounters } from "../pegasus/contract.ts";
 import { TUNNEL_OWNER } from "../planning/tunnel.ts";

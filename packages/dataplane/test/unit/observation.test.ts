@@ -1,6 +1,6 @@
 import { fault, faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
-import { stopping } from "../../src/contract/finding.ts";
+import { stopping } from "../../src/contract/inspection.ts";
 import { type NetworkPlan, observationSchema } from "../../src/contract/plan.ts";
 import { desiredState } from "../../src/gateway/desired-state.ts";
 import type { HostInfo } from "../../src/planning/host-info.ts";

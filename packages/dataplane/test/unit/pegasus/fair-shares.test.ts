@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { formatAddress, type IpAddress } from "../../../src/addresses/cidr.ts";
-import { hostFaultOf } from "../../../src/contract/finding.ts";
+import { hostFaultOf } from "../../../src/contract/inspection.ts";
 import { FairShares, MAX_PENDING_ATTEMPTS } from "../../../src/pegasus/shares/fair-shares.ts";
 import { excessFaults } from "../../../src/report/excess-faults.ts";
 
