@@ -1,8 +1,7 @@
 import { join } from "node:path";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
-import type { HostFault } from "./contract/inspection.ts";
-import { hostFaultOf } from "./contract/inspection.ts";
+import { type HostFault, hostFaultOf } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";

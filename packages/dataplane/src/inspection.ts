@@ -1,6 +1,12 @@
 import { type FaultCode, fault, faultKey, faultText, type MissingWireguard } from "@arctic/core/faults";
-import type { Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
-import { type Finding, impactText, type Part } from "./contract/inspection.ts";
+import {
+  type Finding,
+  type Inspection,
+  impactText,
+  type Part,
+  type Trace,
+  type TraceRequest,
+} from "./contract/inspection.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import type { Dataplane, DataplaneOptions } from "./dataplane.ts";
 import { findConflicts, type HostState } from "./diagnose/find-conflicts.ts";

@@ -1,6 +1,5 @@
 import { type Fault, fault } from "@arctic/core/faults";
-import type { HostFault, HostFaultCode } from "../contract/inspection.ts";
-import { hostFaultOf } from "../contract/inspection.ts";
+import { type HostFault, type HostFaultCode, hostFaultOf } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg, legsOf } from "../contract/legs.ts";
 import { type Observed, type PathFaults, pathFaults } from "./service-state.ts";
 

@@ -1,5 +1,4 @@
-import type { HostFault } from "../contract/inspection.ts";
-import { type Finding, hostFaultOf } from "../contract/inspection.ts";
+import { type Finding, type HostFault, hostFaultOf } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation } from "../contract/plan.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
