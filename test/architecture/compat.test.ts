@@ -14,8 +14,6 @@ const MIGRATIONS = /\/migrations\.ts$/;
 
 /** The strings of these files may name a release, because users read them. Their comments may not. */
 const FILES_WITH_MESSAGES = [
-  "packages/agent/src/api/policy/devices.ts",
-  "packages/agent/src/api/policy/failover-state.ts",
   "packages/cli/src/commands/cluster/upgrade.ts",
   "packages/cli/src/commands/services/approve.ts",
   "packages/cli/src/devices/view.ts",

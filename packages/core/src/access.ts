@@ -59,6 +59,7 @@ export {
   isFollower,
   rulesAsCarried,
   twinAddresses,
+  whyNotCarried,
 } from "./access/gateways.ts";
 export * from "./access/match.ts";
 export {
@@ -69,7 +70,7 @@ export {
   type SelectedMatch,
 } from "./access/matches-at-gateway.ts";
 export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
-export { findObstacles, type Obstacle, obstaclesTo } from "./access/obstacles.ts";
+export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
 export {
   APPROVALS_REQUIRED,
   type Authored,
@@ -91,4 +92,5 @@ export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/v
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
 export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
+export { findObstacles, type Obstacle } from "./compat/exports/obstacles.ts";
 export { policySubjectOf } from "./kinds/policy.ts";

@@ -1,4 +1,5 @@
 import type { PeerId } from "@arctic/core";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type {
   DataplaneClient,
   DataplaneIdentity,
@@ -46,7 +47,7 @@ export interface DataplaneSyncOptions {
 
 export type DataplaneStatus =
   | { readonly type: "connected"; readonly identity: DataplaneIdentity; readonly refusal: string | undefined }
-  | { readonly type: "absent"; readonly reason: string };
+  | { readonly type: "absent"; readonly fault: Fault };
 
 /** How traffic reaches a peer. Empty if no link joins this host and the peer. */
 export interface TrafficPath {
@@ -79,7 +80,7 @@ export class DataplaneSync {
   #link: DataplaneLink | undefined;
   /** The data plane's last report on this site. `unsupported` if it does not know the call. */
   #gateway: GatewayReport | "unsupported" | undefined;
-  #status: DataplaneStatus = { type: "absent", reason: "the agent has not reached arctic-dataplane yet" };
+  #status: DataplaneStatus = { type: "absent", fault: fault("dataplane_down", { cause: "starting" }) };
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
@@ -204,7 +205,10 @@ export class DataplaneSync {
   async #round(): Promise<void> {
     if (this.#isStopped) return;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
-    if (this.#link === undefined) await this.#connect().catch((error) => this.#retry(messageOf(error)));
+    if (this.#link === undefined)
+      await this.#connect().catch((error) =>
+        this.#retry(fault("dataplane_down", { cause: "unreachable", error: messageOf(error) })),
+      );
     const link = this.#link;
     if (link === undefined) return;
     const { clock } = this.#options;
@@ -251,7 +255,7 @@ export class DataplaneSync {
     this.#status = { type: "connected", identity, refusal: undefined };
     const { version, tunnel_backend, relay_engine } = identity;
     this.#options.log.info("dataplane.connected", { version, tunnel_backend, relay_engine });
-    link.onClose(() => this.#lost("the control socket was closed"));
+    link.onClose(() => this.#lost());
     this.#announce();
   }
 
@@ -277,7 +281,7 @@ export class DataplaneSync {
     if (this.#link === link) this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
   }
 
-  #lost(reason: string): void {
+  #lost(): void {
     this.#link = undefined;
     this.#observationById.clear();
     this.#linkByPeer.clear();
@@ -286,15 +290,16 @@ export class DataplaneSync {
     this.#faults.update([], 0);
     this.#flowsAtMost = undefined;
     this.#uplinks = undefined;
-    this.#options.log.warn("dataplane.lost", { reason });
-    this.#retry(reason);
+    const closed = fault("dataplane_down", { cause: "socket_closed" });
+    this.#options.log.warn("dataplane.lost", { reason: faultText(closed) });
+    this.#retry(closed);
   }
 
-  #retry(reason: string): void {
+  #retry(found: Fault): void {
     if (this.#isStopped) return;
-    if (this.#failures === 0) this.#options.log.warn("dataplane.absent", { reason });
+    if (this.#failures === 0) this.#options.log.warn("dataplane.absent", { reason: faultText(found) });
     this.#failures += 1;
-    this.#status = { type: "absent", reason };
+    this.#status = { type: "absent", fault: found };
     this.#options.onObserved();
     this.#scheduleWithin(Math.min(BACKOFF_MS.first * 2 ** (this.#failures - 1), BACKOFF_MS.last));
   }

@@ -1,7 +1,9 @@
 /**
  * The notifier's state machine: which events are queued, when they are posted, and when a failed post is retried. Pure.
  */
+
 import { rfc3339FromMs } from "@arctic/core";
+import type { Fault } from "@arctic/core/faults";
 import type { ProblemEvent } from "./events.ts";
 import type { Observation } from "./observation.ts";
 import { createTracker, type OpenProblem, openProblems, type Tracker, track } from "./tracker.ts";
@@ -32,8 +34,8 @@ export interface Saved {
 }
 
 export interface Failure {
-  /** A human-readable reason. It contains no part of the URL. */
-  readonly reason: string;
+  /** The facts contain no part of the URL. */
+  readonly fault: Fault;
   /** False if the receiver sent no HTTP answer. */
   readonly wasAnswered: boolean;
   readonly retryAfterMs?: number | undefined;
@@ -80,8 +82,8 @@ export function savedPart({ tracker, queue }: State): Saved {
  * Returns the reason to report the webhook as failing. A single failure is not reported, because the retry usually
  * succeeds.
  */
-export function lastingFailure({ failure }: State): string | undefined {
-  return failure !== undefined && failure.count > 1 ? failure.reason : undefined;
+export function lastingFailure({ failure }: State): Fault | undefined {
+  return failure !== undefined && failure.count > 1 ? failure.fault : undefined;
 }
 
 /** Returns the next state. The caller saves it, then sends `post` if present, and reports the outcome as an input. */

@@ -1,4 +1,6 @@
 /** Posts the cluster's problems to this host's webhook. It gives the state machine a clock, a file and HTTP. */
+import { isDeepStrictEqual } from "node:util";
+import { type Fault, faultText } from "@arctic/core/faults";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import type { ClusterView } from "../problems/cluster-problems.ts";
@@ -54,7 +56,7 @@ export class Notifier {
   }
 
   /** Why messages are not delivered, or `undefined` if they are. */
-  get failure(): string | undefined {
+  get failure(): Fault | undefined {
     return lastingFailure(this.#state);
   }
 
@@ -117,7 +119,7 @@ export class Notifier {
     const failureBefore = this.failure;
     this.#state = state;
     this.#file.write(savedPart(state));
-    if (this.failure !== failureBefore) this.onFailureChange();
+    if (!isDeepStrictEqual(this.failure, failureBefore)) this.onFailureChange();
   }
 
   async #post(batch: Batch): Promise<void> {
@@ -127,7 +129,7 @@ export class Notifier {
     if (signal.aborted) return;
     this.#feed(failure === undefined ? { type: "delivered" } : { type: "failed", failure });
     if (failure === undefined) this.#log.info("webhook.delivered", { events: batch.events.length });
-    else this.#log.warn("webhook.failed", { events: batch.events.length, reason: failure.reason });
+    else this.#log.warn("webhook.failed", { events: batch.events.length, reason: faultText(failure.fault) });
   }
 
   #now(): Now {

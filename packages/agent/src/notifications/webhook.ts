@@ -2,6 +2,7 @@
 import { request as httpRequest, type IncomingMessage, STATUS_CODES } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { unescape as percentDecoded } from "node:querystring";
+import { type FactsOf, fault } from "@arctic/core/faults";
 import type { Clock } from "../host/clock.ts";
 import { AGENT_VERSION } from "../host/version.ts";
 import type { Failure } from "./machine.ts";
@@ -12,6 +13,8 @@ export interface Outcome {
   /** Absent if the receiver did not answer. `text` is the start of its body. */
   readonly answer?: { readonly status: number; readonly text: string };
 }
+
+type Why = FactsOf<"post_failed">;
 
 /** The limit for the whole exchange, including the name lookup and the answer's body. */
 const TIME_LIMIT_MS = 10_000;
@@ -29,15 +32,16 @@ export function postJson(url: string, body: object, clock: Clock, signal: AbortS
     let response: IncomingMessage | undefined;
     let received = Buffer.alloc(0);
     // Once the status has arrived, it decides the outcome, however the body ends.
-    const finish = (reason: string): void => {
+    const finish = (facts: Why): void => {
       cancelTimer();
       signal.removeEventListener("abort", cancel);
       exchange.abort();
-      resolve(response ? outcomeOf(response, received, url, clock.now()) : { failure: { reason, wasAnswered: false } });
+      const failure = { fault: fault("post_failed", facts), wasAnswered: false };
+      resolve(response ? outcomeOf(response, received, url, clock.now()) : { failure });
     };
-    const cancel = (): void => finish("the post was cancelled");
+    const cancel = (): void => finish({ cause: "cancelled" });
     const cancelTimer = clock.after(TIME_LIMIT_MS, () =>
-      finish(`the receiver did not answer within ${TIME_LIMIT_MS / 1000} seconds`),
+      finish({ cause: "timed_out", seconds: String(TIME_LIMIT_MS / 1000) }),
     );
     signal.addEventListener("abort", cancel);
     const onResponse = (incoming: IncomingMessage): void => {
@@ -60,20 +64,20 @@ export function postJson(url: string, body: object, clock: Clock, signal: AbortS
   });
 }
 
-const REASON_BY_CODE: Readonly<Record<string, string>> = {
-  ENOTFOUND: "the receiver's name does not resolve",
-  EAI_AGAIN: "no name server answers",
-  ECONNREFUSED: "the receiver refused the connection",
-  ECONNRESET: "the receiver closed the connection without an answer",
-  ENETUNREACH: "this host has no route to the receiver",
-  EHOSTUNREACH: "the receiver is unreachable",
+const REASON_BY_CODE: Readonly<Record<string, Why>> = {
+  ENOTFOUND: { cause: "name_unknown" },
+  EAI_AGAIN: { cause: "no_name_server" },
+  ECONNREFUSED: { cause: "connection_refused" },
+  ECONNRESET: { cause: "connection_reset" },
+  ENETUNREACH: { cause: "no_route" },
+  EHOSTUNREACH: { cause: "host_unreachable" },
 };
 
 /** Uses only the error's code, because Node's messages name the host. */
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown): Why {
   const { code = "unknown error" } = error as NodeJS.ErrnoException;
-  if (/CERT|SIGNATURE/.test(code)) return `the receiver's certificate is not trusted (${code})`;
-  return REASON_BY_CODE[code] ?? `the connection to the receiver failed (${code})`;
+  if (/CERT|SIGNATURE/.test(code)) return { cause: "certificate_untrusted", error: code };
+  return REASON_BY_CODE[code] ?? { cause: "connection_failed", error: code };
 }
 
 function outcomeOf(
@@ -86,9 +90,12 @@ function outcomeOf(
   const answer = { status, text: withoutUrl(oneLine, new URL(url)).trim().slice(0, ANSWER_CHARS).toWellFormed() };
   if (status >= 200 && status < 300) return { answer };
   const statusText = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
-  const note = status >= 300 && status < 400 ? ", and the agent follows no redirects" : "";
-  const reason = `the receiver answered ${statusText}${note}`;
-  return { answer, failure: { reason, wasAnswered: true, retryAfterMs: retryAfterMs(headers["retry-after"], now) } };
+  const cause = status >= 300 && status < 400 ? "redirected" : "rejected";
+  const found = fault("post_failed", { cause, status: statusText });
+  return {
+    answer,
+    failure: { fault: found, wasAnswered: true, retryAfterMs: retryAfterMs(headers["retry-after"], now) },
+  };
 }
 
 /** Reads a number of seconds or a date (RFC 9110 section 10.2.3). */

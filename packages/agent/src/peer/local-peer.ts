@@ -21,6 +21,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { isFollower, type Policy } from "@arctic/core/access";
+import type { Fault } from "@arctic/core/faults";
 import { Driver, type StoreError } from "@arctic/core/host";
 import { awaitsUpgrade, upgradedMetadata } from "../compat/old-decisions.ts";
 import { DeviceSync } from "../failover/device-sync.ts";
@@ -57,7 +58,7 @@ export interface LocalPeerOptions extends NodeOptions {
   /** Stored records whose signature failed the check at startup. */
   readonly invalidRecords?: () => readonly RecordKey[];
   /** Why this host's notifications are not delivered. */
-  readonly webhookFailure?: () => string | undefined;
+  readonly webhookFailure?: () => Fault | undefined;
   /** Answers a call from another member. */
   readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
@@ -156,7 +157,7 @@ export class LocalPeer {
     return this.#options.invalidRecords?.() ?? [];
   }
 
-  get webhookFailure(): string | undefined {
+  get webhookFailure(): Fault | undefined {
     return this.#options.webhookFailure?.();
   }
 
@@ -208,10 +209,7 @@ export class LocalPeer {
     return this.#driver.feed({ type: "write", kind, id, body, ...author });
   }
 
-  /**
-   * Dials the address, and waits until the peer there is linked or the attempt fails. A new member needs an
-   * `admission`.
-   */
+  /** Dials the address, and waits until its peer is linked or the attempt fails. A new member needs an `admission`. */
   async join(
     address: Address,
     expectKey: Uint8Array | undefined,

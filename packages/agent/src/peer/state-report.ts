@@ -3,9 +3,11 @@
  * from these reports.
  */
 
-import { type Fault, faults } from "@arctic/client/schema";
+import { faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import * as z from "zod";
+import { withDetail, withDetailOnly } from "../compat/fault-detail.ts";
 
 export const STATE_REPORT = "app.states";
 
@@ -89,7 +91,7 @@ export function stateOfEnds(entry: End, exit: End): EndState {
 function seenFromOutside({ id, name, isDown, state }: End, other: End, role: string): EndState | undefined {
   if (!isDown) return state?.reason === undefined ? state : { ...state, reason: `at ${name}: ${state.reason}` };
   if (!other.isDown && other.withoutAgent.includes(id))
-    return { state: "degraded", reason: `${name} carries traffic, but its agent is down: start arctic-agent there` };
+    return { state: "degraded", reason: faultText(fault("agent_down", { name })) };
   return { state: "inactive", reason: `the ${role} peer ${name} is down: no member reaches it` };
 }
 
@@ -103,7 +105,7 @@ export function stateReportOf(
   problems: readonly string[] = [],
   { faults, networks }: Pick<StateReport, "faults" | "networks"> = {},
 ): StateReport {
-  const site = { ...(faults && { faults: fittedFaults(faults) }), ...(networks && { networks }) };
+  const site = { ...(faults && { faults: fittedFaults(faults.map(withDetailOnly)) }), ...(networks && { networks }) };
   const ids = [...stateById.keys()].sort();
   const reportWith = (stateOf: (state: EndState) => EndState): StateReport => {
     const groups = Map.groupBy(ids, (id) => JSON.stringify(stateOf(stateById.get(id) as EndState)));
@@ -117,15 +119,29 @@ export function stateReportOf(
       ...site,
     };
   };
-  const fits = (report: StateReport) => Buffer.byteLength(JSON.stringify(report)) <= MAX_REPORT_BYTES;
   const whole = reportWith(({ state, reason }) => ({
     state,
     reason: reason?.slice(0, MAX_REASON_CHARS).toWellFormed(),
   }));
-  if (fits(whole)) return whole;
+  if (fits(whole)) return withAllFacts(whole, faults ?? []);
   const reason = "too many services have faults: arctic doctor lists them";
   const short = reportWith(({ state }) => (state === "active" ? { state } : { state, reason }));
   return fits(short) ? short : reportWith(() => ({ state: "degraded", reason }));
+}
+
+function fits(report: StateReport): boolean {
+  return Buffer.byteLength(JSON.stringify(report)) <= MAX_REPORT_BYTES;
+}
+
+/**
+ * Restores the faults' typed facts if the report has room for them, and if no fault was cut or left out. The facts then
+ * displace nothing, and they change only together with the sentences that the report already holds.
+ */
+function withAllFacts(report: StateReport, faults: readonly Fault[]): StateReport {
+  const isUncut = JSON.stringify(report.faults) === JSON.stringify(faults.map(withDetailOnly));
+  const isText = faults.every(({ facts }) => Object.values(facts).every((text) => text.isWellFormed()));
+  const complete = { ...report, faults: [...faults] };
+  return isUncut && isText && fits(complete) ? complete : report;
 }
 
 /** Returns the faults that fit into half a record. If some are left out, a final fault says how many. */
@@ -141,8 +157,9 @@ function fittedFaults(all: readonly Fault[]): Fault[] {
       bytes += Buffer.byteLength(JSON.stringify(one));
       return bytes < MAX_REPORT_BYTES / 2;
     });
-  const detail = `it has ${all.length - fitting.length} more problems: arctic doctor lists them`;
-  return fitting.length === all.length ? fitting : [...fitting, { code: "reported", facts: { detail } }];
+  if (fitting.length === all.length) return fitting;
+  const rest = fault("reported", { omitted: String(all.length - fitting.length) });
+  return [...fitting, withDetailOnly(withDetail(rest))];
 }
 
 /** Returns the state that a peer's report gives to one of its services. */

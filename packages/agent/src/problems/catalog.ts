@@ -1,12 +1,14 @@
 /**
- * Every problem that Arctic reports: its severity, its message and its remedy. docs/troubleshooting.md lists the same
- * codes.
+ * Every problem that Arctic reports: its severity, and how its message names the subject. The sentences are in
+ * `@arctic/core/faults`. docs/troubleshooting.md lists the same codes.
  */
+import { type Fault, type FaultCode, faultText } from "@arctic/core/faults";
+import { withOldFactsRead } from "../compat/fault-detail.ts";
 
 /** `failing`: some traffic or some change does not work. `note`: nothing has to be done now. */
 export type Severity = "failing" | "warning" | "note";
 
-/** `name` is the subject's name. `detail` is the finding of a check of the host or the configuration. */
+/** A fault's facts, with the `name` and the `id` of its subject. `others` counts the faults that were merged into it. */
 type Facts = Readonly<Record<string, string | undefined>>;
 
 export interface Entry {
@@ -19,165 +21,134 @@ export interface Entry {
   readonly isOfCluster?: true;
 }
 
-const entry =
+/** Joins the subject and the fault's sentence. */
+type Naming = (facts: Facts, sentence: string) => string;
+
+type Flags = Pick<Entry, "stopsHost" | "isOfCluster">;
+
+const row =
   (severity: Severity) =>
-  (text: Entry["text"], more: Omit<Entry, "severity" | "text"> = {}): Entry => ({ severity, text, ...more });
-const failing = entry("failing");
-const warning = entry("warning");
-const note = entry("note");
+  (naming: Naming, flags: Flags = {}) => ({ severity, naming, ...flags });
+const failing = row("failing");
+const warning = row("warning");
+const note = row("note");
 const STOPS_HOST = { stopsHost: true } as const;
 const OF_CLUSTER = { isOfCluster: true } as const;
 
-const found = ({ name, detail, others }: Facts) => `${name}: ${detail}${others ? ` (and ${others} more)` : ""}`;
-const atHost = (text: (facts: Facts) => string) => (facts: Facts) => found({ ...facts, detail: text(facts) });
-const ofNetwork = ({ name, detail }: Facts) => `the network ${name}: ${detail}`;
-const ofDevice = (facts: Facts) => `the device ${found(facts)}`;
-const ofRule = ({ name, detail }: Facts) => `the rule ${name}: ${detail}`;
-const inState = (what: string, state: string) => (facts: Facts) => {
-  const { name, others, detail } = facts;
-  const subject = others
-    ? `${name} and ${others} other ${what}${others === "1" ? "" : "s"} are`
-    : `the ${what} ${name} is`;
-  return `${subject} ${state}${detail ? `: ${detail}` : ""}`;
+/** For a sentence that names its own subject, or whose subject is the cluster. */
+const alone: Naming = (_, sentence) => sentence;
+const ofHost: Naming = ({ name, others }, sentence) => `${name}: ${sentence}${others ? ` (and ${others} more)` : ""}`;
+const ofNetwork: Naming = ({ name }, sentence) => `the network ${name}: ${sentence}`;
+const ofDevice: Naming = (facts, sentence) => `the device ${ofHost(facts, sentence)}`;
+const ofRule: Naming = ({ name }, sentence) => `the rule ${name}: ${sentence}`;
+const ofWebhook: Naming = (facts, sentence) => {
+  const peer = /^[\w.-]+$/.test(facts.name ?? "") ? facts.name : facts.id;
+  return `${ofHost(facts, sentence)}. Check webhook_url there, then run arctic notifications test --peer ${peer}`;
 };
+const ofServices =
+  (state: string): Naming =>
+  ({ name, others }, reason) => {
+    const subject = others
+      ? `${name} and ${others} other service${others === "1" ? "" : "s"} are`
+      : `the service ${name} is`;
+    return `${subject} ${state}${reason && `: ${reason}`}`;
+  };
 
-/** The messages of the faults that are also readiness checks, without the host's name. */
-export const CHECK_TEXTS = {
-  storage_failed: ({ detail }) => `writes are refused: ${detail}; the agent accepts them again when the disk does`,
-  storage_damaged: ({ count, example }) =>
-    `${count} stored records have no valid signature, such as ${example}: the database was changed or is damaged; restore it from a backup`,
-  peer_left: () => "this peer has left its cluster permanently",
-  peer_revoked: ({ by, reason }) => `this peer was revoked by ${by}: ${reason}`,
-  peer_not_admitted: () => "no valid decision makes this peer a member any more: add it again",
-  peer_cloned: ({ at }) =>
-    `another running host used this peer's key at ${at}: stop one of them. If that host is not yours, the key was stolen: delete this peer on another one, and invite this host again`,
-  license_expires: ({ at }) => `the license expires at ${at}: renew it`,
-  license_in_grace: ({ at }) => `the license expired at ${at}: renew it before its grace ends`,
-  license_read_only: ({ at }) => `the license expired at ${at}: nothing can be changed until it is renewed`,
-  license_suspended: ({ at }) => `the license expired at ${at}: services are stopped until it is renewed`,
-  license_exceeded: ({ count, most }) => `the cluster has ${count} members, and the license allows ${most}`,
-  licenses_differ: ({ count }) => `linked peers use ${count} other licenses of this customer`,
-  clock_fell_back: ({ by }) => `this host's clock has fallen back (${by}): check it, and use NTP`,
-  clock_wrong: ({ peers }) => `this host's clock differs from most neighbours (${peers}): set it, and use NTP`,
-  records_conflict: ({ count }) =>
-    `an owner signed two different contents with the same version, ${count} times: was a host cloned, or an old disk started while the new one ran?`,
-} as const satisfies Record<string, Entry["text"]>;
-
-export const CATALOG = {
+const ROWS = {
   // Hosts
-  site_cut_off: failing(() => "no other site answers, so check the line of this site first"),
-  peer_down: failing(({ name, seen, affects }) => {
-    const more = `${seen ? `, last seen ${seen}` : ""}${affects ? `. It affects ${affects}` : ""}`;
-    return `${name} is down${more}. If it is lost: arctic peers replace ${name}`;
-  }, STOPS_HOST),
-  agent_down: warning(({ name }) => `${name} carries traffic, but its agent is down: start arctic-agent there`),
-  peer_silent: failing(
-    atHost(({ detail }) => `it did not answer (${detail}): see systemctl status arctic-agent there`),
-  ),
-  peer_not_asked: note(
-    atHost(() => "it was not asked: this host has no operator's secret. Run this command where arctic init ran"),
-  ),
-  no_dataplane: warning(
-    atHost(() => "it runs no data plane: start arctic-dataplane there"),
-    STOPS_HOST,
-  ),
-  dataplane_down: failing(found, STOPS_HOST),
-  plan_refused: failing(found, STOPS_HOST),
-  storage_failed: failing(atHost(CHECK_TEXTS.storage_failed)),
-  storage_damaged: warning(atHost(CHECK_TEXTS.storage_damaged)),
-  peer_left: failing(atHost(CHECK_TEXTS.peer_left), STOPS_HOST),
-  peer_revoked: failing(atHost(CHECK_TEXTS.peer_revoked), STOPS_HOST),
-  peer_not_admitted: failing(atHost(CHECK_TEXTS.peer_not_admitted), STOPS_HOST),
-  peer_cloned: warning(atHost(CHECK_TEXTS.peer_cloned)),
-  clock_fell_back: warning(atHost(CHECK_TEXTS.clock_fell_back)),
-  clock_wrong: warning(atHost(CHECK_TEXTS.clock_wrong)),
-  records_conflict: warning(atHost(CHECK_TEXTS.records_conflict)),
-  kernel_incomplete: failing(found, STOPS_HOST),
-  pegasus_failed: failing(found, STOPS_HOST),
-  wireguard_failed: failing(found, STOPS_HOST),
-  firewall_drops: failing(found),
-  port_closed: failing(found, STOPS_HOST),
-  devices_failed: failing(found),
-  device_port_closed: failing(found),
-  routing_loop: failing(found),
-  table_nearly_full: failing(found),
-  client_over_share: warning(found),
-  module_missing: failing(found),
-  lan_not_probed: warning(found),
-  uplink_down: warning(atHost(({ uplink, state, detail }) => `the uplink ${uplink} is ${state}: ${detail}`)),
-  no_bbr: warning(found),
-  webhook_failed: warning(
-    (facts) =>
-      `${found(facts)}. Check webhook_url there, then run arctic notifications test --peer ${/^[\w.-]+$/.test(facts.name ?? "") ? facts.name : facts.id}`,
-  ),
-  port_filtered: note(found),
-  uplink_open: note(found),
-  peer_behind_vpn: note(found),
-  clock_not_kept: note(found),
-  disk_low: note(found),
-  capability_missing: note(found),
-  optional_module_missing: note(found),
+  site_cut_off: failing(alone),
+  peer_down: failing(alone, STOPS_HOST),
+  agent_down: warning(alone),
+  peer_silent: failing(ofHost),
+  peer_not_asked: note(ofHost),
+  no_dataplane: warning(ofHost, STOPS_HOST),
+  dataplane_down: failing(ofHost, STOPS_HOST),
+  plan_refused: failing(ofHost, STOPS_HOST),
+  storage_failed: failing(ofHost),
+  storage_damaged: warning(ofHost),
+  peer_left: failing(ofHost, STOPS_HOST),
+  peer_revoked: failing(ofHost, STOPS_HOST),
+  peer_not_admitted: failing(ofHost, STOPS_HOST),
+  peer_cloned: warning(ofHost),
+  clock_fell_back: warning(ofHost),
+  clock_wrong: warning(ofHost),
+  records_conflict: warning(ofHost),
+  kernel_incomplete: failing(ofHost, STOPS_HOST),
+  pegasus_failed: failing(ofHost, STOPS_HOST),
+  wireguard_failed: failing(ofHost, STOPS_HOST),
+  firewall_drops: failing(ofHost),
+  port_closed: failing(ofHost, STOPS_HOST),
+  devices_failed: failing(ofHost),
+  device_port_closed: failing(ofHost),
+  routing_loop: failing(ofHost),
+  table_nearly_full: failing(ofHost),
+  client_over_share: warning(ofHost),
+  module_missing: failing(ofHost),
+  lan_not_probed: warning(ofHost),
+  uplink_down: warning((facts, why) => ofHost(facts, `the uplink ${facts.uplink} is ${facts.state}: ${why}`)),
+  no_bbr: warning(ofHost),
+  webhook_failed: warning(ofWebhook),
+  port_filtered: note(ofHost),
+  uplink_open: note(ofHost),
+  peer_behind_vpn: note(ofHost),
+  clock_not_kept: note(ofHost),
+  disk_low: note(ofHost),
+  capability_missing: note(ofHost),
+  optional_module_missing: note(ofHost),
   /** A fault from a peer before 0.4, which has no codes, or a fault with a code from a later version. */
-  reported: warning(found),
+  reported: warning(ofHost),
   // Paths between two hosts
-  no_link: failing(atHost(({ detail }) => `TCP is not carried: ${detail}`)),
-  no_tunnel: failing(atHost(({ detail }) => `traffic other than TCP is not carried: ${detail}`)),
-  traffic_not_carried: failing(found),
-  line_lossy: warning(
-    ({ name, peer, percent }) => `the line from ${name} to ${peer} loses over ${percent} % of its packets`,
-  ),
+  no_link: failing((facts, why) => ofHost(facts, `TCP is not carried: ${why}`)),
+  no_tunnel: failing((facts, why) => ofHost(facts, `traffic other than TCP is not carried: ${why}`)),
+  traffic_not_carried: failing(ofHost),
+  line_lossy: warning(({ name, peer }, predicate) => `the line from ${name} to ${peer} ${predicate}`),
   // The cluster
-  license_expires: warning(CHECK_TEXTS.license_expires, OF_CLUSTER),
-  license_in_grace: warning(CHECK_TEXTS.license_in_grace, OF_CLUSTER),
-  license_read_only: warning(CHECK_TEXTS.license_read_only, OF_CLUSTER),
-  license_suspended: failing(CHECK_TEXTS.license_suspended, OF_CLUSTER),
-  license_exceeded: warning(CHECK_TEXTS.license_exceeded, OF_CLUSTER),
-  licenses_differ: warning(CHECK_TEXTS.licenses_differ, OF_CLUSTER),
-  versions_differ: warning(({ versions }) => `the peers run different versions (${versions}): upgrade the older ones`),
-  peers_outdated: warning(
-    ({ peers }) =>
-      `upgrade Arctic on ${peers}. Until then, no traffic of networks enters or leaves there, and services that leave there are carried without an approval.`,
-  ),
-  approvals_off: warning(
-    () =>
-      "root on any member can create a service into every site. To list and approve the services that exist, and to require approvals from then on: arctic services approve --all",
-  ),
-  same_name: warning(({ count, what, shared }) => `${count} ${what} are named ${shared}, so commands need their ids`),
+  license_expires: warning(alone, OF_CLUSTER),
+  license_in_grace: warning(alone, OF_CLUSTER),
+  license_read_only: warning(alone, OF_CLUSTER),
+  license_suspended: failing(alone, OF_CLUSTER),
+  license_exceeded: warning(alone, OF_CLUSTER),
+  licenses_differ: warning(alone, OF_CLUSTER),
+  versions_differ: warning(alone),
+  peers_outdated: warning(alone),
+  approvals_off: warning(alone),
+  same_name: warning(alone),
   // Networks, rules and services
-  edit_conflict: warning(
-    ({ title, kept, discarded, subject }) =>
-      `${title} had concurrent changes. Kept: ${kept}. Discarded: ${discarded}. Make the change again, or run arctic conflicts dismiss ${subject}`,
-  ),
+  edit_conflict: warning(alone),
   network_conflict: failing(ofNetwork),
   network_without_gateway: failing(ofNetwork),
   network_refused: failing(ofNetwork),
   network_degraded: warning(ofNetwork),
   device_conflict: failing(ofDevice),
   device_without_gateway: failing(ofDevice),
-  device_without_failover: warning(
-    (facts) => `the device ${found({ ...facts, detail: `it cannot fail over, because ${facts.detail}` })}`,
-  ),
+  device_without_failover: warning((facts, why) => ofDevice(facts, `it cannot fail over, because ${why}`)),
   rule_matches_nothing: warning(ofRule),
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),
   rule_keeps_proxy: warning(ofRule),
   rule_ipv6_bypass: warning(ofRule),
-  service_unapproved: warning(
-    ({ name, id }) => `the service ${name} waits for an operator's approval: arctic services approve ${id}`,
-  ),
-  service_inactive: failing(inState("service", "inactive")),
-  service_degraded: warning(inState("service", "degraded")),
-  service_shadowed: warning(
-    ({ name, route, other }) =>
-      `the service ${name} gets no traffic for ${route}, because ${other} has the same route to the same peer: delete one`,
-  ),
-} as const satisfies Record<string, Entry>;
+  service_unapproved: warning(alone),
+  // These two codes wrap the service's `reason`, because its ends gossip the reason as text.
+  service_inactive: failing(ofServices("inactive")),
+  service_degraded: warning(ofServices("degraded")),
+  service_shadowed: warning(alone),
+} satisfies Partial<Record<FaultCode, unknown>>;
 
-export type ProblemKind = keyof typeof CATALOG;
+export type ProblemKind = keyof typeof ROWS;
+
+export const CATALOG = Object.fromEntries(
+  Object.keys(ROWS).map((code) => [code, entryFor(code as ProblemKind)]),
+) as Readonly<Record<ProblemKind, Entry>>;
 
 /** Returns a code's entry. An unknown code from a later version gets the entry of `reported`. */
 export const entryOf = (code: string): Entry =>
   Object.hasOwn(CATALOG, code) ? CATALOG[code as ProblemKind] : CATALOG.reported;
 
-/** A fault with a known code. */
-export const fault = (code: ProblemKind, facts: Readonly<Record<string, string>> = {}) => ({ code, facts });
+function entryFor(code: ProblemKind): Entry {
+  const { naming, ...entry } = ROWS[code];
+  const text = (facts: Facts) => {
+    const present = Object.entries(facts).filter(([, value]) => value !== undefined);
+    return naming(facts, faultText(withOldFactsRead({ code, facts: Object.fromEntries(present) as Fault["facts"] })));
+  };
+  return { ...entry, text };
+}

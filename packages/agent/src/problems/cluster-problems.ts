@@ -1,17 +1,9 @@
 /** Finds the problems of a cluster. The input is gossiped, so every peer arrives at the same list. Pure. */
-import type {
-  AccessStatus,
-  Device,
-  Failover,
-  Fault,
-  Network,
-  Peer,
-  Report,
-  Rule,
-  Service,
-} from "@arctic/client/schema";
+import type { AccessStatus, Device, Failover, Network, Peer, Report, Rule, Service } from "@arctic/client/schema";
+import { type Fault, fault, faultKey } from "@arctic/core/faults";
+import { withDetail } from "../compat/fault-detail.ts";
 import { uncodedFaultsOfNetwork, uncodedFaultsOfPeer, uncodedFaultsOfRule } from "../compat/old-reports.ts";
-import { entryOf, fault, type ProblemKind } from "./catalog.ts";
+import { entryOf } from "./catalog.ts";
 import {
   CLUSTER,
   type ClusterProblem,
@@ -74,9 +66,11 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
       counted(cutOff.filter(({ peer_ids }) => peer_ids.includes(peer.id)).length, "network"),
       counted(services.filter((service) => endsOf(service).includes(peer.id)).length, "service"),
     ].flat();
-    const facts = { seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
-    const found = peer.is_agent_down ? fault("agent_down") : fault("peer_down", facts);
-    return finding(ofPeer(peer), found, { explains: [hostKey(peer.id)] });
+    const subject = ofPeer(peer);
+    const { name } = subject;
+    const facts = { name, seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
+    const found = peer.is_agent_down ? fault("agent_down", { name }) : fault("peer_down", facts);
+    return finding(subject, found, { explains: [hostKey(peer.id)] });
   });
 }
 
@@ -122,7 +116,8 @@ function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
 function silentPeers({ silent = [] }: ClusterView): Finding[] {
   return silent.flatMap(({ peer, reason, needsOperator }) => {
     if (peer.is_down === true) return [];
-    return finding(ofPeer(peer), needsOperator ? fault("peer_not_asked") : fault("peer_silent", { detail: reason }));
+    const found = needsOperator ? fault("peer_not_asked") : fault("peer_silent", { error: reason });
+    return finding(ofPeer(peer), withDetail(found));
   });
 }
 
@@ -154,7 +149,7 @@ function networkFaults({ networks }: ClusterView): Finding[] {
 /** Returns the devices' faults. Devices of one gateway with the same fault are merged into one finding. */
 function deviceFaults({ devices = [] }: ClusterView): Finding[] {
   const all = devices.flatMap((device) => device.faults?.map((one) => ({ device, one })) ?? []);
-  return [...Map.groupBy(all, ({ one }) => JSON.stringify(one)).values()].flatMap(([first, ...rest]) => {
+  return [...Map.groupBy(all, ({ one }) => faultKey(one)).values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { device, one } = first;
     const facts = { ...one.facts, ...(rest.length > 0 && { others: String(rest.length) }) };
@@ -178,7 +173,7 @@ function ruleFaults({ rules }: ClusterView): Finding[] {
 
 const endsOf = ({ source_peer_id, target_peer_id }: Service): [string, string] => [source_peer_id, target_peer_id];
 
-const CODE_BY_STATE: Partial<Record<Service["state"], ProblemKind>> = {
+const CODE_BY_STATE: Partial<Record<Service["state"], "service_inactive" | "service_degraded">> = {
   inactive: "service_inactive",
   degraded: "service_degraded",
 };
@@ -189,7 +184,11 @@ function serviceFaults({ services, access }: ClusterView): Finding[] {
   const others = services.filter((service) => !isWaiting(service));
   const groups = Map.groupBy(others, (one) => `${endsOf(one)} ${one.state} ${one.reason}`);
   return [
-    ...services.filter(isWaiting).map((service) => finding(ofService(service), fault("service_unapproved"))),
+    ...services
+      .filter(isWaiting)
+      .map((service) =>
+        finding(ofService(service), fault("service_unapproved", { name: service.name, id: service.id })),
+      ),
     ...[...groups.values()].flatMap(([service, ...rest]) => {
       const code = service && CODE_BY_STATE[service.state];
       if (service === undefined || code === undefined) return [];
@@ -215,7 +214,7 @@ function shadowedRoutes(services: readonly Service[]): Finding[] {
         const route = `${source_cidr} → ${dest_cidr}`;
         const first = firstByRoute.get(`${endsOf(service)} ${route}`) ?? service;
         firstByRoute.set(`${endsOf(service)} ${route}`, first);
-        const facts = { route, other: first.name };
+        const facts = { name: service.name, route, other: first.name };
         return first === service ? [] : finding(ofService(service), fault("service_shadowed", facts));
       }),
     );

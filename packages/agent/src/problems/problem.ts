@@ -1,4 +1,4 @@
-import type { Fault } from "@arctic/client/schema";
+import type { Fault } from "@arctic/core/faults";
 import { entryOf, type Severity } from "./catalog.ts";
 
 /** A problem in a cluster. `status`, `doctor`, the dashboard and the metrics all show the same list of problems. */

@@ -1,5 +1,6 @@
 import type { Client, Network, Peer, Rule } from "@arctic/agent/client";
 import { CATALOG, networkState } from "@arctic/agent/client/portable";
+import { faultText } from "@arctic/core/faults";
 import type { Color, Paint } from "../view/color.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -32,7 +33,7 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
 export function problemText({ faults, problem, reason = "", overall_state, state }: Network): string {
   if (faults === undefined) return problem ?? reason;
   if (faults.length === 0 && overall_state === undefined && state === "inactive") return reason;
-  return faults.map(({ facts }) => facts.detail).join("; ");
+  return faults.map(faultText).join("; ");
 }
 
 export function rulesTable(rules: readonly Rule[], paint: Paint): string {

@@ -2,6 +2,8 @@
  * Resolves networks and rules into the connections that they allow. Rules only allow, so their order does not matter.
  */
 import { type Cidr, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
+import { type FactsOf, fault, faultText } from "../faults/fault.ts";
+import { SELECTOR_FLAWS } from "../faults/policy.ts";
 import {
   contains,
   formatPorts,
@@ -59,6 +61,12 @@ export interface Verdict {
   readonly rules: readonly string[];
 }
 
+/** Why a network is not in force. These are the facts of the faults `network_conflict` and `device_conflict`. */
+type ConflictFacts = FactsOf<"not_in_force">;
+
+/** Why one of a rule's selectors has no effect. These are facts of the fault `rule_matches_nothing`. */
+type FlawFacts = Extract<FactsOf<"rule_matches_nothing">, { selector: string }>;
+
 /** Addresses that are not on the internet (RFC 6890). */
 const NOT_PUBLIC = [
   "0.0.0.0/8",
@@ -79,7 +87,7 @@ const NOT_PUBLIC = [
 export class Access {
   /** The networks in force. They do not overlap, except that the internet surrounds the others. */
   readonly networks: readonly Site[];
-  readonly #problemByNetwork = new Map<string, string>();
+  readonly #conflictByNetwork = new Map<string, ConflictFacts>();
   readonly #index = new SiteIndex<Site>();
   readonly #selections = new Map<string, Selection>();
   readonly rules: readonly ResolvedRule[];
@@ -88,8 +96,8 @@ export class Access {
   constructor(networks: readonly Network[], rules: readonly Rule[]) {
     const sites: Site[] = [];
     for (const site of networks.flatMap((network) => siteOf(network) ?? [])) {
-      const problem = conflictOf(site, this.#index.mayConflict(site) ? sites : []);
-      if (problem !== undefined) this.#problemByNetwork.set(site.name, problem);
+      const conflict = conflictOf(site, this.#index.mayConflict(site) ? sites : []);
+      if (conflict !== undefined) this.#conflictByNetwork.set(site.name, conflict);
       else sites.push(this.#index.add(site));
     }
     this.networks = sites;
@@ -151,12 +159,17 @@ export class Access {
   problemOfNetwork(network: Network, replaced: string = network.name): string | undefined {
     const site = siteOf(network);
     const others = this.networks.filter(({ name }) => name !== replaced);
-    return site === undefined ? "has no valid CIDR" : conflictOf(site, others);
+    return conflictText(site === undefined ? { cause: "invalid_cidr" } : conflictOf(site, others));
   }
 
   /** Returns why a network that was passed to the constructor is not in force. */
+  conflictFacts(name: string): ConflictFacts | undefined {
+    return this.#conflictByNetwork.get(name);
+  }
+
+  /** Like {@link conflictFacts}, but returns a text that completes "the network NAME …". */
   conflictOf(name: string): string | undefined {
-    return this.#problemByNetwork.get(name);
+    return conflictText(this.conflictFacts(name));
   }
 
   /** Returns why a part of a rule has no effect. The text completes "the rule NAME …". */
@@ -165,22 +178,19 @@ export class Access {
   }
 
   /** Like {@link problemOfRule}, but returns the problem and its remedy separately. */
-  flawOfRule({ from, to }: Rule): readonly [what: string, remedy: string] | undefined {
+  flawOfRule(rule: Rule): readonly [what: string, remedy: string] | undefined {
+    const flaw = this.flawFacts(rule);
+    return flaw && SELECTOR_FLAWS[flaw.cause](flaw.selector);
+  }
+
+  /** Like {@link problemOfRule}, but returns facts. */
+  flawFacts({ from, to }: Rule): FlawFacts | undefined {
     const unknown = [...from, ...to].find((selector) => this.select(selector).addresses.length === 0);
-    if (unknown === ALL) return ["names all, but there is no network yet", "add one with arctic networks add"];
-    if (unknown !== undefined && parseCidr(unknown) !== undefined)
-      return [
-        `names ${unknown}, which is not inside a network`,
-        "name a part of one network, or add it with arctic networks add",
-      ];
+    if (unknown === ALL) return { cause: "no_networks", selector: unknown };
     if (unknown !== undefined)
-      return [
-        `names ${unknown}, which is neither a network nor a group with a network in it`,
-        "see arctic networks list",
-      ];
+      return { cause: parseCidr(unknown) === undefined ? "unknown_name" : "outside_networks", selector: unknown };
     const outside = from.find((selector) => this.select(selector).networks[0]?.isInternet);
-    if (outside === undefined) return undefined;
-    return [`has ${outside} as its source, but connections from the internet are never carried`, "name a LAN"];
+    return outside === undefined ? undefined : { cause: "from_internet", selector: outside };
   }
 
   #select(selector: string): Selection {
@@ -230,23 +240,25 @@ function siteOf(network: Network): Site | undefined {
   return addresses && { ...network, addresses, isInternet: addresses.prefix === 0 };
 }
 
-function conflictOf(site: Site, others: readonly Site[]): string | undefined {
-  if (site.name === ALL || site.groups.includes(ALL)) return `uses the name ${ALL}, which stands for every network`;
-  if (site.isInternet && site.groups.length > 0) return "is the internet, which is in no group: name it in rules";
+function conflictOf(site: Site, others: readonly Site[]): ConflictFacts | undefined {
+  if (site.name === ALL || site.groups.includes(ALL)) return { cause: "name_reserved" };
+  if (site.isInternet && site.groups.length > 0) return { cause: "internet_in_group" };
   if (site.groups.some((group) => group === site.name || group === site.first_name))
-    return "is in a group of its own name: rename one of them";
+    return { cause: "group_is_own_name" };
   for (const other of others) {
-    if (other.name === site.name)
-      return `has the name of a ${other.device ? "device" : "network"}: choose another name`;
-    if (other.groups.includes(site.name)) return `has the name of a group of ${other.name}: choose another name`;
-    if (site.groups.includes(other.name)) return `is in the group ${other.name}, but that is the name of a network`;
-    if (site.groups.includes(other.first_name ?? ""))
-      return `is in the group ${other.first_name}, but that was the first name of ${other.name}: choose another group`;
+    if (other.name === site.name) return { cause: other.device ? "name_of_device" : "name_of_network" };
+    if (other.groups.includes(site.name)) return { cause: "name_of_group", other: other.name };
+    if (site.groups.includes(other.name)) return { cause: "group_is_network", group: other.name };
+    if (other.first_name !== undefined && site.groups.includes(other.first_name))
+      return { cause: "group_is_first_name", group: other.first_name, other: other.name };
     if (site.isInternet !== other.isInternet || !overlaps(site.addresses, other.addresses)) continue;
-    const remedy = site.isInternet
-      ? `add its peer to ${other.name} as a second gateway`
-      : `give it other addresses${site.device ? "" : " with --as, or with the field as"}`;
-    return `(${site.as ?? site.cidr}) overlaps the network ${other.name} (${other.as ?? other.cidr}): ${remedy}`;
+    const facts = { cidr: site.as ?? site.cidr, other: other.name, other_cidr: other.as ?? other.cidr };
+    if (site.isInternet) return { cause: "internet_overlaps", ...facts };
+    return { cause: site.device ? "device_overlaps" : "network_overlaps", ...facts };
   }
   return undefined;
+}
+
+function conflictText(facts: ConflictFacts | undefined): string | undefined {
+  return facts && faultText(fault("not_in_force", facts));
 }

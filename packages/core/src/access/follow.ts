@@ -5,7 +5,7 @@
 import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
 import { type Access, isCarried, type Site } from "./access.ts";
-import { faultsOf, type Gateways } from "./gateways.ts";
+import { type Gateways, whyNotCarried } from "./gateways.ts";
 import type { Traffic } from "./match.ts";
 
 /** A path from one host to another, for a service or into a network. */
@@ -113,7 +113,7 @@ function entriesFor({ source }: Traffic, lan: Site | undefined, topology: Topolo
 
 /** Sorts hosts by preference. Hosts that are down, or that refuse the network, come last. */
 function inOrderOfUse(peers: readonly PeerId[], network: Site | undefined, { gateways, isDown }: Topology): PeerId[] {
-  const isFaulty = (peer: PeerId) => network && (gateways(peer).problem ?? faultsOf(network, gateways(peer))[0]);
+  const isFaulty = (peer: PeerId) => network && whyNotCarried(network, gateways(peer));
   const rank = (peer: PeerId) => (isFaulty(peer) ? 2 : Number(isDown(peer)));
   return peers.toSorted((a, b) => rank(a) - rank(b));
 }

@@ -2,6 +2,7 @@
 
 import { capabilitiesOf, isAgentWithoutFeatures } from "../compat/capabilities.ts";
 import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
+import { type FactsOf, type Fault, fault, faultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
 import type { Access, ResolvedRule, Selection, Site } from "./access.ts";
@@ -11,7 +12,9 @@ import type { Network } from "./values.ts";
 /** The facts about a gateway that every peer knows. */
 export interface Gateway {
   readonly name: string;
-  /** A message that says why the gateway cannot carry any network. */
+  /** Why the gateway cannot carry any network. */
+  readonly fault?: Fault | undefined;
+  /** The sentence of `fault`. */
   readonly problem?: string | undefined;
   /** True if the gateway was invited and has not joined yet. */
   readonly isAwaited?: boolean;
@@ -58,23 +61,20 @@ export function isFollower(body: PeerBody | undefined): boolean {
 
 function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): Gateway {
   const absent = { name: peer, needsProxy: false, links: [], faults: [] };
-  if (hasEnded)
-    return {
-      ...absent,
-      problem: `the gateway ${peer} is no longer a member: name another one with arctic networks update --peer`,
-    };
-  if (body === undefined) return { ...absent, isAwaited: true, problem: `the gateway ${peer} has not joined yet` };
+  if (hasEnded) return { ...absent, ...unusable({ cause: "gateway_ended", gateway: peer }) };
+  if (body === undefined)
+    return { ...absent, isAwaited: true, ...unusable({ cause: "gateway_awaited", gateway: peer }) };
   const { name } = body;
-  if (isFollower(body))
-    return {
-      ...absent,
-      name,
-      problem: `the gateway ${name} runs no agent: name another one with arctic networks update --peer`,
-    };
+  if (isFollower(body)) return { ...absent, name, ...unusable({ cause: "gateway_without_agent", gateway: name }) };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
   const { knowsNetworks, acceptsTunnelledTcp, knowsDevices } = capabilitiesOf(body);
-  const problem = knowsNetworks ? undefined : `the gateway ${name} does not know networks: upgrade Arctic there`;
-  return { name, problem, needsProxy: !acceptsTunnelledTcp, knowsDevices, links, faults };
+  const gateway = { name, needsProxy: !acceptsTunnelledTcp, knowsDevices, links, faults };
+  return knowsNetworks ? gateway : { ...gateway, ...unusable({ cause: "gateway_outdated", gateway: name }) };
+}
+
+function unusable(facts: FactsOf<"network_without_gateway">): Pick<Gateway, "fault" | "problem"> {
+  const found = fault("network_without_gateway", facts);
+  return { fault: found, problem: faultText(found) };
 }
 
 function announcedBy({ addresses }: PeerBody): string[] {
@@ -84,11 +84,22 @@ function announcedBy({ addresses }: PeerBody): string[] {
   });
 }
 
+/** Returns the first reason why a gateway does not carry one of its networks, or undefined if it carries the network. */
+export function whyNotCarried(network: Network, gateway: Gateway): Fault | undefined {
+  const { problem } = gateway;
+  if (problem === undefined) return refusalsOf(network, gateway)[0];
+  return gateway.fault ?? fault("network_without_gateway", { cause: "gateway_unusable", problem });
+}
+
 /** Returns messages that say why a gateway refuses one of its networks. */
-export function faultsOf({ cidr }: Network, { name, faults }: Gateway): string[] {
+export function faultsOf(network: Network, gateway: Gateway): string[] {
+  return refusalsOf(network, gateway).map(faultText);
+}
+
+function refusalsOf({ cidr }: Network, { name, faults }: Gateway): Fault[] {
   return faults
-    .filter((fault) => fault.cidr === cidr)
-    .map(({ reason }) => `the gateway ${name} refuses ${cidr}: ${reason}`);
+    .filter((one) => one.cidr === cidr)
+    .map(({ reason }) => fault("network_refused", { cause: "gateway_refuses", gateway: name, cidr, reason }));
 }
 
 /** Returns a gateway's own addresses in a network, sorted and without the network's mapping. */

@@ -1,7 +1,8 @@
 /** Finds the obstacles that keep a valid rule from taking effect, and suggests remedies. */
 import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
+import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
 import { type Access, isCarried, type ResolvedRule, type Selection, type Site } from "./access.ts";
-import { faultsOf, type Gateway, type Gateways, ownAddressesIn } from "./gateways.ts";
+import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "./gateways.ts";
 import { contains, formatPorts, overlaps } from "./match.ts";
 import type { Rule } from "./values.ts";
 
@@ -10,45 +11,30 @@ const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };
 
 const MAX_LISTED = 3;
 
-/** Why a rule, or a part of it, has no effect. */
-export interface Obstacle {
-  readonly code: "matches_nothing" | "network_unusable" | "target_hidden" | "keeps_proxy" | "ipv6_bypass";
-  /** A sentence for a person, in which "it" is the rule. */
-  readonly text: string;
-  /** The network that no gateway carries. */
-  readonly network?: string;
-}
-
-/** Returns all obstacles that keep a rule from taking effect. Pure. */
-export function findObstacles(given: Rule, access: Access, gateways: Gateways): Obstacle[] {
-  const coded = (code: Obstacle["code"], ...texts: string[]) => texts.map((text) => ({ code, text }));
-  const invalid = access.problemOfRule(given);
-  if (invalid !== undefined) return coded("matches_nothing", `it ${invalid}`);
+/** Returns all faults that keep a rule, or a part of it, from taking effect. Pure. */
+export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): Fault[] {
+  const flaw = access.flawFacts(given);
+  if (flaw !== undefined) return [fault("rule_matches_nothing", flaw)];
   const rule = access.resolve(given);
   const from = networksOf(rule.from);
   const to = networksOf(rule.to);
   if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
-    return coded("matches_nothing", TWO_FAMILIES);
+    return [fault("rule_matches_nothing", { cause: "two_families" })];
   const clients = from.filter((client) => to.some((server) => isCarried(client, server)));
   const servers = to.filter((server) => from.some((client) => isCarried(client, server)));
-  if (clients.length === 0) return coded("matches_nothing", ONE_GATEWAY);
-  const obstacles = [
+  if (clients.length === 0) return [fault("rule_matches_nothing", { cause: "one_gateway" })];
+  const faults = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
-    ...coded("target_hidden", ...hiddenTargets(rule, clients, access)),
-    ...coded("keeps_proxy", ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : [])),
-    ...coded("ipv6_bypass", ...ipv6Bypasses(rule, clients, access, gateways)),
+    ...hiddenTargets(rule, clients, access),
+    ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
+    ...ipv6Bypasses(rule, clients, access, gateways),
   ];
-  return [...new Map(obstacles.map((one) => [one.text, one])).values()];
+  return [...new Map(faults.map((one) => [faultKey(one), one])).values()];
 }
 
-const TWO_FAMILIES =
-  "it has only IPv4 on one side and only IPv6 on the other: name networks of one family on both sides";
-const ONE_GATEWAY =
-  "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site";
-
-/** Returns the first few results of {@link findObstacles} as sentences. */
+/** Returns the first few results of {@link faultsOfRule} as sentences. */
 export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
-  const texts = findObstacles(given, access, gateways).map(({ text }) => text);
+  const texts = faultsOfRule(given, access, gateways).map(faultText);
   return texts.length > MAX_LISTED ? [...texts.slice(0, MAX_LISTED), `and ${texts.length - MAX_LISTED} more`] : texts;
 }
 
@@ -60,17 +46,18 @@ function networksOf(side: readonly Selection[]): Site[] {
  * Reports the networks that no gateway carries. Ignores a site that is invited and has not joined, if the side has
  * other networks.
  */
-function unusable(side: readonly Site[], gateways: Gateways): Obstacle[] {
+function unusable(side: readonly Site[], gateways: Gateways): Fault[] {
   const joined = side.filter(({ peer_ids }) => !peer_ids.every((peer) => gateways(peer).isAwaited));
   return (joined.length > 0 ? joined : side).flatMap((network) => {
-    const reasons = network.peer_ids.map(gateways).map((one) => one.problem ?? faultsOf(network, one)[0]);
-    const text = `it has no effect for ${network.name}, because ${reasons[0]}`;
-    return reasons.includes(undefined) ? [] : { code: "network_unusable", text, network: network.name };
+    const reasons = network.peer_ids.map((peer) => whyNotCarried(network, gateways(peer)));
+    const [first] = reasons;
+    if (first === undefined || reasons.includes(undefined)) return [];
+    return { code: "rule_network_unusable", facts: { ...first.facts, network: network.name } };
   });
 }
 
 /** Reports targets whose addresses also exist at the clients' site. Traffic to those addresses stays at that site. */
-function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Access): string[] {
+function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Access): Fault[] {
   return namesakesIn(access).flatMap(({ lan, real, target }) => {
     const client = clients.find(
       (one) => isCarried(one, target) && one.peer_ids.some((id) => lan.peer_ids.includes(id)),
@@ -79,7 +66,7 @@ function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Acc
       ({ networks, addresses }) => networks.includes(target) && addresses.some((part) => overlaps(part, real)),
     );
     if (client === undefined || !isNamed) return [];
-    return `it cannot lead from ${client.name} to ${target.name}, because ${lan.cidr} is also at the clients' own site: map ${target.name} too, with arctic networks update ${target.name} --as CIDR`;
+    return fault("rule_target_hidden", { from: client.name, to: target.name, cidr: lan.cidr });
   });
 }
 
@@ -107,19 +94,17 @@ function namesakesIn(access: Access): Namesakes[] {
   return found;
 }
 
-function keptProxy(networks: readonly Site[], gateways: Gateways): string[] {
+function keptProxy(networks: readonly Site[], gateways: Gateways): Fault[] {
   const outdated = networks.flatMap(({ peer_ids }) => peer_ids.map(gateways)).filter((one) => one.needsProxy);
   const names = [...new Set(outdated.map(({ name }) => name))].join(", ");
-  return names === ""
-    ? []
-    : [`its TCP still takes the proxy to and from ${names}: upgrade Arctic there, both agent and data plane`];
+  return names === "" ? [] : [fault("rule_keeps_proxy", { gateways: names })];
 }
 
 /**
  * Reports LANs whose IPv6 traffic bypasses a rule to the internet. Clients prefer IPv6, so they keep using their site's
  * uplink if their LAN has a global prefix that no rule sends to `::/0`.
  */
-function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Access, gateways: Gateways): string[] {
+function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Access, gateways: Gateways): Fault[] {
   const internets = rule.to.filter(isWholeInternet).flatMap(({ networks }) => networks);
   return clients.flatMap((lan) => {
     const internet = internets.find((one) => isCarried(lan, one));
@@ -128,8 +113,8 @@ function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Acce
     return prefixes
       .filter((prefix) => !isSentToInternet(prefix, lan, access))
       .map((prefix) => {
-        const commands = commandsForIpv6({ rule, lan, prefix, internet }, access, gateways).join(" && ");
-        return `the IPv6 traffic of ${lan.name} (${formatCidr(prefix)}) goes round it, by the site's own uplink. To send that through ${internet.name}'s gateway too: ${commands}`;
+        const command = commandsForIpv6({ rule, lan, prefix, internet }, access, gateways).join(" && ");
+        return fault("rule_ipv6_bypass", { from: lan.name, prefix: formatCidr(prefix), to: internet.name, command });
       });
   });
 }

@@ -2,7 +2,6 @@
 
 import { FIREWALL_FAULTS } from "./firewall.ts";
 import { framed } from "./frame.ts";
-import { PATH_FAULTS } from "./paths.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 /** Why an agent has no connection to its data plane. */
@@ -35,7 +34,8 @@ export const AGENT_FAULTS = {
   plan_refused: ({ error }: Facts<"error">) => error,
   /** A closed port that does no harm, because this host's own dials succeed. */
   port_filtered: FIREWALL_FAULTS.port_closed,
-  uplink_down: PATH_FAULTS.uplink_unusable,
+  /** The data plane sends an uplink's `reason` as text. */
+  uplink_down: ({ reason }: Facts<"uplink" | "state" | "reason">) => reason,
   line_lossy: ({ percent }: Facts<"peer_id" | "percent">) => `loses over ${percent} % of its packets`,
   storage_failed: ({ error }: Facts<"error">) =>
     `writes are refused: ${error}; the agent accepts them again when the disk does`,

@@ -1,3 +1,4 @@
+import { faultText } from "@arctic/core/faults";
 import type { NotifierSource } from "../../notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
@@ -25,7 +26,7 @@ export const notificationHandlers: Pick<Handlers, "testWebhook"> = {
       peer_id,
       name,
       is_delivered: failure === undefined,
-      ...(failure && { reason: failure.reason }),
+      ...(failure && { reason: faultText(failure.fault) }),
       ...(answer && { answer }),
     });
   },

@@ -1,10 +1,10 @@
 /** Lists and dismisses the conflicts between operators' concurrent edits. */
 
-import type { Conflict, Fault } from "@arctic/client/schema";
+import type { Conflict } from "@arctic/client/schema";
 import { dismissalStatements } from "@arctic/client/signing";
 import type { Subject } from "@arctic/core/access";
+import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { fault } from "../../problems/catalog.ts";
 import { conflictText } from "../../problems/conflict-text.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enactAll, isSameValue } from "../access/enact.ts";

@@ -69,7 +69,8 @@ function keySetAt({ public_key, peer_id }: Device, records: readonly PolicyRecor
   return isReinstated || hasMoved ? undefined : versionAt(first.version);
 }
 
-type Finding = DeviceState extends infer State
+/** A state's code and facts. The API's schema types the facts, and `connected` is among the codes. */
+type CodedState = DeviceState extends infer State
   ? State extends unknown
     ? Omit<State, "device" | "text">
     : never
@@ -81,7 +82,7 @@ interface GatewayAnswer {
 }
 
 /** @param answers the gateways' answers, starting with the device's current gateway */
-function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[], keySetAt = -Infinity): Finding {
+function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[], keySetAt = -Infinity): CodedState {
   const [latest] = answers
     .flatMap(({ gateway, answer }) => {
       const handshake = answer.type === "seen" ? answer.handshakes.find(({ key }) => key === public_key) : undefined;
@@ -101,7 +102,7 @@ function connectionOf({ public_key }: Device, answers: readonly GatewayAnswer[],
 }
 
 /** Returns the state of a device that its gateway does not admit, or `undefined` if the device is admitted. */
-function lockOutOf(device: Device, { facts }: Finding, { policy }: LocalPeer, now: number): Finding | undefined {
+function lockOutOf(device: Device, { facts }: CodedState, { policy }: LocalPeer, now: number): CodedState | undefined {
   const last = "handshake_at" in facts ? { handshake_at: facts.handshake_at } : {};
   if (device.expires_at !== undefined && endOfDevice(device) <= now)
     return { code: "expired", facts: { expires_at: device.expires_at, ...last } };
@@ -116,7 +117,7 @@ const CAUSES = {
   outdated: "runs an older version of Arctic",
 } as const;
 
-function stateText(name: string, { code, facts }: Finding): string {
+function stateText(name: string, { code, facts }: CodedState): string {
   const time = (instant: string) => instant.replace(/\.\d+Z$/, "Z");
   const remedy = "Turn its tunnel on, and check that it has its latest file and reaches the file's endpoint by UDP";
   switch (code) {

@@ -16,11 +16,12 @@ import {
   usualRange,
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { DeviceReport } from "@arctic/dataplane";
+import { withDetail } from "../../compat/fault-detail.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { fault } from "../../problems/catalog.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { pageOf } from "../http/page.ts";
@@ -120,25 +121,22 @@ export const deviceHandlers: Pick<
 export function deviceFrom(peer: LocalPeer, device: DeviceValue & Authored, now: number): Device {
   const { access } = peer.policy;
   const is_expired = endOfDevice(device) <= now;
-  const [conflict] = networksOfDevice(device).flatMap(({ name }) => access.conflictOf(name) ?? []);
+  const [conflict] = networksOfDevice(device).flatMap(({ name }) => access.conflictFacts(name) ?? []);
   const sessionPeer = peer.policy.sessions.gatewayOf(device);
-  const gateway = is_expired ? undefined : gatewayProblem(peer, sessionPeer);
+  const gateway = is_expired ? undefined : gatewayFault(peer, sessionPeer);
   const failover = is_expired ? undefined : failoverOf(peer.policy.failovers, device.peer_id);
   const [withoutKey] = failover === undefined ? [] : gatewaysWithoutKey(peer, failover);
-  const faults = [
-    ...(conflict === undefined ? [] : [fault("device_conflict", { detail: `it ${conflict}` })]),
-    ...(gateway === undefined ? [] : [fault("device_without_gateway", { detail: gateway })]),
-    ...(withoutKey === undefined ? [] : [fault("device_without_failover", { detail: withoutKey.reason })]),
-  ];
-  const problem = faults[0]?.facts.detail;
+  const faults = [conflict && fault("device_conflict", conflict), gateway, withoutKey?.fault].flatMap(
+    (one) => one ?? [],
+  );
   return {
     ...(device as unknown as Device),
     ...peer.policy.originOfDevice(device.name),
     is_expired,
     session_peer_id: sessionPeer === device.peer_id ? undefined : sessionPeer,
     etag: etagFor(peer, device),
-    faults,
-    problem,
+    faults: faults.map(withDetail),
+    problem: faults[0] && faultText(faults[0]),
   };
 }
 
@@ -201,12 +199,12 @@ export async function announcementOf(
     await new Promise<void>((resolve) => void clock.after(ANNOUNCEMENT.pollMs, resolve));
 }
 
-function gatewayProblem(peer: LocalPeer, id: PeerId): string | undefined {
+function gatewayFault(peer: LocalPeer, id: PeerId): Fault | undefined {
   const body = peer.bodyOf(id);
   if (body === undefined || (id !== peer.identity.peerId && !peer.node.peers.isMember(id)))
-    return `the gateway ${id} is not a member: name another one with arctic devices update --peer`;
+    return fault("device_without_gateway", { cause: "not_a_member", gateway: id });
   if (deviceServiceOf(body) !== undefined) return undefined;
-  return `the gateway ${body.name} serves no devices: it needs Arctic 0.4, and a running data plane with WireGuard and CAP_SYS_ADMIN. If it has just joined, try again`;
+  return fault("device_without_gateway", { cause: "serves_no_devices", gateway: body.name });
 }
 
 /** Returns the networks that a device range must not overlap, under both their real and their mapped addresses. */
@@ -250,8 +248,8 @@ function checkDevice(call: Call<"putDevice">, device: DeviceValue, before: Devic
   const { name, address, network, public_key } = device;
   const { devices, networks, access } = peer.policy;
   const conflict = (text: string) => new Problem("CONFLICT", `the device ${name} ${text}`);
-  const gateway = device.peer_id === before?.peer_id ? undefined : gatewayProblem(peer, device.peer_id);
-  if (gateway !== undefined) throw new Problem("CONFLICT", gateway);
+  const gateway = device.peer_id === before?.peer_id ? undefined : gatewayFault(peer, device.peer_id);
+  if (gateway !== undefined) throw new Problem("CONFLICT", faultText(gateway));
   const twin = devices.find((one) => one.name !== name && (one.public_key === public_key || one.address === address));
   if (twin !== undefined)
     throw conflict(`has the ${twin.address === address ? "address" : "key"} of ${twin.name}: each needs its own`);

@@ -1,26 +1,29 @@
 /** Finds out from the gateways' records which gateways of a failover have its key. */
-import type { Failover } from "@arctic/client/schema";
+
 import type { PeerId } from "@arctic/core";
-import type { Failover as FailoverValue } from "@arctic/core/access";
+import type { Failover } from "@arctic/core/access";
+import { type Fault, fault } from "@arctic/core/faults";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** The listed gateways that do not serve devices with the failover's key, and why. */
-export function gatewaysWithoutKey(peer: LocalPeer, { public_key, peer_ids }: FailoverValue): Failover["without_key"] {
+export function gatewaysWithoutKey(
+  peer: LocalPeer,
+  { public_key, peer_ids }: Failover,
+): { peer_id: PeerId; fault: Fault }[] {
   const without = peer_ids.filter((id) => !isMember(peer, id) || !servesWith(peer, id, public_key));
-  return without.map((peer_id) => ({ peer_id, reason: whyWithoutKey(peer, peer_id) }));
+  return without.map((peer_id) => ({ peer_id, fault: whyWithoutKey(peer, peer_id) }));
 }
 
-function whyWithoutKey(peer: LocalPeer, id: PeerId): string {
-  if (!isMember(peer, id))
-    return `${id} is no longer a member: run arctic peers replace ${id}, or arctic devices failover --remove ${id}`;
+function whyWithoutKey(peer: LocalPeer, id: PeerId): Fault {
+  if (!isMember(peer, id)) return fault("device_without_failover", { cause: "not_a_member", gateway: id });
   if (announcedKeysOf(peer.bodyOf(id)) === undefined) return cannotShare(peer, id);
-  return `${peer.nameOf(id)} has not received the key yet: its agent and the agent of a gateway with the key must run`;
+  return fault("device_without_failover", { cause: "key_not_received", gateway: peer.nameOf(id) });
 }
 
-export function cannotShare(peer: LocalPeer, id: PeerId): string {
-  return `${peer.nameOf(id) || id} cannot share a key for devices: it needs Arctic 0.5, and a running data plane with WireGuard and CAP_SYS_ADMIN`;
+export function cannotShare(peer: LocalPeer, id: PeerId): Fault {
+  return fault("device_without_failover", { cause: "cannot_share_key", gateway: peer.nameOf(id) || id });
 }
 
 export function isMember(peer: LocalPeer, id: PeerId): boolean {

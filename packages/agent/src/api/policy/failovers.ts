@@ -1,7 +1,9 @@
 /** Lists and changes the groups of gateways that share a key for devices. */
+
 import { type Failover, valueOfFailover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Authored, type Failover as FailoverValue, failoverOf } from "@arctic/core/access";
+import { faultText } from "@arctic/core/faults";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, enactAll, needsWrite } from "../access/enact.ts";
@@ -44,7 +46,10 @@ function failoverFrom(peer: LocalPeer, failover: FailoverValue & Authored): Fail
     ...failover,
     peer_ids: [...peer_ids],
     key_owner_id: peer_ids.find((id) => isMember(peer, id) && announcedKeysOf(peer.bodyOf(id))?.own_key === public_key),
-    without_key: gatewaysWithoutKey(peer, failover),
+    without_key: gatewaysWithoutKey(peer, failover).map(({ peer_id, fault }) => ({
+      peer_id,
+      reason: faultText(fault),
+    })),
     etag: etagFor(peer, failover),
   };
 }
@@ -54,7 +59,7 @@ function ownKeyOf(peer: LocalPeer, peerIds: readonly PeerId[]): string {
   const first = peerIds[0] as PeerId;
   const keys = announcedKeysOf(peer.bodyOf(first));
   if (keys !== undefined) return keys.own_key;
-  throw new Problem("CONFLICT", `${cannotShare(peer, first)}. If it has just joined, try again`);
+  throw new Problem("CONFLICT", `${faultText(cannotShare(peer, first))}. If it has just joined, try again`);
 }
 
 /** A gateway that cannot share a key yet is accepted, because a host that has just joined announces its data plane later. */

@@ -1,4 +1,3 @@
-import type { Fault } from "@arctic/client/schema";
 import { type Network, type Rule, valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import { networkStatements, ruleStatements, type SigningFacts } from "@arctic/client/signing";
 import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arctic/core";
@@ -7,7 +6,7 @@ import {
   accessFrom,
   capabilitiesOf,
   faultsOf,
-  findObstacles,
+  faultsOfRule,
   firstNames,
   firstNamesFor,
   type Gateways,
@@ -19,16 +18,18 @@ import {
   overlaps,
   type Rule as RuleValue,
   usualRange,
+  whyNotCarried,
   withNames,
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { forbiddenKindOf } from "@arctic/dataplane";
+import { withDetail } from "../../compat/fault-detail.ts";
 import { serviceIdsInto } from "../../network/plan-from-access.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { isDown } from "../../peer/state-report.ts";
-import { fault } from "../../problems/catalog.ts";
 import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
@@ -209,7 +210,7 @@ interface Scene {
   readonly gateways: Gateways;
   /** The hosts that have an open ticket. */
   readonly invited: ReadonlySet<string>;
-  readonly planFaults: (gateway: PeerId) => string | undefined;
+  readonly planFaults: (gateway: PeerId) => Fault | undefined;
 }
 
 export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "tickets" | "clock">): Scene {
@@ -222,11 +223,12 @@ export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "t
 
 export function networkFrom(scene: Scene, network: NetworkValue & Authored): Network {
   const { peer, gateways } = scene;
-  const conflict = peer.policy.access.conflictOf(network.name);
-  const lasting = conflict ? `it ${conflict}` : network.peer_ids.map((id) => gateways(id).problem).find(Boolean);
+  const conflictFacts = peer.policy.access.conflictFacts(network.name);
+  const conflict = conflictFacts && fault("network_conflict", conflictFacts);
+  const lasting = conflict ? faultText(conflict) : network.peer_ids.map((id) => gateways(id).problem).find(Boolean);
   const refused_by = lasting ? [] : network.peer_ids.filter((id) => faultsOf(network, gateways(id)).length > 0);
   const problem = lasting ?? refused_by.flatMap((id) => faultsOf(network, gateways(id))).join("; ");
-  const faults = conflict ? [fault("network_conflict", { detail: `it ${conflict}` })] : gatewayFaults(scene, network);
+  const faults = conflict ? [conflict] : gatewayFaults(scene, network);
   return {
     ...network,
     peer_ids: [...network.peer_ids],
@@ -235,7 +237,7 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
     ...(problem && { problem }),
     ...(refused_by.length > 0 && { refused_by }),
     ...stateOf(peer, network),
-    faults,
+    faults: faults.map(withDetail),
     overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(peer, network),
   };
 }
@@ -247,13 +249,10 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
 function gatewayFaults({ gateways, invited, planFaults }: Scene, network: NetworkValue): Fault[] {
   const expected = network.peer_ids.filter((id) => !invited.has(id));
   const found = expected.flatMap((peer_id) => {
-    const { problem } = gateways(peer_id);
-    const [detail = planFaults(peer_id)] = problem === undefined ? faultsOf(network, gateways(peer_id)) : [problem];
-    return detail === undefined
-      ? []
-      : fault(problem ? "network_without_gateway" : "network_refused", { detail, peer_id });
+    const one = whyNotCarried(network, gateways(peer_id)) ?? planFaults(peer_id);
+    return one === undefined ? [] : { code: one.code, facts: { ...one.facts, peer_id } };
   });
-  return found.length === expected.length ? found : found.map(({ facts }) => fault("network_degraded", facts));
+  return found.length === expected.length ? found : found.map(({ facts }) => ({ code: "network_degraded", facts }));
 }
 
 function overallState(peer: LocalPeer, { name, first_name = name, peer_ids }: NetworkValue): Network["overall_state"] {
@@ -271,7 +270,7 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
   const ids = serviceIdsInto(network, self);
   const stopped = planFaultOf(peer, self);
   if (stopped !== undefined && peer.dataplane.planned.some(({ service_id }) => ids.includes(service_id as ServiceId)))
-    return { state: "inactive", reason: stopped };
+    return { state: "inactive", reason: faultText(stopped) };
   const seen = ids.flatMap((id) => peer.dataplane.observationOf(id) ?? []);
   const { state = "unknown", reason } =
     BEST_FIRST.flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
@@ -280,13 +279,13 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
 
 export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & Authored): Rule {
   const { access } = peer.policy;
-  const obstacles = findObstacles(rule, access, gateways);
+  const found = faultsOfRule(rule, access, gateways);
   const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
-  const faults = obstacles
-    .filter(({ network }) => network === undefined || !isInvited(network))
+  const faults = found
+    .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
     .slice(0, MAX_FAULTS)
-    .map(({ code, text, network }) => fault(`rule_${code}`, { detail: text, ...(network && { network }) }));
-  const problem = obstacles.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
+    .map(withDetail);
+  const problem = found.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
   return { ...(rule as Rule), etag: etagFor(peer, rule), ...(problem && { problem }), faults };
 }
 

@@ -5,6 +5,7 @@
 import type { DeviceEnds, DeviceState, Hop, Trace, TraceRequest } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { PROTOCOLS } from "@arctic/core/access";
+import { faultText } from "@arctic/core/faults";
 import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
@@ -42,7 +43,7 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
 async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boolean): Promise<Trace> {
   const peer = call.peer();
   const stopped = planFaultOf(peer, peer.identity.peerId);
-  if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", stopped)] };
+  if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultText(stopped))] };
   const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
   const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
   const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
@@ -104,7 +105,7 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
   const here = trace.hops.filter(({ name }) => name === "service" || name === "entry");
   return here.some(({ status }) => status === "failing")
     ? trace
-    : { ...trace, hops: [...here, failing("exit", stopped)] };
+    : { ...trace, hops: [...here, failing("exit", faultText(stopped))] };
 }
 
 /**

@@ -1,10 +1,10 @@
 /** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
-import type { Fault } from "@arctic/client/schema";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
+import { type Fault, fault } from "@arctic/core/faults";
+import { withDetail } from "../../compat/fault-detail.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
-import { fault, type ProblemKind } from "../../problems/catalog.ts";
 
 const SKEW_NOTABLE_MS = 60_000;
 /**
@@ -21,7 +21,8 @@ export function faultsByCheck(
 ): Record<"storage" | "identity" | "license" | "peers" | "clock" | "records", Fault[]> {
   const { equivocations, otherLicenseHashes, license } = peer.node.cluster;
   const members = peer.otherMembers().length + 1;
-  const ifAny = (count: number, code: ProblemKind) => (count > 0 ? [fault(code, { count: String(count) })] : []);
+  const ifAny = (count: number, code: "records_conflict" | "licenses_differ") =>
+    count > 0 ? [fault(code, { count: String(count) })] : [];
   const licenseCode = LICENSE_CODES[peer.licenseState];
   return {
     storage: storage(peer),
@@ -47,7 +48,7 @@ export function ownFaults(peer: LocalPeer): Fault[] {
     ...uplinks(peer),
     ...lossyLines(peer),
     ...webhook(peer),
-  ];
+  ].map(withDetail);
 }
 
 const LICENSE_CODES = {
@@ -59,7 +60,7 @@ const LICENSE_CODES = {
 } as const;
 
 function storage(peer: LocalPeer): Fault[] {
-  if (peer.storageError !== undefined) return [fault("storage_failed", { detail: peer.storageError.message })];
+  if (peer.storageError !== undefined) return [fault("storage_failed", { error: peer.storageError.message })];
   const invalid = peer.invalidRecords();
   return invalid.slice(0, 1).map((example) => fault("storage_damaged", { count: String(invalid.length), example }));
 }
@@ -103,16 +104,20 @@ function minutes(skewMs: number): string {
 export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const { status, faults } = peer.dataplane;
   // If the host never had a data plane, its record already says so, and no fault is needed.
-  if (status.type === "absent")
-    return peer.ownBody()?.pegasus ? [fault("dataplane_down", { detail: status.reason })] : [];
-  if (status.refusal !== undefined) return [fault("plan_refused", { detail: status.refusal })];
+  if (status.type === "absent") return peer.ownBody()?.pegasus ? [status.fault] : [];
+  if (status.refusal !== undefined) return [fault("plan_refused", { error: status.refusal })];
   const current = faults.filter(({ peer_id }) => peer_id === undefined || isUp(peer, peer_id as PeerId));
   // A closed port does no harm while this host's own dials succeed.
   const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
   return [...Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`).values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { code, detail, peer_id } = first;
-    const facts = { detail, ...(peer_id && { peer_id }), ...(rest.length > 0 && { others: String(rest.length) }) };
+    const facts = {
+      ...first.facts,
+      detail,
+      ...(peer_id && { peer_id }),
+      ...(rest.length > 0 && { others: String(rest.length) }),
+    };
     return { code: code === "port_closed" && !isCut ? "port_filtered" : code, facts };
   });
 }
@@ -122,18 +127,15 @@ function isUp({ node }: LocalPeer, id: PeerId): boolean {
   return view?.standing === "member" && !isDown(view);
 }
 
-/** `detail` is a whole sentence, because peers that do not know the code show only `detail`. */
 function webhook({ webhookFailure }: LocalPeer): Fault[] {
-  return webhookFailure === undefined
-    ? []
-    : [fault("webhook_failed", { detail: `its webhook fails: ${webhookFailure}` })];
+  return webhookFailure === undefined ? [] : [{ code: "webhook_failed", facts: webhookFailure.facts }];
 }
 
 function uplinks({ dataplane }: LocalPeer): Fault[] {
   return (dataplane.uplinks ?? [])
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(({ name, state, reason = "" }) =>
-      fault("uplink_down", { uplink: name, state: state.replace("tcp_", "TCP "), detail: reason }),
+      fault("uplink_down", { uplink: name, state: state.replace("tcp_", "TCP "), reason }),
     );
 }
 

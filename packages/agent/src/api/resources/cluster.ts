@@ -1,6 +1,7 @@
 import type { ClusterIdentity, ClusterStatus } from "@arctic/client/schema";
 import { TOKEN_PATH } from "@arctic/client/schema";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
+import { faultText } from "@arctic/core/faults";
 import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -157,7 +158,7 @@ function otherRow(peer: LocalPeer, view: PeerView): ClusterStatus["peers"][numbe
 
 function dataplaneOf(peer: LocalPeer): ClusterStatus["dataplane"] {
   const dataplane = peer.dataplane.status;
-  if (dataplane.type === "absent") return { connected: false, reason: dataplane.reason };
+  if (dataplane.type === "absent") return { connected: false, reason: faultText(dataplane.fault) };
   const { version, tunnel_backend, relay_engine } = dataplane.identity;
   return {
     connected: true,

@@ -1,7 +1,8 @@
-import type { Check, Fault, Readiness } from "@arctic/client/schema";
+import type { Check, Readiness } from "@arctic/client/schema";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
+import { type Fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { CHECK_TEXTS, entryOf } from "../../problems/catalog.ts";
+import { entryOf } from "../../problems/catalog.ts";
 import { faultsByCheck, skewedClocks } from "../problems/own-faults.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 
@@ -44,7 +45,7 @@ export function checksOf(peer: LocalPeer, context: ApiContext): Check[] {
     check("writes", [], waitingWrites(peer, context.clock.now())),
     check("clock", faults.clock, skewed && `the clocks of these peers differ from ours: ${skewed.peers}: set them`),
     check("records", faults.records),
-    check("dataplane", [], status.type === "absent" ? status.reason : status.refusal),
+    check("dataplane", [], status.type === "absent" ? faultText(status.fault) : status.refusal),
   ];
 }
 
@@ -52,8 +53,7 @@ function check(name: string, faults: readonly Fault[], warning?: string): Check 
   if (faults.length === 0)
     return warning === undefined ? { name, status: "ok" } : { name, status: "warning", reason: warning };
   const status = faults.some(({ code }) => entryOf(code).severity === "failing") ? "failing" : "warning";
-  const texts = faults.map(({ code, facts }) => CHECK_TEXTS[code as keyof typeof CHECK_TEXTS](facts));
-  return { name, status, reason: texts.join("; ") };
+  return { name, status, reason: faults.map(faultText).join("; ") };
 }
 
 function unreached(peer: LocalPeer): string | undefined {

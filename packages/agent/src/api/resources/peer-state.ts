@@ -1,5 +1,6 @@
 import type { Peer } from "@arctic/client/schema";
 import { isTombstone, type PeerBody, type PeerId, type PeerView } from "@arctic/core";
+import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown, STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
@@ -27,12 +28,20 @@ export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport 
   return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
 }
 
-/** Returns a peer's reported fault if its kernel does not follow its plan. */
-export function planFaultOf(peer: LocalPeer, id: PeerId): string | undefined {
+/** Returns the fault of a gateway's networks if the gateway reports that its kernel does not follow its plan. */
+export function planFaultOf(peer: LocalPeer, id: PeerId): Fault | undefined {
   const faults = id === peer.identity.peerId ? dataplaneFaults(peer) : stateReportOfPeer(peer, id)?.faults;
-  const { code, facts } = faults?.find((one) => one.code === "plan_refused" || one.code === "dataplane_down") ?? {};
-  const what = code === "plan_refused" ? "cannot apply its configuration" : "does not reach its data plane";
-  return facts && `${peer.nameOf(id) || id} ${what}: ${facts.detail}`;
+  const found = faults?.find(({ code }) => code === "plan_refused" || code === "dataplane_down");
+  if (found === undefined) return undefined;
+  const gateway = peer.nameOf(id) || id;
+  const { cause } = found.facts;
+  if (cause === "starting" || cause === "socket_closed") return fault("network_refused", { cause, gateway });
+  const error = faultText(found);
+  return fault("network_refused", {
+    cause: found.code === "plan_refused" ? "plan_refused" : "unreachable",
+    gateway,
+    error,
+  });
 }
 
 /** Returns the peers whose agent is down, but whose data plane still answers some peer that is up. */

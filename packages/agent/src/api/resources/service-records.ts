@@ -8,6 +8,7 @@ import {
   type ServiceBody,
   type ServiceId,
 } from "@arctic/core";
+import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
 import { etagOf } from "../http/conditions.ts";
@@ -126,7 +127,7 @@ export function liveState(
     return {
       local_role: role,
       state: "inactive",
-      reason: `arctic-dataplane is not reached on this host: ${dataplane.reason}`,
+      reason: `arctic-dataplane is not reached on this host: ${faultText(dataplane.fault)}`,
     };
   }
   const seen = peer.dataplane.observationOf(record.id);

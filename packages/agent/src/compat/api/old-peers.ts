@@ -1,5 +1,7 @@
 /** Serves peers of 0.3 and 0.4: the sentences that a 0.3 peer reads, and the policy that a 0.4 peer follows. */
+
 import { accessFrom } from "@arctic/core/access";
+import { faultText } from "@arctic/core/faults";
 import type { PlanSource } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
@@ -7,7 +9,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 export function ownProblems(peer: LocalPeer): string[] {
   const { status, uplinks = [] } = peer.dataplane;
   // If the host never had a data plane, its record already says so, and no fault is needed.
-  const lost = status.type === "absent" && peer.ownBody()?.pegasus !== undefined ? status.reason : undefined;
+  const lost = status.type === "absent" && peer.ownBody()?.pegasus !== undefined ? faultText(status.fault) : undefined;
   const lines = uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(

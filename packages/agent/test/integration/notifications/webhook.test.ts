@@ -1,13 +1,15 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
+import { faultText } from "@arctic/core/faults";
 import { createTlsIdentity } from "@arctic/dataplane";
 import { expect, it, onTestFinished } from "vitest";
-import { postJson } from "../../../src/notifications/webhook.ts";
+import { type Outcome, postJson } from "../../../src/notifications/webhook.ts";
 import { until } from "../../helpers/agents.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 
+const reasonOf = ({ failure }: Outcome) => failure && faultText(failure.fault);
 const post = (url: string, clock = createMovedClock(Date.parse("2027-01-05T10:00:00Z"))) =>
   postJson(url, { text: "Köln" }, clock, new AbortController().signal);
 
@@ -39,7 +41,7 @@ it("posts over HTTPS only to a receiver whose certificate is trusted and names i
   ] as const) {
     setDefaultCACertificates([authority.certificate]);
     const impostor = await startReceiver(identity);
-    expect((await post(impostor.url)).failure?.reason).toContain("the receiver's certificate is not trusted");
+    expect(reasonOf(await post(impostor.url))).toContain("the receiver's certificate is not trusted");
     expect(impostor.messages).toEqual([]);
   }
   const receiver = await startReceiver(trusted);
@@ -55,14 +57,16 @@ it.each([
   const receiver = await startReceiver();
   receiver.answer = (response) => response.writeHead(429, { "retry-after": header }).end();
   const reason = "the receiver answered 429 Too Many Requests";
-  expect((await post(receiver.url)).failure).toEqual({ reason, wasAnswered: true, retryAfterMs });
+  const outcome = await post(receiver.url);
+  expect(reasonOf(outcome)).toBe(reason);
+  expect(outcome.failure).toMatchObject({ wasAnswered: true, retryAfterMs });
 });
 
 it("follows no redirect", async () => {
   const receiver = await startReceiver();
   const other = await startReceiver();
   receiver.answer = (response) => response.writeHead(307, { location: other.url }).end();
-  expect((await post(receiver.url)).failure?.reason).toContain("follows no redirects");
+  expect(reasonOf(await post(receiver.url))).toContain("follows no redirects");
   expect(other.messages).toEqual([]);
 });
 
@@ -77,7 +81,8 @@ it("gives up on a receiver that hangs, and closes the connection", async () => {
   await until("the message has arrived", () => closed !== undefined);
   clock.pass(10_000);
   const reason = "the receiver did not answer within 10 seconds";
-  expect(await outcome).toEqual({ failure: { reason, wasAnswered: false } });
+  expect(await outcome).toEqual({ failure: { fault: expect.anything(), wasAnswered: false } });
+  expect(reasonOf(await outcome)).toBe(reason);
   await closed;
 });
 

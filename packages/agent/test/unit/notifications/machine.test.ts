@@ -1,3 +1,4 @@
+import { fault as typedFault } from "@arctic/core/faults";
 import { describe, expect, it } from "vitest";
 import { peerId, sampleService } from "../../../../cli/test/support/samples.ts";
 import { lastingFailure } from "../../../src/notifications/machine.ts";
@@ -6,8 +7,8 @@ import { cluster, DOWN, fault, VirtualSite } from "./virtual-site.ts";
 const HEALTHY = cluster();
 const BETA_DOWN = cluster({ beta: DOWN });
 const START_AND_END = ["started peer_down beta", "ended peer_down beta"];
-const UNANSWERED = { reason: "no route", wasAnswered: false };
-const REFUSED = { reason: "500", wasAnswered: true };
+const UNANSWERED = { fault: typedFault("post_failed", { cause: "no_route" }), wasAnswered: false };
+const REFUSED = { fault: typedFault("post_failed", { cause: "rejected", status: "500" }), wasAnswered: true };
 const uplinkDown = (uplink: string) => fault("uplink_down", { uplink, state: "down" });
 
 describe("a problem", () => {
@@ -142,7 +143,7 @@ describe("delivery", () => {
     expect(lastingFailure(site.see(BETA_DOWN, 75).state)).toBeUndefined();
     site.see(HEALTHY, 1000);
     expect(site.attemptSeconds).toEqual([75, 80, 90, 110, 150, 230, 390, 690, 990]);
-    expect(lastingFailure(site.state)).toBe("500");
+    expect(lastingFailure(site.state)).toBe(REFUSED.fault);
     site.failure = undefined;
     expect(site.see(HEALTHY, 300).events).toEqual(START_AND_END);
     expect(lastingFailure(site.state)).toBeUndefined();
