@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
 import { chmod, lstat, readFile, writeFile } from "node:fs/promises";
+import { clamped } from "./wireguard.ts";
 
 export interface TunnelKey {
   /** 32 bytes, clamped as for X25519. WireGuard reports keys in this form. */
@@ -21,14 +22,6 @@ export async function loadTunnelKey(path: string): Promise<TunnelKey> {
 /** Whether the key file exists. */
 export async function hasTunnelKey(path: string): Promise<boolean> {
   return (await lstat(path).catch(() => undefined)) !== undefined;
-}
-
-/** RFC 7748, section 5. */
-function clamped(key: Buffer): Buffer {
-  const bytes = Buffer.from(key);
-  bytes.writeUInt8(bytes.readUInt8(0) & 248, 0);
-  bytes.writeUInt8((bytes.readUInt8(31) & 127) | 64, 31);
-  return bytes;
 }
 
 async function readKeyFile(path: string): Promise<string | undefined> {

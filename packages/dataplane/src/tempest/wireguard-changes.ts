@@ -1,5 +1,6 @@
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
 import {
+  clamped,
   endpointText,
   KEEPALIVE_S,
   type WireguardConfig,
@@ -129,12 +130,4 @@ function allowedIpsOf(peer: WireguardPeer): readonly string[] {
 function canonical(cidrs: readonly string[]): string {
   const networks = cidrs.flatMap((text) => networkOf(text) ?? []).map(formatCidr);
   return [...new Set(networks)].sort().join();
-}
-
-/** WireGuard stores a private key with five bits fixed (RFC 7748, section 5). */
-function clamped(key: Buffer): Buffer {
-  const copy = Buffer.from(key);
-  copy.writeUInt8(copy.readUInt8(0) & 248, 0);
-  copy.writeUInt8((copy.readUInt8(31) & 127) | 64, 31);
-  return copy;
 }

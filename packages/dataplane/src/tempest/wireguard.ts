@@ -109,3 +109,11 @@ export async function findLink(runner: Runner, name: string): Promise<HostLink |
   const listing = code === 0 ? stdout : await runOrThrow(runner, ["ip", "-j", "address", "show"]);
   return linksFromIp(listing).find((link) => link.name === name);
 }
+
+/** WireGuard stores a private key with five bits fixed (RFC 7748, section 5). */
+export function clamped(key: Buffer): Buffer {
+  const copy = Buffer.from(key);
+  copy.writeUInt8(copy.readUInt8(0) & 248, 0);
+  copy.writeUInt8((copy.readUInt8(31) & 127) | 64, 31);
+  return copy;
+}
