@@ -14,5 +14,13 @@ const HAS_CHECKSUM = "SELECT count(*) FROM sqlite_master WHERE name = 'checksum'
 
 /** True if byte 18 of the file's header indicates WAL mode. SQLite would apply a stray log to a file in any mode. */
 export function usesLog(path: string): boolean {
-  return fs.existsSync(path) && fs.readFileSync(path)[18] === 2;
+  if (!fs.existsSync(path)) return false;
+  const header = Buffer.alloc(19);
+  const file = fs.openSync(path, "r");
+  try {
+    fs.readSync(file, header);
+  } finally {
+    fs.closeSync(file);
+  }
+  return header[18] === 2;
 }
