@@ -7,7 +7,7 @@ import ts from "typescript";
 import { describe, expect, it } from "vitest";
 
 const ROOT = join(import.meta.dirname, "../..");
-const PACKAGES = ["core", "host", "team", "client", "agent", "cli", "dashboard"];
+const PACKAGES = ["core", "host", "team", "dataplane", "client", "agent", "cli", "dashboard"];
 
 /** Database migrations stay with their store. */
 const MIGRATIONS = /\/migrations\.ts$/;
@@ -124,9 +124,8 @@ function withoutAllowedNotes(comment: string, node: ts.Node): string {
 /** True for a field of a type or an object, a member of a union, and a schema that several replies use as a field. */
 function isField(node: ts.Node): boolean {
   const isSchema = ts.isVariableStatement(node) && /\bz\s*\.(object|array)\(/.test(node.getText());
-  return (
-    ts.isPropertySignature(node) || ts.isPropertyAssignment(node) || node.kind === ts.SyntaxKind.BarToken || isSchema
-  );
+  const isMember = ts.isPropertySignature(node) || ts.isMethodSignature(node) || ts.isPropertyAssignment(node);
+  return isMember || node.kind === ts.SyntaxKind.BarToken || isSchema;
 }
 
 function isQuantile({ parent }: ts.Node): boolean {

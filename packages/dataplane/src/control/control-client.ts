@@ -22,21 +22,17 @@ export interface DataplaneClient {
   trace(request: TraceRequest): Promise<Trace>;
   /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
-  /**
-   * Sends the other gateways' probe results, and returns this gateway's report. Absent before 0.4.
-   */
+  /** Sends the other gateways' probe results, and returns this gateway's report. Refused before 0.4. */
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
-  /** The loss on the path to each peer, and the cost of repairing it. Absent before 0.4. */
+  /** The loss on the path to each peer, and the cost of repairing it. Refused before 0.4. */
   repairs(): Promise<PathRepair[]>;
-  /** This host's faults, each with its code. Absent before 0.4. */
+  /** This host's faults, each with its code. Refused before 0.4. */
   faults(): Promise<HostFault[]>;
-  /**
-   * The state of this host's devices. The request may include the host's key for devices. Absent before 0.4.
-   */
+  /** The state of this host's devices. The request may include the host's key for devices. Refused before 0.4. */
   devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
-  /** Measures the users' traffic for the requested time. Absent before 0.5. */
+  /** Measures the users' traffic for the requested time. Refused before 0.5. */
   top(request: TopRequest): Promise<TopReport>;
-  /** Searches the flow log. Absent before 0.5. */
+  /** Searches the flow log. Refused before 0.5. */
   flows(query: FlowQuery): Promise<FlowSearch>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;

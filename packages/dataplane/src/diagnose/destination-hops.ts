@@ -95,8 +95,10 @@ async function isClientEchoAnswered(
   return hasVeth ? isEchoAnswered(client, server, deleteFlows).catch(() => undefined) : undefined;
 }
 
+const ECHO_INTERVAL_S = 0.2;
+
 async function ownEchoHop(to: string, { runner }: DestinationContext): Promise<Hop> {
-  const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", "0.2", "-W", "1", to]);
+  const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", String(ECHO_INTERVAL_S), "-W", "1", to]);
   if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
   if (code === 127) return unknown("destination", "not tested: the exit has no program ping");
   return failing("destination", `${to} does not answer the exit's echo requests: is the host up?`);

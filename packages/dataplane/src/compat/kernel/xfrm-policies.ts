@@ -1,3 +1,7 @@
+/**
+ * Removes the XFRM policies with which release 0.2 blocked forwarded packets (linux/xfrm.h). `ip xfrm` cannot select them: it
+ * omits a mark whose value is 0.
+ */
 import {
   attribute,
   attributesFrom,
@@ -6,11 +10,6 @@ import {
   NLM_F_REQUEST,
   requestNetlink,
 } from "../../linux/netlink/netlink.ts";
-
-/**
- * Removes the XFRM policies with which release 0.2 blocked forwarded packets (linux/xfrm.h). `ip xfrm` cannot select them: it
- * omits a mark whose value is 0.
- */
 
 const NETLINK_XFRM = 6;
 const XFRM_MSG_DELPOLICY = 0x14;
