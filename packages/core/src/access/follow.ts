@@ -183,13 +183,13 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
   ];
 }
 
-const ADD_NETWORK = "name its LAN with arctic networks add CIDR --peer PEER";
+const ADD_NETWORK = "add its LAN with arctic networks add CIDR --peer PEER";
 
 /** Explains, in terms of networks, why no gateway takes a connection. `said` is the reason that the entry gave. */
 function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
   const [source, destination] = [traffic.source, traffic.destination].map(formatAddress);
   if (from === undefined)
-    return `${source} is in no network of the cluster, and no service takes it: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
+    return `${source} is in no network of the cluster, and no service carries its traffic: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
   if (to === undefined) return `${destination} is in no network of the cluster; ${said || ADD_NETWORK}`;
   if (!isCarried(from, to))
     return "both addresses are at one site, whose gateway routes and filters this traffic by itself";

@@ -50,7 +50,7 @@ export function readPortList(given: unknown): Reading<string[] | undefined> {
   const items = parts.filter((part) => part.trim() !== "").flatMap(itemsOf);
   if (items.length === 0) return refused("is empty: to allow every protocol, write all");
   if (items.some((item) => /^(all|any)$/.test(item)))
-    return items.length === 1 ? accepted(undefined) : refused("has all beside other ports: write one or the other");
+    return items.length === 1 ? accepted(undefined) : refused("combines all with other ports: write one or the other");
 
   const ports = new Set<string>();
   for (const [at, item] of items.entries()) {
@@ -108,7 +108,7 @@ export function readPorts(given: unknown): Reading<string> {
   const [ofService, alternative] = PORTS_BY_SERVICE.get(text) ?? [];
   if (ofService !== undefined)
     return alternative === undefined ? accepted(ofService) : ambiguous(ofService, alternative);
-  if (/^(all|any)$|[,;]/.test(text)) return refused("is more than one port: name one, such as tcp/443");
+  if (/^(all|any)$|[,;]/.test(text)) return refused("is more than one port: specify one, such as tcp/443");
   if (/^\d+(-\d+)?$/.test(text) && parsePorts(`tcp/${text}`) !== undefined)
     return ambiguous(`tcp/${text}`, `udp/${text}`);
   const protocol = Number(/^proto\/(\d+)$/.exec(text)?.[1]);

@@ -88,7 +88,7 @@ export const networkShape = and(
     masquerade: boolean,
   }),
   (network) => network.as === undefined || isMappable(network.cidr, network.as),
-  "as needs the family and the prefix length of cidr",
+  "as must have the same address family and prefix length as cidr",
 );
 
 export const failoverShape = exactly({ public_key: key32, peer_ids: listOf(idOf("peer"), MOST.gateways, 1) });

@@ -35,7 +35,7 @@ export class CipherState {
   /** Throws NoiseError if the message is not the next message from the other side. */
   decrypt(sealed: Uint8Array, data?: Uint8Array): Uint8Array {
     const plain = this.#cipher.open(this.#nextNonce(), sealed, data);
-    if (plain === null) throw new NoiseError("a message was changed on its way");
+    if (plain === null) throw new NoiseError("a message was modified in transit");
     return plain;
   }
 

@@ -78,7 +78,7 @@ export function text(least: number, most: number): Shape<string> {
     if (value.length > 2 * most || value.length < least) return false;
     const { length } = value.length <= most && value.length >= 2 * least ? value : [...value];
     return length >= least && length <= most;
-  }, `not a text of ${least} to ${most} characters`);
+  }, `not a string of ${least} to ${most} characters`);
 }
 
 /** A string that satisfies the predicate. */
@@ -103,7 +103,7 @@ export function listOf<T>(shape: Shape<T>, most: number, least = 0): Shape<reado
   return (value) => {
     if (!Array.isArray(value)) return wrong("not a list");
     if (value.length > most) return wrong(`a list of more than ${most}`);
-    if (value.length < least) return wrong(`a list of less than ${least}`);
+    if (value.length < least) return wrong(`a list of fewer than ${least}`);
     for (let index = 0; index < value.length; index += 1) {
       const found = shape(value[index]);
       if (found !== undefined) return within(String(index), found);

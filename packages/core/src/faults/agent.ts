@@ -38,19 +38,19 @@ export const AGENT_FAULTS = {
   uplink_down: ({ reason }: Facts<"uplink" | "state" | "reason">) => reason,
   line_lossy: ({ percent }: Facts<"peer_id" | "percent">) => `loses over ${percent} % of its packets`,
   storage_failed: ({ error }: Facts<"error">) =>
-    `writes are refused: ${error}; the agent accepts them again when the disk does`,
+    `writes are refused: ${error}; the agent accepts them again when the disk is writable`,
   storage_damaged: ({ count, example }: Facts<"count" | "example">) =>
     `${count} stored records have no valid signature, such as ${example}: the database was changed or is damaged; restore it from a backup`,
   peer_left: () => "this peer has left its cluster permanently",
   peer_revoked: ({ by, reason }: Facts<"by" | "reason">) => `this peer was revoked by ${by}: ${reason}`,
   peer_not_admitted: () => "no valid decision makes this peer a member any more: add it again",
   peer_cloned: ({ at }: Facts<"at">) =>
-    `another running host used this peer's key at ${at}: stop one of them. If that host is not yours, the key was stolen: delete this peer on another one, and invite this host again`,
-  clock_fell_back: ({ by }: Facts<"by">) => `this host's clock has fallen back (${by}): check it, and use NTP`,
+    `another running host used this peer's key at ${at}: stop one of them. If that host is not yours, the key was stolen: delete this peer from another peer, and invite this host again`,
+  clock_fell_back: ({ by }: Facts<"by">) => `this host's clock has jumped backwards (${by}): check it, and use NTP`,
   clock_wrong: ({ peers }: Facts<"peers">) =>
     `this host's clock differs from most neighbours (${peers}): set it, and use NTP`,
   records_conflict: ({ count }: Facts<"count">) =>
-    `an owner signed two different contents with the same version, ${count} times: was a host cloned, or an old disk started while the new one ran?`,
+    `an owner signed two different records with the same version, ${count} times: was a host cloned, or started from an old disk while the current one was running?`,
   /** One post to the webhook has failed. `webhook_failed` follows if the retry fails too. */
   post_failed: POST_FAILED,
   webhook_failed: framed(POST_FAILED, (_, why) => `its webhook fails: ${why}`),

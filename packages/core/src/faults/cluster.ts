@@ -3,7 +3,7 @@
 import type { Facts, FaultTable } from "./table.ts";
 
 export const CLUSTER_FAULTS = {
-  site_cut_off: () => "no other site answers, so check the line of this site first",
+  site_cut_off: () => "no other site answers, so check this site's uplink first",
   /** `seen` is empty if the peer was never seen, and `affects` is empty if nothing depends on the peer. */
   peer_down: ({ name, seen, affects }: Facts<"name" | "seen" | "affects">) =>
     `${name} is down${seen && `, last seen ${seen}`}${affects && `. It affects ${affects}`}. If it is lost: arctic peers replace ${name}`,
@@ -12,7 +12,7 @@ export const CLUSTER_FAULTS = {
   peer_not_asked: () => "it was not asked: this host has no operator's secret. Run this command where arctic init ran",
 
   license_expires: ({ at }: Facts<"at">) => `the license expires at ${at}: renew it`,
-  license_in_grace: ({ at }: Facts<"at">) => `the license expired at ${at}: renew it before its grace ends`,
+  license_in_grace: ({ at }: Facts<"at">) => `the license expired at ${at}: renew it before its grace period ends`,
   license_read_only: ({ at }: Facts<"at">) =>
     `the license expired at ${at}: nothing can be changed until it is renewed`,
   license_suspended: ({ at }: Facts<"at">) => `the license expired at ${at}: services are stopped until it is renewed`,
@@ -23,7 +23,7 @@ export const CLUSTER_FAULTS = {
   versions_differ: ({ versions }: Facts<"versions">) =>
     `the peers run different versions (${versions}): upgrade the older ones`,
   peers_outdated: ({ peers }: Facts<"peers">) =>
-    `upgrade Arctic on ${peers}. Until then, no traffic of networks enters or leaves there, and services that leave there are carried without an approval.`,
+    `upgrade Arctic on ${peers}. Until then, no traffic between networks enters or leaves there, and services that leave there are carried without an approval.`,
   approvals_off: () =>
     "root on any member can create a service into every site. To list and approve the services that exist, and to require approvals from then on: arctic services approve --all",
   same_name: ({ count, what, shared }: Facts<"count" | "what" | "shared">) =>

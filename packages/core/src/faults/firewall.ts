@@ -12,7 +12,7 @@ const chainText = ({ tool, family, table, chain }: ChainFacts): string =>
   `the firewall's chain ${chain} of table ${family} ${table}${tool === "nft" ? "" : `, which ${tool} lists,`}`;
 
 const drops = (facts: DropFacts<never>, packets: string): string =>
-  `${chainText(facts)} drops ${packets}; if they should pass, add to its own configuration, so that it stays: ${facts.command}`;
+  `${chainText(facts)} drops ${packets}; if they should pass, add this rule to that firewall's own configuration, so that it stays: ${facts.command}`;
 
 /** An empty interface name stands for the host itself. */
 const direction = ({ in_link, out_link }: Facts<"in_link" | "out_link">): string =>
@@ -31,10 +31,10 @@ export const FIREWALL_FAULTS = {
   firewall_not_tested: (facts: ChainFacts & Facts<"in_link" | "out_link">) =>
     `the host routes it ${direction(facts)}. Not tested: ${chainText(facts)} has rules that may drop or change it`,
   port_closed: {
-    tcp: (facts: DropFacts<"port">) => drops(facts, `the links of other hosts on TCP port ${facts.port}`),
+    tcp: (facts: DropFacts<"port">) => drops(facts, `links from other hosts on TCP port ${facts.port}`),
     tunnel: (facts: DropFacts<"port">) => drops(facts, `the tunnel's packets on UDP port ${facts.port}`),
   },
-  device_port_closed: (facts: DropFacts<"port">) => drops(facts, `the packets of devices on UDP port ${facts.port}`),
+  device_port_closed: (facts: DropFacts<"port">) => drops(facts, `packets from devices on UDP port ${facts.port}`),
   uplink_open: (facts: ChainFacts & Facts<"uplink" | "lan" | "veth">) =>
-    `${chainText(facts)} keeps machines on the uplink ${facts.uplink} out of ${facts.lan}, but lets them into ${facts.veth} and so to the far site: in the rule that accepts packets to arx-*, name the incoming link ${facts.lan}`,
+    `${chainText(facts)} keeps machines on the uplink ${facts.uplink} out of ${facts.lan}, but lets them into ${facts.veth} and so to the far site: in the rule that accepts packets to arx-*, specify the incoming interface ${facts.lan}`,
 } satisfies FaultTable;

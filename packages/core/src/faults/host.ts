@@ -10,10 +10,10 @@ export const WITHOUT_CAPABILITY = {
   CAP_SETUID: "worker processes run as root",
   CAP_SETPCAP: "worker processes keep all capabilities",
   CAP_NET_BIND_SERVICE: "leased addresses are neither renewed in time nor released",
-  CAP_NET_ADMIN: "the kernel's network cannot be changed",
+  CAP_NET_ADMIN: "the kernel's network configuration cannot be changed",
   CAP_NET_RAW: "clients' addresses cannot be kept, and DHCP does not work",
   CAP_SYS_ADMIN:
-    "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use networks or services, it maps no addresses, it passes no traffic on as a hub, and TFTP needs Transparent Mode",
+    "the data plane has no network namespace of its own: TCP skips this host's forward chain, its NAT and its more specific routes, this host's programs cannot use networks or services, it maps no addresses, it forwards no traffic as a hub, and TFTP needs Transparent Mode",
 };
 
 /** A capability that the data plane uses. */
@@ -24,7 +24,7 @@ const WITHOUT_MODULE = {
   only_tcp: "only TCP is carried",
   only_tcp_limited: "bandwidth limits apply only to TCP",
   long_queues: "the queues of bandwidth limits are too long",
-  outdated_flows: "running flows do not follow a change of the rules",
+  outdated_flows: "rule changes do not apply to existing flows",
 };
 
 /** What happens if a kernel module or a program is missing. */
@@ -123,7 +123,7 @@ export const HOST_FAULTS = {
     neighbours: nearlyFull("neighbour table (ARP)"),
   },
   clock_not_kept: () =>
-    "no time service keeps this host's clock, and a wrong clock makes peers refuse its records: timedatectl set-ntp true, or install chrony",
+    "no time service synchronises this host's clock, and a wrong clock makes peers refuse its records: timedatectl set-ntp true, or install chrony",
   disk_low: ({ free_mib }: Facts<"free_mib">) =>
     `the disk with the data plane's state has only ${free_mib} MiB left, and a restart waits for the agent when it is full: free some space`,
   client_over_share: {

@@ -16,11 +16,11 @@ export const NETWORK_FAULTS = {
     "the data plane has no network namespace of its own, so it cannot map addresses: give it CAP_SYS_ADMIN, or remove --as from the network",
   link_down: {
     no_carrier: ({ link }: Facts<"link">) =>
-      `${link}, the link into its network, has no carrier: check its cable or switch`,
-    disabled: ({ link }: Facts<"link">) => `${link}, the link into its network, is down: ip link set ${link} up`,
+      `${link}, the interface to its network, has no carrier: check its cable or switch`,
+    disabled: ({ link }: Facts<"link">) => `${link}, the interface to its network, is down: ip link set ${link} up`,
   },
   twin_reaches_more: () =>
     "another gateway reaches machines of this network that this host cannot: check its port at the switch",
   lan_not_probed: ({ error }: Facts<"error">) =>
-    `this gateway cannot probe its LAN, so it may not give way to the other gateway: ${error}`,
+    `this gateway cannot probe its LAN, so it may not fail over to the other gateway: ${error}`,
 } satisfies FaultTable;

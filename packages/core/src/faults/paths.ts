@@ -20,7 +20,7 @@ export const PATH_FAULTS = {
       `no tunnel handshake with ${peer_name} at ${endpoint} ${since ? `since ${since}` : "yet"}; UDP must pass between the two hosts on that port`,
   },
   peer_behind_vpn: ({ peer_name, address, link }: Facts<"peer_name" | "address" | "link">) =>
-    `the way to ${peer_name} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
+    `the route to ${peer_name} (${address}) leads through ${link}, another program's tunnel, and fails if that tunnel fails; bypass it with a route: ip route add ${address} via GATEWAY`,
   routing_loop: {
     packets: ({ destinations }: Facts<"destinations">) =>
       `routing loop: packets of this site to ${destinations} went to another site and came back. ${LOOP_ADVICE}`,
@@ -28,15 +28,15 @@ export const PATH_FAULTS = {
       `service ${service}: routing loop: at ${at}, a connection to ${destination} went to ${peer_name} and came back. ${LOOP_ADVICE}`,
   },
   uplink_unusable: {
-    absent: () => "this host has no such link; it is used when it appears",
-    disabled: ({ link }: Facts<"link">) => `the link is switched off: ip link set ${link} up`,
-    no_carrier: () => "the link has no carrier: check its cable or its modem",
-    no_address: () => "the link has no address: give it one, or check its DHCP client",
-    no_route: () => "no route leads through the link: give it a default route",
+    absent: () => "this host has no such interface; it is used when it appears",
+    disabled: ({ link }: Facts<"link">) => `the interface is administratively down: ip link set ${link} up`,
+    no_carrier: () => "the interface has no carrier: check its cable or its modem",
+    no_address: () => "the interface has no address: give it one, or check its DHCP client",
+    no_route: () => "no route uses the interface: give it a default route",
     address_shared: ({ other_link, address }: Facts<"other_link" | "address">) =>
-      `${other_link} has the address ${address}, too, and answers could not be told apart: give one of the modems another network`,
+      `${other_link} has the address ${address}, too, so replies could not be told apart: give one of the modems a different subnet`,
     no_udp: () => "peers answer TCP on it, but no UDP: let UDP pass to their tunnel ports",
-    no_peer_answers: () => "no peer answers on any uplink, so this one cannot be judged",
-    no_answer: () => "peers answer on another uplink, but not on this one: check the line, and its default route",
+    no_peer_answers: () => "no peer answers on any uplink, so the state of this one is unknown",
+    no_answer: () => "peers answer on another uplink, but not on this one: check its connection and its default route",
   },
 } satisfies FaultTable;

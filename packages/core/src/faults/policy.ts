@@ -16,14 +16,14 @@ const overlapping =
 const NOT_IN_FORCE = {
   invalid_cidr: () => "has no valid CIDR",
   name_reserved: () => "uses the name all, which stands for every network",
-  internet_in_group: () => "is the internet, which is in no group: name it in rules",
-  group_is_own_name: () => "is in a group of its own name: rename one of them",
+  internet_in_group: () => "is the internet, which cannot be in a group: refer to it by name in rules",
+  group_is_own_name: () => "is in a group with the same name: rename one of them",
   name_of_network: () => "has the name of a network: choose another name",
   name_of_device: () => "has the name of a device: choose another name",
   name_of_group: ({ other }: Facts<"other">) => `has the name of a group of ${other}: choose another name`,
   group_is_network: ({ group }: Facts<"group">) => `is in the group ${group}, but that is the name of a network`,
   group_is_first_name: ({ group, other }: Facts<"group" | "other">) =>
-    `is in the group ${group}, but that was the first name of ${other}: choose another group`,
+    `is in the group ${group}, but that was the original name of ${other}: choose another group`,
   network_overlaps: overlapping(() => "give it other addresses with --as, or with the field as"),
   device_overlaps: overlapping(() => "give it other addresses"),
   internet_overlaps: overlapping((other) => `add its peer to ${other} as a second gateway`),
@@ -31,14 +31,14 @@ const NOT_IN_FORCE = {
 
 const CONFLICT = framed(NOT_IN_FORCE, (_, predicate) => `it ${predicate}`);
 
-const NAME_ANOTHER = "name another one with arctic networks update --peer";
+const NAME_ANOTHER = "choose another one with arctic networks update --peer";
 
 /** Why a gateway cannot carry any network. */
 const GATEWAY_UNUSABLE = {
   gateway_ended: ({ gateway }: Gateway) => `the gateway ${gateway} is no longer a member: ${NAME_ANOTHER}`,
   gateway_awaited: ({ gateway }: Gateway) => `the gateway ${gateway} has not joined yet`,
   gateway_without_agent: ({ gateway }: Gateway) => `the gateway ${gateway} runs no agent: ${NAME_ANOTHER}`,
-  gateway_outdated: ({ gateway }: Gateway) => `the gateway ${gateway} does not know networks: upgrade Arctic there`,
+  gateway_outdated: ({ gateway }: Gateway) => `the gateway ${gateway} does not support networks: upgrade Arctic there`,
   /** An application has built its own `Gateway`, and has described the problem in its own words. */
   gateway_unusable: ({ problem }: Facts<"problem">) => problem,
 };
@@ -49,20 +49,20 @@ const GATEWAY_REFUSES = {
   gateway_refuses: ({ gateway, cidr, reason }: Gateway & Facts<"cidr" | "reason">) =>
     `the gateway ${gateway} refuses ${cidr}: ${reason}`,
   plan_refused: ({ gateway, error }: Gateway & Facts<"error">) => `${gateway} cannot apply its configuration: ${error}`,
-  ...framed(DATAPLANE_DOWN, ({ gateway }: Gateway, why) => `${gateway} does not reach its data plane: ${why}`),
+  ...framed(DATAPLANE_DOWN, ({ gateway }: Gateway, why) => `${gateway} cannot reach its data plane: ${why}`),
 };
 
 const NOT_CARRIED = { ...GATEWAY_UNUSABLE, ...GATEWAY_REFUSES };
 
 /** For each flaw of a rule's selector: a text that completes "the rule NAME …", and the remedy. */
 export const SELECTOR_FLAWS = {
-  no_networks: (selector) => [`names ${selector}, but there is no network yet`, "add one with arctic networks add"],
+  no_networks: (selector) => [`refers to ${selector}, but there is no network yet`, "add one with arctic networks add"],
   outside_networks: (selector) => [
-    `names ${selector}, which is not inside a network`,
-    "name a part of one network, or add it with arctic networks add",
+    `refers to ${selector}, which is not inside a network`,
+    "specify a part of one network, or add it with arctic networks add",
   ],
   unknown_name: (selector) => [
-    `names ${selector}, which is neither a network nor a group with a network in it`,
+    `refers to ${selector}, which is neither a network nor a group with a network in it`,
     "see arctic networks list",
   ],
   from_internet: (selector) => [
@@ -89,7 +89,7 @@ export const POLICY_FAULTS = {
   device_conflict: CONFLICT,
   device_without_gateway: {
     not_a_member: ({ gateway }: Gateway) =>
-      `the gateway ${gateway} is not a member: name another one with arctic devices update --peer`,
+      `the gateway ${gateway} is not a member: choose another one with arctic devices update --peer`,
     serves_no_devices: ({ gateway }: Gateway) =>
       `the gateway ${gateway} serves no devices: it needs Arctic 0.4, and ${NEEDS_FOR_DEVICES}. If it has just joined, try again`,
   },
@@ -99,7 +99,7 @@ export const POLICY_FAULTS = {
     cannot_share_key: ({ gateway }: Gateway) =>
       `${gateway} cannot share a key for devices: it needs Arctic 0.5, and ${NEEDS_FOR_DEVICES}`,
     key_not_received: ({ gateway }: Gateway) =>
-      `${gateway} has not received the key yet: its agent and the agent of a gateway with the key must run`,
+      `${gateway} has not received the key yet: its agent and the agent of a gateway with the key must be running`,
   },
 
   rule_matches_nothing: {
@@ -108,9 +108,9 @@ export const POLICY_FAULTS = {
     unknown_name: flawed("unknown_name"),
     from_internet: flawed("from_internet"),
     two_families: () =>
-      "it has only IPv4 on one side and only IPv6 on the other: name networks of one family on both sides",
+      "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
     one_gateway: () =>
-      "it has both sides at one gateway, which routes and filters that traffic by itself: name a network of another site",
+      "it has both sides at one gateway, which routes and filters that traffic by itself: use a network at another site",
   },
   rule_network_unusable: framed(
     NOT_CARRIED,
@@ -119,7 +119,7 @@ export const POLICY_FAULTS = {
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot lead from ${from} to ${to}, because ${cidr} is also at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
   rule_keeps_proxy: ({ gateways }: Facts<"gateways">) =>
-    `its TCP still takes the proxy to and from ${gateways}: upgrade Arctic there, both agent and data plane`,
+    `its TCP still goes through the proxy to and from ${gateways}: upgrade Arctic there, both agent and data plane`,
   rule_ipv6_bypass: ({ from, prefix, to, command }: Facts<"from" | "prefix" | "to" | "command">) =>
-    `the IPv6 traffic of ${from} (${prefix}) goes round it, by the site's own uplink. To send that through ${to}'s gateway too: ${command}`,
+    `the IPv6 traffic of ${from} (${prefix}) bypasses it through the site's own uplink. To send that through ${to}'s gateway too: ${command}`,
 } satisfies FaultTable;

@@ -11,7 +11,7 @@ type Kind = Facts<"kind">;
 
 export const REFUSAL_FAULTS = {
   families_differ: ({ source, destination }: Ends) =>
-    `${source} and ${destination} belong to two families: give a source of the same family`,
+    `${source} and ${destination} are in different address families: give a source of the same family`,
   no_rule: {
     /** `from` and `to` are the ends of the suggested rule: a device's name, or else the address. */
     at_entry: ({ source, destination, ports, from, to }: Ends & Facts<"ports" | "from" | "to">) =>
@@ -28,38 +28,39 @@ export const REFUSAL_FAULTS = {
 
   // At the entry
   allowed_within_site: () => "a rule allows it within this site",
-  not_a_gateway: ({ destination }: Destination) => `this host is no gateway for ${destination}`,
+  not_a_gateway: ({ destination }: Destination) => `this host is not a gateway for ${destination}`,
   destination_connected: ({ destination, cidr }: Destination & Facts<"cidr">) =>
     `this host is in the network ${cidr} itself, so it sends packets for ${destination} there directly: no service is needed, or the route must be more specific`,
   destination_unmapped: ({ destination }: Destination) =>
     `${destination} is valid only at its own site: use its mapped address, see arctic networks list`,
   destination_unknown: ({ destination }: Destination) =>
-    `no network or service leads to ${destination}: name its LAN with arctic networks add CIDR --peer PEER`,
+    `no network or service leads to ${destination}: add its LAN with arctic networks add CIDR --peer PEER`,
   source_not_routed: ({ source, destination, service, route }: Ends & Facts<"service" | "route">) =>
     `${service} leads to ${destination}, but its route ${route} does not cover the client ${source}: arctic routes add --service ${service} --source-cidr NETWORK --dest-cidr NETWORK`,
 
   // At the exit. `via` is the id of the service or the peer through which the flow has arrived.
   service_unknown: ({ via }: Facts<"via">) => `service ${via} does not end here`,
   wrong_peer: ({ expected_id }: Facts<"expected_id">) => `the flow did not come from ${expected_id}`,
-  transparency_differs: ({ via }: Facts<"via">) => `the entry and the exit differ about whether ${via} is transparent`,
+  transparency_differs: ({ via }: Facts<"via">) =>
+    `the entry and the exit disagree about whether ${via} is transparent`,
   flow_not_routed: ({ via, source, destination }: Ends & Facts<"via">) =>
     `no route of ${via} leads from ${source} to ${destination}`,
   no_service_interface: ({ via }: Facts<"via">) => `${via} has no interface of its own`,
   source_outside_interface: ({ via, source }: Source & Facts<"via">) =>
     `${source} is in no network of the interface of ${via}`,
   source_is_host: ({ source }: Source) => `the source ${source} is this host itself`,
-  source_not_allowed: ({ source }: Source) => `this host's exit_sources does not name ${source}`,
+  source_not_allowed: ({ source }: Source) => `this host's exit_sources does not list ${source}`,
   source_is_local: {
-    transparent: ({ source }: Source) => `${source} lies in a network of this host, and exit_sources does not name it`,
+    transparent: ({ source }: Source) => `${source} lies in a network of this host, and exit_sources does not list it`,
     onward_by_rule: ({ source }: Source) =>
       `${source} lies in a network of this host, whose rules do not apply to traffic from other sites`,
   },
   /** `cluster_port` is empty unless the flow goes to one of the cluster's own ports. */
   destination_is_host: ({ destination, cluster_port }: Destination & Facts<"cluster_port">) =>
-    `the destination ${destination} is this host itself${cluster_port && `, port ${cluster_port} the cluster's own`}: exit_allow_host there opens it`,
+    `the destination ${destination} is this host itself${cluster_port && `, and port ${cluster_port} is the cluster's own`}: exit_allow_host there opens it`,
   destination_is_twin: ({ destination }: Destination) =>
-    `${destination} is another gateway of this network, which decides about its own addresses`,
-  destination_not_allowed: ({ destination }: Destination) => `this host's exit_allow does not name ${destination}`,
+    `${destination} is another gateway of this network, which controls access to its own addresses`,
+  destination_not_allowed: ({ destination }: Destination) => `this host's exit_allow does not list ${destination}`,
   destination_in_lan: ({ destination, cidr }: Destination & Facts<"cidr">) =>
-    `${destination} is in the exit's LAN ${cidr}, not on the internet: name it as a network`,
+    `${destination} is in the exit's LAN ${cidr}, not on the internet: add it as a network`,
 } satisfies FaultTable;

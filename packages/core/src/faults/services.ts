@@ -10,20 +10,20 @@ const OF_PEER = {
     `${peer_name} has no tunnel, because it lacks WireGuard or its data plane has never run: run "arctic-dataplane check" there`,
   peer_without_address: ({ peer_name }: Facts<"peer_name">) => `no address of ${peer_name} is known`,
   vni_taken: ({ vni, other_peer_id }: Facts<"vni" | "other_peer_id">) =>
-    `its tunnel number ${vni} is also that of ${other_peer_id}: bootstrap one of the two peers again`,
+    `its tunnel number ${vni} is also used by ${other_peer_id}: bootstrap one of the two peers again`,
 };
 
 const OF_HOST = {
   too_many_services: () => "this host has the maximum number of services or peers: delete some",
   no_ipv6: () =>
-    "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. The setting net.ipv6.conf.all.disable_ipv6=1 keeps IPv6 off on the host's own links",
+    "the tunnel needs IPv6 inside, and this host's kernel has none: remove ipv6.disable=1 from its command line and restart the host. The setting net.ipv6.conf.all.disable_ipv6=1 keeps IPv6 off on the host's own interfaces",
   foreign_link: ({ link }: Facts<"link">) =>
-    `a link named ${link} already exists and belongs to another program: remove it or give it another name`,
+    `an interface named ${link} already exists and belongs to another program: remove it or give it another name`,
   route_connected: ({ destination, link }: Facts<"destination" | "link">) =>
-    `its route to ${destination} has no effect, because this host is in that network itself, by ${link}`,
+    `its route to ${destination} has no effect, because this host is in that network itself, on ${link}`,
 };
 
-const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
+const NAME_PARENT = "specify the parent interface with arctic services update SERVICE --interface-parent INTERFACE";
 
 const withoutLease =
   (advice: string) =>
@@ -33,19 +33,20 @@ const withoutLease =
 const OF_INTERFACE = {
   no_capture_port: () => "no loopback port is left for its interface: delete services with interfaces",
   name_taken: ({ link }: Facts<"link">) =>
-    `its interface's name ${link} is also that of another service: create the service again`,
+    `its interface's name ${link} is also used by another service: create the service again`,
   address_on_host: ({ cidr, link }: Facts<"cidr" | "link">) =>
-    `${cidr} is already an address of ${link}: give its interface another`,
+    `${cidr} is already an address of ${link}: give its interface another address`,
   /** `mac` is empty if the other host's MAC is unknown. */
   address_on_lan: ({ address, mac }: Facts<"address" | "mac">) =>
-    `${address} belongs to another host on the LAN${mac && `, whose MAC is ${mac}`}: give its interface another`,
+    `${address} belongs to another host on the LAN${mac && `, whose MAC is ${mac}`}: give its interface another address`,
   no_lease: withoutLease("is there a DHCP server?"),
   no_dhcp_client: withoutLease("this host has no DHCP client: install the package busybox"),
   parent_ambiguous: ({ links }: Facts<"links">) =>
-    `its interface uses DHCP, and this host cannot tell which link is its LAN (it has ${links || "none"}): ${NAME_PARENT}`,
+    `its interface uses DHCP, and this host cannot tell which interface is on its LAN (it has ${links || "none"}): ${NAME_PARENT}`,
   parent_not_found: ({ address }: Facts<"address">) =>
-    `no link of this host is in the network of ${address}: ${NAME_PARENT}`,
-  parent_absent: ({ parent }: Facts<"parent">) => `this host has no link ${parent}, the parent of its interface`,
+    `no interface of this host is in the network of ${address}: ${NAME_PARENT}`,
+  parent_absent: ({ parent }: Facts<"parent">) =>
+    `this host has no interface ${parent}, the parent of the service's interface`,
   parent_down: ({ parent }: Facts<"parent">) =>
     `${parent}, the parent of its interface, is down: ip link set ${parent} up`,
 };

@@ -28,7 +28,7 @@ const signature = matching((value) => /^[A-Za-z0-9_-]{86}$/.test(value), "not 64
 const hashes = object({ peers: bytes32, services: bytes32, others: bytes32 });
 const records: Shape<readonly unknown[]> = listOf(anything, 8192);
 const short = text(0, 128);
-const anyText = matching(() => true, "not a text");
+const anyText = matching(() => true, "not a string");
 const version = integer(1);
 const owner = matching<OwnerId>((value) => isId("peer", value) || isOperatorKeyId(value), "not an owner's id");
 

@@ -32,13 +32,13 @@ const routeShape = () =>
         dest_cidr: optional(cidr),
       }),
       (route) => route.source_cidr !== undefined || route.dest_cidr !== undefined,
-      "a route names a source_cidr or a dest_cidr",
+      "a route needs a source_cidr or a dest_cidr",
     ),
     ({ source_cidr, dest_cidr }) =>
       source_cidr === undefined ||
       dest_cidr === undefined ||
       parseCidr(source_cidr)?.family === parseCidr(dest_cidr)?.family,
-    "source_cidr and dest_cidr are of one family",
+    "source_cidr and dest_cidr must be in the same address family",
   );
 
 const createServiceShape = () =>
@@ -51,7 +51,7 @@ const createServiceShape = () =>
         requires_interface: boolean,
         desired_ipv4_cidr: optional(interfaceAddress(4)),
         desired_ipv6_cidr: optional(interfaceAddress(6)),
-        interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not a link's name")),
+        interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not an interface name")),
         fully_transparent: boolean,
         bandwidth_limit_mbps: integer(0),
         routes: listOf(routeShape(), LIMITS.routesPerService),
@@ -61,7 +61,7 @@ const createServiceShape = () =>
       "fully_transparent needs requires_interface",
     ),
     ({ routes }) => new Set(routes.map((route) => route.route_id)).size === routes.length,
-    "route ids are unique",
+    "route ids must be unique",
   );
 // Marked as pure, so that a bundler drops the schema from the published package if nothing uses it.
 const serviceShape = /* @__PURE__ */ createServiceShape();

@@ -83,7 +83,7 @@ const licenseShape = object({
   ),
   operator: optional(object({ client_id: idOf("cli"), public_key: key32 })),
   key_id: text(1, 64),
-  signature: matching(() => true, "not a text"),
+  signature: matching(() => true, "not a string"),
 });
 
 /** The reason why a document is not a license, or `undefined`. Does not check the signature. */

@@ -100,7 +100,7 @@ const DAYS_FROM_TODAY = new Map([
 function momentOfDay(text: string, use: MomentUse, context: MomentContext): Reading<Millis> {
   if (/^\d\d?[./-]\d\d?[./-]\d{2,4}\b/.test(text))
     return refused(
-      "has an order of day and month that differs between countries: write the year first, as in 2027-03-31",
+      "is ambiguous, because the order of day and month differs between countries: write the year first, as in 2027-03-31",
     );
   const [, dayText, time, zone = ""] = DAY_AND_TIME.exec(text) ?? [];
   if (dayText === undefined && time === undefined) return notAMoment(use, context);
@@ -126,7 +126,7 @@ function momentOfDay(text: string, use: MomentUse, context: MomentContext): Read
 function readDay(text: string, use: MomentUse, context: MomentContext): Reading<Millis> {
   if (/^\d/.test(text)) {
     const day = msFromRfc3339(`${text}T00:00:00Z`);
-    return day === undefined ? refused("is not a day of the calendar") : accepted(day);
+    return day === undefined ? refused("is not a valid date") : accepted(day);
   }
   const [, qualifier, name = ""] = /^(?:(last|next) )?(.*)$/.exec(text) ?? [];
   const weekday = WEEKDAYS.findIndex((known) => name.length >= 3 && known.startsWith(name));

@@ -94,7 +94,7 @@ export function checkVoucher(
   if (voucher.customer_id !== customerId) return err("voucher_invalid", "another customer");
   if (publicKey === undefined || !doesIdCommitToKey(crypto, voucher.peer_id, publicKey))
     return err("voucher_invalid", "id and key");
-  if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it lives longer than 24 hours");
+  if (expiresAt - issuedAt > LIMITS.voucherTtlMs) return err("voucher_invalid", "it is valid for more than 24 hours");
   if (issuedAt > now + LIMITS.clockToleranceMs) return err("voucher_invalid", "issued in the future");
   if (expiresAt < now - LIMITS.clockToleranceMs) return err("voucher_invalid", "expired");
   if (!isDocumentSignedBy(crypto, "voucher", signerKey, voucher)) return err("voucher_invalid", "signature");

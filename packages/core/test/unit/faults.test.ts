@@ -5,7 +5,7 @@ import { type Fault, fault, faultKey, faultText } from "../../src/faults.ts";
 test("a fault is a code and its facts, and its table writes the sentence", () => {
   const found = fault("link_down", { cause: "no_carrier", link: "lan0" });
   expect(found).toEqual({ code: "link_down", facts: { cause: "no_carrier", link: "lan0" } });
-  expect(faultText(found)).toBe("lan0, the link into its network, has no carrier: check its cable or switch");
+  expect(faultText(found)).toBe("lan0, the interface to its network, has no carrier: check its cable or switch");
   expect(fault("no_bbr")).toEqual({ code: "no_bbr", facts: {} });
 });
 

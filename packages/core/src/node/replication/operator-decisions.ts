@@ -52,7 +52,7 @@ export function applyOperatorDecisions(
   if (voided.length > 0)
     return rejectionOf(
       "write_refused",
-      `it would void decisions that are dated up to ${rfc3339FromMs(latestOf(voided))}: set the clock, or name the instant until which they count`,
+      `it would void decisions that are dated up to ${rfc3339FromMs(latestOf(voided))}: set the clock, or specify the time until which they stay valid`,
     );
   return apply.applyDecisions(records);
 }

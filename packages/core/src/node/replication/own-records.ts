@@ -244,7 +244,7 @@ export class OwnRecords {
     if (!signed.ok) return signed;
     const held = registry.get(kind, self, id);
     if (held !== undefined && compareByKind(definition ?? unknownKinds, held, signed.value) > 0)
-      return err("write_refused", `${kind} ${id}: the kind's order keeps the present record`);
+      return err("write_refused", `${kind} ${id}: the kind's order keeps the current record`);
     this.#apply.apply(signed.value, contentHash(crypto, signed.value), undefined);
     return signed;
   }

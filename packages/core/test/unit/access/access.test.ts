@@ -84,8 +84,8 @@ describe("a rule", () => {
   });
 
   it.each([
-    [rule("nobody", "hq"), /names nobody, which is neither a network nor a group/],
-    [rule("lyon", "10.9.0.0/24"), /names 10.9.0.0\/24, which is not inside a network/],
+    [rule("nobody", "hq"), /refers to nobody, which is neither a network nor a group/],
+    [rule("lyon", "10.9.0.0/24"), /refers to 10.9.0.0\/24, which is not inside a network/],
     [rule("internet", "hq"), /from the internet are never carried/],
   ])("that cannot work says why: %j", (wrong, text) => {
     expect(new Access(NETWORKS, []).problemOfRule(wrong)).toMatch(text);

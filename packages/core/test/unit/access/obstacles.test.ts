@@ -40,7 +40,7 @@ function obstacles(rules: readonly Rule[], changes: Changes = {}, more: readonly
 
 describe("a rule says that it cannot take effect", () => {
   it.each([
-    ["lyon", "hq6", /one family/],
+    ["lyon", "hq6", /same address family/],
     ["hq", "voice", /both sides at one gateway/],
     ["hq", "internet", /both sides at one gateway/],
     ["lyon", "hq", /^$/],

@@ -51,7 +51,7 @@ describe("the kinds of records", () => {
     expect(routes(route)).toMatch(/source_cidr or a dest_cidr/);
     expect(routes({ ...route, dest_cidr: "10.0.0.1/8" })).toMatch(/canonical/);
     expect(routes({ ...route, dest_cidr: "010.0.0.0/8" })).toMatch(/canonical/);
-    expect(routes({ ...route, dest_cidr: "10.0.0.0/8", source_cidr: "fd00::/8" })).toMatch(/one family/);
+    expect(routes({ ...route, dest_cidr: "10.0.0.0/8", source_cidr: "fd00::/8" })).toMatch(/same address family/);
     expect(routes({ ...route, dest_cidr: "10.0.0.0/8" }, { ...route, dest_cidr: "11.0.0.0/8" })).toMatch(/unique/);
   });
   it("a service's own address is one canonical text, host bits and all", () => {
