@@ -48,7 +48,7 @@ export const SETTINGS = [
     flag: "uplinks",
     env: "ARCTIC_UPLINKS",
     fallback: "",
-    help: "links to use side by side: NAME[:backup], comma-separated; none: follow the host's routes",
+    help: "uplink interfaces to use together: NAME[:backup], comma-separated; none: follow the host's routes",
   },
   {
     flag: "exit-allow-host",
@@ -102,7 +102,7 @@ export const SETTINGS = [
     flag: "tunnel-key-overlap",
     env: "ARCTIC_TUNNEL_KEY_OVERLAP_SECONDS",
     fallback: "300",
-    help: "seconds from announcing a next key to using it",
+    help: "seconds from announcing the next key to using it",
   },
   {
     flag: "flow-log",
@@ -132,7 +132,7 @@ export const SETTINGS = [
     flag: "loss-repair",
     env: "ARCTIC_LOSS_REPAIR",
     fallback: "on",
-    help: "off: send no copies of small packets on paths that lose packets at random",
+    help: "off: do not duplicate small packets on paths that lose packets at random",
   },
   { flag: "log-format", env: "LOG_FORMAT", fallback: "json", help: "json or text" },
   { flag: "log-level", env: "LOG_LEVEL", fallback: "info", help: "debug, info, warn or error" },
@@ -262,7 +262,7 @@ function actionFrom({ values, positionals }: ReturnType<typeof parseFlags>): Con
   if (positionals.length === 0) return values.cleanup ? "cleanup" : "run";
   const verb = positionals.join(" ");
   if (verb === "check" || verb === "rotate-tunnel-key") return verb;
-  throw new Error(`arctic-dataplane has no verb ${verb}: use check, rotate-tunnel-key, or none to run`);
+  throw new Error(`arctic-dataplane has no command ${verb}: use check, rotate-tunnel-key, or none to run`);
 }
 
 function parseFlags(argv: readonly string[]) {
@@ -305,5 +305,5 @@ function readHostAllowance(given: unknown): Reading<ExitPolicy["allowHost"][numb
 
 function linkName(text: string): string {
   if (/^[a-zA-Z][a-zA-Z0-9_-]{0,14}$/.test(text)) return text;
-  throw new Error(`--tunnel-interface: ${text} is not a valid link name; use up to 15 letters, digits, - and _`);
+  throw new Error(`--tunnel-interface: ${text} is not a valid interface name; use up to 15 letters, digits, - and _`);
 }

@@ -343,7 +343,7 @@ export class Dataplane {
     if (this.#resting.ids.size > 0) await this.#observationOf(report);
     const { restored } = report;
     if (restored.length === 0) return;
-    const reason = "these were missing in the kernel: another program removed them, or a link came up";
+    const reason = "these were missing in the kernel: another program removed them, or an interface came up";
     this.#options.log.warn({ reason, count: restored.length, first: restored.slice(0, 3) }, "kernel_restored");
   }
 

@@ -60,7 +60,7 @@ async function check(config: Config): Promise<number> {
   const log = createLog({ format: "text", level: "error" });
   const findings = await checkHost(await optionsFrom(config, log));
   for (const { text } of findings) process.stdout.write(`${text}\n`);
-  if (findings.length === 0) process.stdout.write("nothing on this host stands in the way of its services\n");
+  if (findings.length === 0) process.stdout.write("nothing on this host blocks its services\n");
   return findings.length === 0 ? 0 : 1;
 }
 
@@ -228,7 +228,7 @@ async function ownVersion(): Promise<string> {
 
 function requireRoot(): void {
   if (process.getuid?.() === 0) return;
-  throw new Error("arctic-dataplane programs the kernel's network: run it as root");
+  throw new Error("arctic-dataplane configures the kernel's networking: run it as root");
 }
 
 function nextSignal(): Promise<string> {

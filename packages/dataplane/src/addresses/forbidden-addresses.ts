@@ -78,7 +78,7 @@ export const FORBIDDEN_NETWORKS: readonly Cidr[] = outermost(FORBIDDEN.map(({ ne
 
 function read([text, kind]: readonly [network: string, kind: string]): Forbidden {
   const network = parseCidr(text);
-  if (network === undefined) throw new Error(`${text} is no network`);
+  if (network === undefined) throw new Error(`${text} is not a network`);
   return { network, kind };
 }
 

@@ -45,7 +45,7 @@ function ulidRandomness(peerId: string): number[] {
   let value = 0n;
   for (const character of peerId.slice(-16)) {
     const digit = CROCKFORD.indexOf(character);
-    if (digit < 0) throw new Error(`${peerId} is no peer id: ${character} is no digit of a ULID`);
+    if (digit < 0) throw new Error(`${peerId} is not a peer id: ${character} is not a ULID digit`);
     value = (value << 5n) | BigInt(digit);
   }
   return Array.from({ length: 10 }, (_, at) => Number((value >> BigInt(72 - 8 * at)) & 0xffn));

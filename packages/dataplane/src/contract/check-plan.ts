@@ -23,13 +23,13 @@ function planProblem(plan: NetworkPlan): string | undefined {
   const serviceIds = new Set<string>();
   const peerIds = new Set<string>();
   for (const [at, peer] of plan.peers.entries()) {
-    if (peerIds.has(peer.peer_id)) return `peers[${at}].peer_id: ${peer.peer_id} is named twice`;
+    if (peerIds.has(peer.peer_id)) return `peers[${at}].peer_id: ${peer.peer_id} is listed twice`;
     if (peer.peer_id === plan.peer_id) return `peers[${at}].peer_id: ${peer.peer_id} is this host itself`;
     peerIds.add(peer.peer_id);
   }
   for (const [at, service] of plan.services.entries()) {
     const path = `services[${at}]`;
-    if (serviceIds.has(service.service_id)) return `${path}.service_id: ${service.service_id} is named twice`;
+    if (serviceIds.has(service.service_id)) return `${path}.service_id: ${service.service_id} is listed twice`;
     if (service.peer_id === plan.peer_id) return `${path}.peer_id: the other end is this host itself`;
     serviceIds.add(service.service_id);
     for (const [index, route] of service.routes.entries()) {
@@ -47,9 +47,9 @@ function findRouteProblem(sourceText: string | undefined, destinationText: strin
   if (destinationText !== undefined && destination === undefined) {
     return `.dest_cidr: ${destinationText} is not a canonical network`;
   }
-  if (source === undefined && destination === undefined) return ": names neither source_cidr nor dest_cidr";
+  if (source === undefined && destination === undefined) return ": has neither source_cidr nor dest_cidr";
   if (source !== undefined && destination !== undefined && source.family !== destination.family) {
-    return ": source_cidr and dest_cidr are of two families";
+    return ": source_cidr and dest_cidr are in different address families";
   }
   return undefined;
 }

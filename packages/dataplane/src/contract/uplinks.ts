@@ -17,10 +17,10 @@ export function readUplinks(text: string): Reading<readonly UplinkSetting[]> {
   if (!read.ok) return read;
   const names = read.value.map(({ name }) => name);
   const repeated = names.find((name, at) => names.indexOf(name) !== at);
-  if (repeated !== undefined) return { ok: false, problem: `names ${repeated} twice` };
-  if (names.length > MAX_UPLINKS) return { ok: false, problem: `names more than ${MAX_UPLINKS} links` };
+  if (repeated !== undefined) return { ok: false, problem: `lists ${repeated} twice` };
+  if (names.length > MAX_UPLINKS) return { ok: false, problem: `lists more than ${MAX_UPLINKS} interfaces` };
   if (names.length > 0 && read.value.every(({ isBackup }) => isBackup))
-    return { ok: false, problem: "names only backups: add the link that they stand in for" };
+    return { ok: false, problem: "lists only backups: add the primary uplink" };
   return read;
 }
 
@@ -29,9 +29,9 @@ function readUplink(given: unknown): Reading<UplinkSetting> {
     .split(":")
     .map((part) => part.trim());
   if (!/^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,14}$/.test(name))
-    return { ok: false, problem: "is not the name of a link: ip link lists them" };
+    return { ok: false, problem: "is not an interface name: ip link lists them" };
   if (words.length > 0 && foldedWord(words.join(":")) !== "backup")
-    return { ok: false, problem: "has another word than backup after its colon" };
+    return { ok: false, problem: "has a word other than backup after its colon" };
   return { ok: true, value: { name, isBackup: words.length > 0 } };
 }
 

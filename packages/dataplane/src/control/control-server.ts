@@ -54,7 +54,7 @@ export async function groupId(group: string): Promise<number> {
   const lines = (await readFile("/etc/group", "utf8")).split("\n").map((line) => line.split(":"));
   const number = lines.find(([name]) => name === group)?.[2];
   if (number === undefined)
-    throw new Error(`--control-group: this host has no group ${group}; make it: groupadd --system ${group}`);
+    throw new Error(`--control-group: this host has no group ${group}; create it: groupadd --system ${group}`);
   return Number(number);
 }
 
@@ -92,7 +92,7 @@ async function answer(line: string, dataplane: ControlHandler): Promise<ControlR
   try {
     value = JSON.parse(line);
   } catch {
-    return refusal(0, { code: "INVALID_REQUEST", message: "the line is no JSON" });
+    return refusal(0, { code: "INVALID_REQUEST", message: "the line is not JSON" });
   }
   const request = requestSchema.safeParse(value);
   if (!request.success) {

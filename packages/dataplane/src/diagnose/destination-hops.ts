@@ -32,7 +32,7 @@ export async function destinationHop(arrival: Arrival, context: DestinationConte
 
 /** The remedy for a server whose answers to the client do not come back to its gateway. */
 export function routeBackText(client: IpAddress, gateway: string): string {
-  return `give the server or its default router a route back to ${formatAddress(client)} by ${gateway}, open its firewall, or use arctic networks update NAME --masquerade`;
+  return `give the server or its default router a route back to ${formatAddress(client)} via ${gateway}, open its firewall, or use arctic networks update NAME --masquerade`;
 }
 
 async function echoHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
@@ -45,7 +45,7 @@ async function echoHop(client: IpAddress | undefined, server: IpAddress, context
   if (own.status === "failing") return own;
   if (isAnswered === undefined) return cannotSend(client);
   const remedy = routeBackText(client, "this gateway");
-  return failing("destination", `no answer of ${to} to ${from} comes back to the exit: ${remedy}`);
+  return failing("destination", `no answer from ${to} to ${from} comes back to the exit: ${remedy}`);
 }
 
 async function tcpHop(
@@ -100,9 +100,9 @@ const ECHO_INTERVAL_S = 0.2;
 async function ownEchoHop(to: string, { runner }: DestinationContext): Promise<Hop> {
   const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", String(ECHO_INTERVAL_S), "-W", "1", to]);
   if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
-  if (code === 127) return unknown("destination", "not tested: the exit has no program ping");
+  if (code === 127) return unknown("destination", "not tested: ping is not installed on the exit");
   return failing("destination", `${to} does not answer the exit's echo requests: is the host up?`);
 }
 
 const cannotSend = (client: IpAddress): Hop =>
-  unknown("destination", `not tested: the exit cannot send in the name of ${formatAddress(client)}`);
+  unknown("destination", `not tested: the exit cannot send with the source address ${formatAddress(client)}`);

@@ -41,7 +41,7 @@ export async function entryHop(connection: TracedConnection, client: Client, con
     const how =
       route.link === undefined
         ? `refuses it (${route.error})`
-        : `sends it by ${route.link}, not into ${VETH.host.name}`;
+        : `sends it via ${route.link}, not into ${VETH.host.name}`;
     return failing("entry", `this host's routing ${how}: see ip route get ${to} from ${from} iif ${link}`);
   }
   const inLink = back.isLocal && client.network === undefined ? undefined : link;

@@ -213,7 +213,7 @@ const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${st
   {
     connect_refused: "refused the connection: does a server listen there?",
     connect_unreachable:
-      "cannot be reached from the exit: it has no route there, or the host is down. Check: ip route get ADDRESS",
+      "cannot be reached from the exit: the exit has no route to it, or the host is down. Check: ip route get ADDRESS",
     connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
   };
 
@@ -224,7 +224,10 @@ function tunnelHop(service: PlanService, { plan, observation }: TraceContext): H
   const mtu = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.mtu;
   if (at === undefined) return failing("tunnel", reason ?? `no probe has come back from ${peer} yet`);
   const seconds = Math.round((Date.parse(observation.observed_at) - Date.parse(at)) / 1000);
-  return ok("tunnel", `a probe came back from ${peer} ${seconds} s ago; packets of up to ${mtu} bytes pass whole`);
+  return ok(
+    "tunnel",
+    `a probe came back from ${peer} ${seconds} s ago; packets of up to ${mtu} bytes pass unfragmented`,
+  );
 }
 
 async function exitHops(

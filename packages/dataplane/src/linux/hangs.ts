@@ -10,7 +10,7 @@ const CHECK_EVERY_MS = 1000;
 const SILENT_CHECKS = 10;
 
 /** The reason to report for a child that was killed because it hung. */
-export const HUNG = `it gave no sign of life for ${(SILENT_CHECKS * CHECK_EVERY_MS) / 1000} s`;
+export const HUNG = `it did not respond for ${(SILENT_CHECKS * CHECK_EVERY_MS) / 1000} s`;
 
 /**
  * Calls `onHang` once, after ten seconds without a sign of life.

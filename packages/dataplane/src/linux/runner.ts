@@ -67,7 +67,7 @@ const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 export function createRunner(limitMs: number = DEFAULT_LIMIT_MS): Runner {
   return {
     run: ([command, ...args], stdin) => {
-      if (command === undefined) return Promise.resolve({ code: 127, stdout: "", stderr: "no program was named" });
+      if (command === undefined) return Promise.resolve({ code: 127, stdout: "", stderr: "no program was specified" });
       return runProgram(command, args, stdin, limitMs);
     },
   };

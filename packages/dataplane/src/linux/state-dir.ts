@@ -61,9 +61,9 @@ function parse<T extends z.ZodType>(path: string, text: string, schema: T): z.in
   try {
     value = JSON.parse(text);
   } catch {
-    throw fail("it is no JSON");
+    throw fail("it is not JSON");
   }
   const result = schema.safeParse(value);
-  if (!result.success) throw fail(result.error.issues[0]?.message ?? "it has another shape");
+  if (!result.success) throw fail(result.error.issues[0]?.message ?? "it has an unexpected format");
   return result.data;
 }

@@ -252,7 +252,7 @@ export class Reconciler {
       // and take the old path again.
       await this.#host.table.flushSets(ANSWER_SETS);
     } catch (error) {
-      log.warn({ reason: `${messageOf(error)}. Running flows keep their old path` }, "outdated_flows_stay");
+      log.warn({ reason: `${messageOf(error)}. Existing flows keep their old path` }, "outdated_flows_stay");
     }
   }
 

@@ -160,7 +160,7 @@ export class TableWriter {
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
     logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
     if (code !== 0)
-      throw new Error(`nft refused the ruleset, and the kernel keeps the one before: ${firstError(stderr)}`);
+      throw new Error(`nft refused the ruleset, and the kernel keeps the previous one: ${firstError(stderr)}`);
   }
 }
 

@@ -215,7 +215,7 @@ export class LossRepair {
       if (addresses.has(address)) continue;
       const isOverloaded = this.#pathByAddress.get(address)?.repair.loss.phase === "overloaded";
       log.info(
-        { address, ...(isOverloaded ? { reason: "the path has no room for duplicates" } : {}) },
+        { address, ...(isOverloaded ? { reason: "the path has no spare capacity for duplicates" } : {}) },
         "loss_repair_ended",
       );
     }

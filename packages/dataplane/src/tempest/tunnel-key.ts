@@ -27,7 +27,7 @@ export async function hasTunnelKey(path: string): Promise<boolean> {
 async function readKeyFile(path: string): Promise<string | undefined> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return undefined;
-  if (!found.isFile()) throw new Error(`${path} is not a regular file: the tunnel key must not be a link`);
+  if (!found.isFile()) throw new Error(`${path} is not a regular file: the tunnel key must not be a symbolic link`);
   if ((found.mode & 0o077) !== 0) throw new Error(`${path} can be read by others: chmod 600 ${path}`);
   return (await readFile(path, "utf8")).trim();
 }

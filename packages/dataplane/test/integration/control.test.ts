@@ -128,7 +128,7 @@ test("a second server on the same path is refused while the first answers", asyn
 });
 
 test.each([
-  ["no json", "the line is no JSON"],
+  ["no json", "the line is not JSON"],
   ['{"id":1,"method":"surprise"}', "request method"],
   ['{"id":1,"method":"ping","extra":1}', "extra"],
 ])("the request %s is refused", async (line, message) => {
@@ -200,6 +200,6 @@ describeUnlessMissing(
 test("a group is found by name or number, and the error for a missing one says what to do", async () => {
   expect([await groupId("0"), await groupId("root"), await groupId("4711")]).toEqual([0, 0, 4711]);
   await expect(groupId("no-such-group")).rejects.toThrow(
-    "--control-group: this host has no group no-such-group; make it: groupadd --system no-such-group",
+    "--control-group: this host has no group no-such-group; create it: groupadd --system no-such-group",
   );
 });

@@ -62,7 +62,7 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
     await exits.world.inside("server", "ip", "link", "set", "s0", "down");
     await untilAllBy(EXIT_C);
     const { services } = await exits.on("b").observe();
-    expect(services[0]).toMatchObject({ state: "inactive", reason: expect.stringContaining("lan0, the link into") });
+    expect(services[0]).toMatchObject({ state: "inactive", reason: expect.stringContaining("lan0, the interface to") });
     await exits.world.inside("server", "ip", "link", "set", "s0", "up");
     await exits.world.inside("server", "ip", "route", "replace", EXIT_B, "dev", "s0", "src", "10.71.9.2");
     await untilAllBy(EXIT_B);

@@ -202,7 +202,7 @@ for (const workers of [1, 2])
       test("the exit denies flows to its own host and reports the reason", async () => {
         await expect(fetch("10.71.3.1", LINK_PORT, 10, 10)).rejects.toThrow("ECONNRESET");
         expect((await countsOf(b, PLAIN)).lastRefusal).toBe(
-          `the destination 10.71.3.1 is this host itself, port ${LINK_PORT} the cluster's own: exit_allow_host there opens it`,
+          `the destination 10.71.3.1 is this host itself, and port ${LINK_PORT} is the cluster's own: exit_allow_host there opens it`,
         );
       });
 

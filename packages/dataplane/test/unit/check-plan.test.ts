@@ -28,8 +28,11 @@ test("an error names the place in the plan", () => {
 test.each([
   [{ dest_cidr: "10.0.0.1/8" }, ".dest_cidr: 10.0.0.1/8 is not a canonical network"],
   [{ source_cidr: "10.0.0.1/8" }, ".source_cidr: 10.0.0.1/8 is not a canonical network"],
-  [{}, ": names neither source_cidr nor dest_cidr"],
-  [{ source_cidr: "10.0.0.0/8", dest_cidr: "fd00::/8" }, ": source_cidr and dest_cidr are of two families"],
+  [{}, ": has neither source_cidr nor dest_cidr"],
+  [
+    { source_cidr: "10.0.0.0/8", dest_cidr: "fd00::/8" },
+    ": source_cidr and dest_cidr are in different address families",
+  ],
 ])("the route %j is refused", (cidrs, problem) => {
   const of = plan([service(ROUTED, "entry", { routes: [{ route_id: 1, priority: 0, ...cidrs }] })]);
   expect(problemOf(of)).toBe(`services[0].routes[0]${problem}`);
@@ -38,9 +41,9 @@ test.each([
 test("duplicate ids, and services that lead back to this host, are refused", () => {
   const of = plan([routed("entry")]);
   expect(problemOf({ ...of, services: [...of.services, ...of.services] })).toBe(
-    `services[1].service_id: ${ROUTED} is named twice`,
+    `services[1].service_id: ${ROUTED} is listed twice`,
   );
-  expect(problemOf({ ...of, peers: [...of.peers, ...of.peers] })).toMatch(/^peers\[1\]\.peer_id: .* is named twice$/);
+  expect(problemOf({ ...of, peers: [...of.peers, ...of.peers] })).toMatch(/^peers\[1\]\.peer_id: .* is listed twice$/);
   expect(problemOf(plan([{ ...routed("entry"), peer_id: PEER_A }]))).toBe(
     "services[0].peer_id: the other end is this host itself",
   );

@@ -67,13 +67,13 @@ test("settings are read as people write them", () => {
 
 test.each([
   [["--tunnel-port", "0"], "--tunnel-port: 0 is not a whole number from 1 to 65535"],
-  [["--tunnel-interface", "a b"], "--tunnel-interface: a b is not a valid link name"],
+  [["--tunnel-interface", "a b"], "--tunnel-interface: a b is not a valid interface name"],
   [["--exit-allow", "10.0.0.1/8"], "--exit-allow: 10.0.0.1/8 can mean the network 10.0.0.0/8 or the host 10.0.0.1/32"],
   [["--exit-allow-host", "10.0.0.1@tcp drop"], "--exit-allow-host: 10.0.0.1@tcp drop has a protocol that is not"],
-  [["--uplinks", "eth0,eth0:backup"], "--uplinks: eth0,eth0:backup names eth0 twice"],
-  [["--uplinks", "wwan0:backup"], "--uplinks: wwan0:backup names only backups"],
-  [["--uplinks", "eth0,wwan0:spare"], "has the item wwan0:spare, which has another word than backup"],
-  [["--uplinks", "eth0 wan2"], "--uplinks: eth0 wan2 is not the name of a link"],
+  [["--uplinks", "eth0,eth0:backup"], "--uplinks: eth0,eth0:backup lists eth0 twice"],
+  [["--uplinks", "wwan0:backup"], "--uplinks: wwan0:backup lists only backups"],
+  [["--uplinks", "eth0,wwan0:spare"], "has the item wwan0:spare, which has a word other than backup"],
+  [["--uplinks", "eth0 wan2"], "--uplinks: eth0 wan2 is not an interface name"],
   [["--log-format", "xml"], "--log-format: xml is not json or text"],
   [["--surprise"], "Unknown option '--surprise': see arctic-dataplane --help"],
 ])("%j is refused by name", (argv, message) => {

@@ -55,7 +55,7 @@ test.each([
   ["10.71.1.9", "10.71.2.7", /this host is in the network 10\.71\.2\.0\/24 itself/],
   ["10.71.1.9", "192.0.2.7", /^no network or service leads to 192\.0\.2\.7: .* arctic networks add/],
   ["10.71.1.9", "169.254.169.254", /is a metadata address, and no service carries/],
-  ["fd71:1::9", "10.71.3.5", /belong to two families/],
+  ["fd71:1::9", "10.71.3.5", /are in different address families/],
 ])("no service matches from %s to %s, and the reason says why", (source, destination, reason) => {
   expect(verdictOf(PLAN, source, destination, CONNECTED)).toMatchObject({ reason: expect.stringMatching(reason) });
 });

@@ -215,7 +215,7 @@ export class Channel {
   }
 
   #receiveAck(received: number): void {
-    if (received > this.#written) throw new ProtocolError("an ACK names bytes that were never sent");
+    if (received > this.#written) throw new ProtocolError("an ACK acknowledges bytes that were never sent");
     // Bytes that are retransmitted after the loss of a link may contain outdated ACKs.
     if (received <= this.#acknowledged) return;
     const wasReady = this.isReady;

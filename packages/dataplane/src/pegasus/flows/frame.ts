@@ -279,7 +279,7 @@ const decodeOffset = (payload: Buffer): number => payload.readUIntBE(0, OFFSET_B
 /** Checks the header before the payload arrives, so that the decoder does not buffer a frame that it will refuse. */
 function checkHeader(type: number, length: number, flowId: number): void {
   if ((flowId === 0) !== SESSION_TYPES.has(type))
-    throw new ProtocolError(`a frame of type ${type} names flow ${flowId}`);
+    throw new ProtocolError(`a frame of type ${type} refers to flow ${flowId}`);
   const [least, most] = payloadBounds(type);
   if (length < least || length > most) throw new ProtocolError(`a frame of type ${type} is ${length} bytes long`);
 }
@@ -328,7 +328,7 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
     }
     case TYPES.abort: {
       const request = decodeRequest(payload);
-      if ("type" in request) throw new ProtocolError("an ABORT names no connection");
+      if ("type" in request) throw new ProtocolError("an ABORT specifies no connection");
       return { type: "abort", request };
     }
     case TYPES.endpoint: {
@@ -364,7 +364,7 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
 
 function decodeServiceIds(payload: Buffer): string[] {
   const ids = payload.toString("latin1").match(/.{1,30}/gs) ?? [];
-  if (!ids.every((id) => SERVICE_ID.test(id))) throw new ProtocolError("a PONG names no service");
+  if (!ids.every((id) => SERVICE_ID.test(id))) throw new ProtocolError("a PONG specifies no service");
   return ids;
 }
 

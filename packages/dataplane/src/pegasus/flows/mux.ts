@@ -225,7 +225,7 @@ export class Mux {
     if (onOpen === undefined) throw new ProtocolError("the side that was dialled opens a flow");
     if (flowId <= this.#highestId) throw new ProtocolError(`flow ${flowId} is opened a second time`);
     this.#highestId = flowId;
-    if (this.#flowsById.size >= 2 * MAX_FLOWS) throw new ProtocolError("too many flows are left half ended");
+    if (this.#flowsById.size >= 2 * MAX_FLOWS) throw new ProtocolError("too many flows are half-closed");
     const flow = new MuxFlow(flowId, request, this.#flowMux, true, windows);
     this.#flowsById.set(flowId, flow);
     if (this.#flowsById.size > MAX_FLOWS) flow.reset("overloaded");
@@ -236,7 +236,7 @@ export class Mux {
     const flow = this.#flowsById.get(frame.flowId);
     if (flow === undefined) {
       if (frame.flowId <= this.#highestId) return;
-      throw new ProtocolError(`a frame names flow ${frame.flowId}, which was never opened`);
+      throw new ProtocolError(`a frame refers to flow ${frame.flowId}, which was never opened`);
     }
     switch (frame.type) {
       case "accept":

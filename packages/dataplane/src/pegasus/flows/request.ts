@@ -82,7 +82,7 @@ export function decodeRequest(payload: Buffer, dscp = 0, hopLimit = 0): FlowRequ
   const addressBytes = addressLength(payload[1]);
   const endpointBytes = addressBytes + 2;
   const serviceId = payload.subarray(2 + 2 * endpointBytes).toString("latin1");
-  if (!SERVICE_ID.test(serviceId)) throw new ProtocolError("an OPEN names no service");
+  if (!SERVICE_ID.test(serviceId)) throw new ProtocolError("an OPEN specifies no service");
   return {
     serviceId,
     source: decodeEndpoint(payload.subarray(2, 2 + endpointBytes)),

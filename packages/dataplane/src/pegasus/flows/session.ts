@@ -220,7 +220,7 @@ export class Session {
       if (lane.link === undefined || !isSilent(lane)) continue;
       lane.measure();
       const hasOther = this.#lanes.some((one) => one.role === "bulk" && one !== lane && one.link && !isSilent(one));
-      if (hasOther && isSilent(lane)) this.#drop(lane, "its line fell silent");
+      if (hasOther && isSilent(lane)) this.#drop(lane, "its uplink stopped responding");
     }
   }
 
@@ -236,7 +236,7 @@ export class Session {
     const best = this.#measure();
     for (const lane of this.#watchedFrom === undefined ? [] : this.#lanes) {
       if (lane.link !== undefined || lane.carrier?.link !== undefined) continue;
-      if (best?.link === undefined) lane.leave("no line is left");
+      if (best?.link === undefined) lane.leave("no uplink is left");
       else lane.carryBy(best, best.link);
     }
     this.mux.reschedule();
@@ -280,17 +280,17 @@ export class Session {
     try {
       return work();
     } catch (error) {
-      if (error instanceof ProtocolError) this.close(`the other side broke the protocol: ${error.message}`);
+      if (error instanceof ProtocolError) this.close(`the other side violated the protocol: ${error.message}`);
       throw error;
     }
   }
 
   #receiveSegment(by: Lane, channel: number, offset: number, bytes: Buffer): void {
-    if (channel >= MAX_CHANNELS) throw new ProtocolError(`a segment names channel ${channel}`);
+    if (channel >= MAX_CHANNELS) throw new ProtocolError(`a segment refers to channel ${channel}`);
     const lane = this.#lane(channel);
     // The other side has abandoned the channel's own link, and its TCP reset was lost on the dead uplink.
     if (lane !== by && lane.link !== undefined && by.heardAt - lane.heardAt > lane.patienceMs)
-      this.#drop(lane, "its line fell silent");
+      this.#drop(lane, "its uplink stopped responding");
     // Find a carrier for the channel, so that it can send its acknowledgements.
     if (lane.channel.link === undefined && this.#watchedFrom !== undefined) this.#rearrange();
     if (!this.#isClosed) lane.channel.receive(bytes, offset);

@@ -241,7 +241,7 @@ export class TlsLink implements PeerLink {
       this.#receiver(chunk);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.close(`the other side broke the protocol: ${error.message}`);
+      this.close(`the other side violated the protocol: ${error.message}`);
     }
   }
 

@@ -132,7 +132,7 @@ export class PeerLinks {
     const isTaken = (at: number) => this.#slots[at]?.state !== "unused";
     this.#uplinkBySlot = assignUplinks(before, used, this.#messageChannels, isTaken);
     for (const [at, uplink] of this.#uplinkBySlot.entries())
-      if (!isSameUplink(uplink, before[at])) this.#closeSlot(at, "its line is no longer used");
+      if (!isSameUplink(uplink, before[at])) this.#closeSlot(at, "its uplink is no longer used");
     this.#dialMissing();
   }
 
@@ -329,7 +329,7 @@ export class PeerLinks {
       this.#slots[at] = { state: "up", link, socket, isOutdated: false };
       this.#address = socket.address ?? this.#address;
       for (const twin of twinsOf(at, this.#slots, this.#uplinkBySlot))
-        this.#closeSlot(twin, "its line has another link");
+        this.#closeSlot(twin, "its uplink has another link");
       this.#joined();
       return receive;
     }

@@ -147,7 +147,7 @@ export class ServedLinks {
   /** Closes the links on an uplink that is no longer used. */
   closeLine(addresses: readonly string[]): void {
     for (const link of [...this.#links])
-      if (addresses.includes(link.localAddress ?? "")) link.close("its line is no longer used");
+      if (addresses.includes(link.localAddress ?? "")) link.close("its uplink is no longer used");
   }
 
   /**

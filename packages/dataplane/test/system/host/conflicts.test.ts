@@ -78,7 +78,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
   const stateOn = (host: "a" | "b") => pair.service(host, SERVICE_ROUTED);
 
   test("a host without them has no conflicts", async () => {
-    expect(await check("a")).toEqual({ lines: ["nothing on this host stands in the way of its services"], code: 0 });
+    expect(await check("a")).toEqual({ lines: ["nothing on this host blocks its services"], code: 0 });
   });
 
   test("rules like Docker's are reported by check and by the service, and the suggested rule helps", async () => {
@@ -114,7 +114,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
       reason: expect.stringContaining("chain filter_FORWARD of table inet site"),
     });
     await obey("a", lines);
-    expect((await check("a")).lines).toEqual(["nothing on this host stands in the way of its services"]);
+    expect((await check("a")).lines).toEqual(["nothing on this host blocks its services"]);
     expect(await pair.ask("tcp", "10.71.3.2", 10)).toMatchObject({ outcome: "answered" });
     await expect.poll(() => pair.ping("fd71:3::2")).toContain("3 received");
     await pair.world.inside("a", "nft", "delete", "table", "inet", "site");
@@ -163,7 +163,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     await world.inside("a", "ip", "route", "add", "10.71.2.2/32", "dev", "vpn0");
     try {
       expect((await check("a")).lines).toContainEqual(
-        expect.stringMatching(/^the way to b \(10\.71\.2\.2\) leads through vpn0/),
+        expect.stringMatching(/^the route to b \(10\.71\.2\.2\) leads through vpn0/),
       );
     } finally {
       await world.inside("a", "ip", "link", "del", "vpn0");

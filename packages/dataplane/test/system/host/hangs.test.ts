@@ -36,6 +36,6 @@ describeUnlessMissing(await missingForWorld(), "a data plane's child processes",
     await expect.poll(() => hung.filter((pid) => commandOf(pid) !== "")).toEqual([]);
     for (const protocol of ["tcp", "udp"] as const)
       await expect.poll(() => pair.ask(protocol, "10.71.3.2", 3)).toMatchObject({ outcome: "answered" });
-    expect(pair.process("b").output()).toMatch(/pegasus_worker_died.*no sign of life/);
+    expect(pair.process("b").output()).toMatch(/pegasus_worker_died.*did not respond for/);
   });
 });

@@ -71,7 +71,7 @@ describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => 
     await expect.poll(outcomes, { interval: 500 }).toEqual(["answered", "answered"]);
     const check = [...programArguments("arctic-dataplane"), "check", "--state-dir", `${pair.world.folder}/a`];
     expect(await pair.world.inside("a", process.execPath, ...check)).toContain(
-      "nothing on this host stands in the way",
+      "nothing on this host blocks its services",
     );
     const { findings } = await pair.client("a").inspect(false);
     expect(findings.filter(({ text }) => text.includes("bridge"))).toEqual([]);

@@ -129,7 +129,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await expect.poll(isRepairing, WAIT).toBe(true);
     // An exhausted token bucket lets small packets pass, and drops large ones.
     await setLine(RANDOM_LOSS, "meta length > 1000 drop");
-    await pair.process("a").waitFor(/no room for duplicates/);
+    await pair.process("a").waitFor(/no spare capacity for duplicates/);
     await expect.poll(table, WAIT).toBe("");
   });
 

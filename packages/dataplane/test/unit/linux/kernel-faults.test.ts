@@ -26,7 +26,7 @@ const faultsOf = (of: NetworkPlan, more: Partial<HostInfo> = {}): string[] =>
   desiredState(of, hostInfoFor(of, more), CONFIG).faults.map((found) => `${found.part}: ${faultText(found)}`);
 
 const GATEWAY = { routes: [...routesOf(LINKS), route("0.0.0.0/0", "wan0")] };
-const NAME_PARENT = "name the parent link with arctic services update SERVICE --interface-parent LINK";
+const NAME_PARENT = "specify the parent interface with arctic services update SERVICE --interface-parent INTERFACE";
 const hostOf = (of: NetworkPlan, more: Partial<HostInfo> = {}) => desiredState(of, hostInfoFor(of, more), CONFIG).host;
 
 const tableOf = ({ table }: ReturnType<typeof hostOf>): string => (table === undefined ? "" : nftTable(table()));
@@ -52,7 +52,7 @@ test("an interface without an address gets one by DHCP on the LAN, not on the up
 
 test("an interface with DHCP needs a named parent on a host with several links and no default route", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: {} })]))).toEqual([
-    `all: its interface uses DHCP, and this host cannot tell which link is its LAN (it has lan0, wan0): ${NAME_PARENT}`,
+    `all: its interface uses DHCP, and this host cannot tell which interface is on its LAN (it has lan0, wan0): ${NAME_PARENT}`,
   ]);
 });
 
@@ -68,7 +68,7 @@ test("an interface with DHCP uses a host's only link, but not the uplink of a ga
 
 test("an interface whose address is in no network of the host needs a named parent", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24" } })]))).toEqual([
-    `all: no link of this host is in the network of 192.0.2.5: ${NAME_PARENT}`,
+    `all: no interface of this host is in the network of 192.0.2.5: ${NAME_PARENT}`,
   ]);
 });
 
@@ -79,7 +79,7 @@ test("a named parent is used even if its network is different", () => {
 
 test("a missing parent, or one that is down, is reported", () => {
   const of = (parent: string) => plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "192.0.2.5/24", parent } })]);
-  expect(faultsOf(of("eth9"))).toEqual(["all: this host has no link eth9, the parent of its interface"]);
+  expect(faultsOf(of("eth9"))).toEqual(["all: this host has no interface eth9, the parent of the service's interface"]);
   expect(faultsOf(of("wan0"), { links: [link("wan0", [], { isUp: false })] })).toEqual([
     "all: wan0, the parent of its interface, is down: ip link set wan0 up",
   ]);
@@ -87,7 +87,7 @@ test("a missing parent, or one that is down, is reported", () => {
 
 test("an address of the host itself is not given to a service", () => {
   expect(faultsOf(plan([service(ON_LAN, "entry", { interface: { ipv4_cidr: "10.71.1.1/24" } })]))).toEqual([
-    "all: 10.71.1.1/24 is already an address of lan0: give its interface another",
+    "all: 10.71.1.1/24 is already an address of lan0: give its interface another address",
   ]);
 });
 
@@ -100,7 +100,7 @@ test("an address of another host on the LAN is not given to a service", () => {
       serviceId: ON_LAN,
       part: "all",
       reason:
-        "10.71.1.50 belongs to another host on the LAN, whose MAC is 02:00:00:00:00:09: give its interface another",
+        "10.71.1.50 belongs to another host on the LAN, whose MAC is 02:00:00:00:00:09: give its interface another address",
     },
   ]);
   expect(desired.interfaces.links.map(({ kind }) => kind)).not.toContain("macvlan");
@@ -111,15 +111,15 @@ test("a duplicate IPv6 address is reported", () => {
   const held = link("svc-EVGEMMVR2", [], { isOurs: true, kind: "macvlan" });
   const addresses = [{ cidr: "fd71:1::50/64", dadFailed: true, isAutomatic: false }];
   expect(faultsOf(of, { links: [...LINKS, { ...held, addresses }] })).toEqual([
-    "interface: fd71:1::50 belongs to another host on the LAN: give its interface another",
+    "interface: fd71:1::50 belongs to another host on the LAN: give its interface another address",
   ]);
 });
 
 test("a foreign link with the same name is not changed", () => {
   const links = [...LINKS, link("svc-EVGEMMVR2", []), link("tempest0", [])];
   expect(faultsOf(plan([onLan("entry")]), { links })).toEqual([
-    "tunnel: a link named tempest0 already exists and belongs to another program: remove it or give it another name",
-    "all: a link named svc-EVGEMMVR2 already exists and belongs to another program: remove it or give it another name",
+    "tunnel: an interface named tempest0 already exists and belongs to another program: remove it or give it another name",
+    "all: an interface named svc-EVGEMMVR2 already exists and belongs to another program: remove it or give it another name",
   ]);
 });
 
@@ -163,7 +163,7 @@ describe("on a kernel that cannot forward IPv6 link by link", () => {
 test("a route to a network that the host is in itself is reported", () => {
   const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.2.0/24" }];
   expect(faultsOf(plan([service(ROUTED, "entry", { routes })]))).toEqual([
-    "route: its route to 10.71.2.0/24 has no effect, because this host is in that network itself, by wan0",
+    "route: its route to 10.71.2.0/24 has no effect, because this host is in that network itself, on wan0",
   ]);
 });
 

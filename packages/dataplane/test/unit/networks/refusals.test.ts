@@ -61,7 +61,10 @@ function onLink(changes: Partial<OpenRequest>, fingerprint = "aa"): Verdict {
 
 /** By code and cause: a flow, and the start of its verdict. */
 const CASES: Record<string, [verdict: Verdict, start: string]> = {
-  families_differ: [atEntry(GATEWAY, "10.1.0.7", "fd00::1"), "refused: 10.1.0.7 and fd00::1 belong to two families"],
+  families_differ: [
+    atEntry(GATEWAY, "10.1.0.7", "fd00::1"),
+    "refused: 10.1.0.7 and fd00::1 are in different address families",
+  ],
   "no_rule at_entry": [
     atEntry(GATEWAY, "10.1.0.7", "10.2.0.9", { port: 22 }),
     "refused: no access rule lets 10.1.0.7 reach tcp/22 of 10.2.0.9 from this host",
@@ -80,7 +83,7 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
     "refused: the destination 224.0.0.1 is multicast",
   ],
   allowed_within_site: [atEntry(WITH_DEVICE, "10.213.0.1", "10.1.0.7"), "ignored: a rule allows it"],
-  not_a_gateway: [atEntry(WITH_DEVICE, "10.213.0.1", "192.0.2.9"), "refused: this host is no gateway for 192.0.2.9"],
+  not_a_gateway: [atEntry(WITH_DEVICE, "10.213.0.1", "192.0.2.9"), "refused: this host is not a gateway for 192.0.2.9"],
   destination_connected: [atEntry(GATEWAY, "10.1.0.7", "10.1.0.8"), "ignored: this host is in the network 10.1.0.0/24"],
   destination_unmapped: [atEntry(WITH_UNMAPPED, "10.1.0.7", "192.168.1.5"), "refused: 192.168.1.5 is valid only"],
   destination_unknown: [atEntry(GATEWAY, "10.1.0.7", "192.0.2.9"), "ignored: no network or service leads to 192.0.2.9"],
@@ -90,7 +93,10 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
   ],
   service_unknown: [onLink({ serviceId: ON_LAN }), `refused: service ${ON_LAN} does not end here`],
   wrong_peer: [onLink({}, "bb"), `refused: the flow did not come from ${PEER_B}`],
-  transparency_differs: [onLink({ transparent: false }), `refused: the entry and the exit differ about whether ${IN}`],
+  transparency_differs: [
+    onLink({ transparent: false }),
+    `refused: the entry and the exit disagree about whether ${IN}`,
+  ],
   flow_not_routed: [atExit(GATEWAY, "10.3.0.9", "10.1.0.7"), `refused: no route of ${PEER_B} leads from 10.3.0.9`],
   no_service_interface: [atExit(GATEWAY, "10.2.0.9", "10.1.0.7", byInterface(IN)), `refused: ${IN} has no interface`],
   source_outside_interface: [
@@ -100,7 +106,7 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
   source_is_host: [atExit(OPEN_EXIT, "10.1.0.1", "10.1.0.7"), "refused: the source 10.1.0.1 is this host itself"],
   source_not_allowed: [
     atExit(GATEWAY, "10.2.0.9", "10.1.0.7", { policy: { sources: ["10.3.0.0/24"] } }),
-    "refused: this host's exit_sources does not name 10.2.0.9",
+    "refused: this host's exit_sources does not list 10.2.0.9",
   ],
   "source_is_local transparent": [
     atExit(OPEN_EXIT, "10.1.0.8", "10.1.0.7"),
@@ -117,7 +123,7 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
   destination_is_twin: [atExit(WITH_TWIN, "10.2.0.9", "10.1.0.2"), "refused: 10.1.0.2 is another gateway"],
   destination_not_allowed: [
     atExit(GATEWAY, "10.2.0.9", "10.1.0.7", { policy: { allow: [FAR] } }),
-    "refused: this host's exit_allow does not name 10.1.0.7",
+    "refused: this host's exit_allow does not list 10.1.0.7",
   ],
   destination_in_lan: [
     atExit(OPEN_EXIT, "10.2.0.9", "198.51.100.9"),

@@ -110,7 +110,7 @@ test("an exit without a carrier into a service's network reports it", () => {
   expect(lostBy()).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"]))).toEqual([]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false })).map(faultText)).toEqual([
-    expect.stringContaining("lan1, the link into its network, has no carrier"),
+    expect.stringContaining("lan1, the interface to its network, has no carrier"),
   ]);
   expect(lostBy(link("lan1", ["10.71.3.1/24"], { hasCarrier: false }), link("lan2", ["10.71.3.4/24"]))).toEqual([]);
 });

@@ -120,8 +120,8 @@ describe("the exit denies", () => {
       exit({ routes: [{ route_id: 1, priority: 0 }] }),
       {},
     ],
-    ["a transparent flow of a service that is not transparent", "differ", flow({ transparent: true }), exit(), {}],
-    ["a flow without transparency of a transparent service", "differ", flow(), exit({ fullyTransparent: true }), {}],
+    ["a transparent flow of a service that is not transparent", "disagree", flow({ transparent: true }), exit(), {}],
+    ["a flow without transparency of a transparent service", "disagree", flow(), exit({ fullyTransparent: true }), {}],
     [
       "a flow through an interface that the service does not have",
       "no interface",
@@ -139,7 +139,7 @@ describe("the exit denies", () => {
     ["this host itself", "is this host itself", flow({ to: "10.71.3.1" }), exit(), {}],
     [
       "a cluster port of this host, and says that it is one",
-      "port 61000 the cluster's own",
+      "port 61000 is the cluster's own",
       flow({ to: "10.71.3.1", port: 61000 }),
       exit(),
       {},
@@ -153,7 +153,7 @@ describe("the exit denies", () => {
     ],
     [
       "two families",
-      "two families",
+      "different address families",
       flow({ from: "fd71:1::2" }),
       exit({ routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }] }),
       {},
@@ -223,12 +223,12 @@ describe("the host's owner", () => {
 
   test("can restrict the destinations of all services with exit_allow", () => {
     expect(under({ ...none, allow: ["10.71.3.0/25"] }, flow())).toBe("allowed");
-    expect(under({ ...none, allow: ["192.0.2.0/24"] }, flow())).toContain("exit_allow does not name");
+    expect(under({ ...none, allow: ["192.0.2.0/24"] }, flow())).toContain("exit_allow does not list");
   });
 
   test("can restrict the sources of all services with exit_sources", () => {
     expect(under({ ...none, sources: ["10.71.1.0/24"] }, flow())).toBe("allowed");
-    expect(under({ ...none, sources: ["10.99.0.0/16"] }, flow())).toContain("exit_sources does not name");
+    expect(under({ ...none, sources: ["10.99.0.0/16"] }, flow())).toContain("exit_sources does not list");
   });
 
   test("must allow a transparent service to use addresses from the host's own networks", () => {

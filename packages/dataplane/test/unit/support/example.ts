@@ -112,7 +112,7 @@ export function link(name: string, addresses: string[], more: Partial<HostLink> 
   };
 }
 
-export const cidr = (text: string) => networkOf(text) ?? expect.fail(`${text} is no network`);
+export const cidr = (text: string) => networkOf(text) ?? expect.fail(`${text} is not a network`);
 
 export const route = (network: string, ...links: string[]): HostRoute => ({ network: cidr(network), links });
 
