@@ -15,7 +15,8 @@ export function parseEndpoint(text: string): Endpoint {
   if (url === undefined || (url.protocol !== "https:" && url.protocol !== "http:") || url.hostname === "") {
     throw new TypeError(`${text} is not an agent's address: write https://HOST:PORT or HOST:PORT`);
   }
-  if (url.username !== "" || url.password !== "") throw new TypeError("an agent's address holds no user or password");
+  if (url.username !== "" || url.password !== "")
+    throw new TypeError("an agent's address must not contain a user name or password");
   if (url.pathname !== "/" || url.search !== "" || url.hash !== "") {
     throw new TypeError(`${text} has more than a host and a port`);
   }

@@ -58,9 +58,7 @@ export class TlsMismatchError extends Error {
   readonly fingerprint: string;
 
   constructor(endpoint: string, fingerprint: string) {
-    super(
-      `${endpoint} shows a certificate that is not one of the pinned ones (SHA-256 ${fingerprint}); nothing was sent`,
-    );
+    super(`${endpoint} presented a certificate that is not pinned (SHA-256 ${fingerprint}); nothing was sent`);
     this.endpoint = endpoint;
     this.fingerprint = fingerprint;
   }

@@ -29,7 +29,7 @@ export async function fetchTlsFingerprint(endpoint: string, timeoutMs: number): 
 /** Fetches a server's certificate. Sends nothing except the TLS handshake. */
 export function fetchCertificate(endpoint: string, timeoutMs: number): Promise<UnverifiedCertificate> {
   const parsed = parseEndpoint(endpoint);
-  if (!parsed.isTls) throw new TypeError(`${endpoint} is plain HTTP, which shows no certificate`);
+  if (!parsed.isTls) throw new TypeError(`${endpoint} is plain HTTP, which has no certificate`);
   return new Promise((resolve, reject) => {
     const socket = openTls(parsed, {}, timeoutMs, (error) => {
       if (error !== undefined) return reject(error);
@@ -163,7 +163,7 @@ function once(
   const failed = (reason: string, errno?: string) => settle(new ConnectionError(endpoint.text, reason, false, errno));
   const onOpen = () => settle();
   const onError = (error: NodeJS.ErrnoException) => failed(reasonOf(error), error.code);
-  const onClose = () => failed("the connection was closed during its opening");
+  const onClose = () => failed("the connection was closed during setup");
   const cancel = systemClock.after(timeoutMs, () => failed(`no connection within ${timeoutMs} ms`));
   socket.once(event, onOpen).once("error", onError).once("close", onClose);
 }

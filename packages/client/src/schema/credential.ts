@@ -29,7 +29,7 @@ const scopeList = z
     for (const [index, text] of context.value.entries()) {
       const scope = parseScope(text);
       if (seen.has(scope))
-        context.issues.push({ code: "custom", input: text, path: [index], message: "this scope is named twice" });
+        context.issues.push({ code: "custom", input: text, path: [index], message: "this scope is listed twice" });
       seen.add(scope);
     }
   });
@@ -140,7 +140,7 @@ export const credentialOperations = {
     path: "/v1/credentials",
     access: "credentials.read",
     license: "exempt",
-    summary: "The clients of the cluster, without their secrets",
+    summary: "The credentials of the cluster, without their secrets",
     query: credentialListQuery,
     reply: credentialListSchema,
   },
@@ -151,7 +151,7 @@ export const credentialOperations = {
     access: "credentials.write",
     effect: "write",
     place: "primary",
-    summary: "Creates a client with at most the caller's scopes",
+    summary: "Creates a credential with at most the caller's scopes",
     body: createCredentialSchema,
     reply: createdCredentialSchema,
     status: 201,
@@ -163,7 +163,7 @@ export const credentialOperations = {
     path: "/v1/logins",
     access: "credentials.write",
     effect: "write",
-    summary: "Lets one operator get a new client within an hour, by a ticket",
+    summary: "Creates a ticket with which one operator can get a new credential within an hour",
     body: createLoginSchema,
     reply: ticketSchema,
     status: 201,
@@ -174,7 +174,7 @@ export const credentialOperations = {
     path: "/v1/logins/redeem",
     access: "own_rule",
     effect: "write",
-    summary: "Creates the client for the first caller that proves a ticket's secret",
+    summary: "Creates the credential for the first caller that proves it has a ticket's secret",
     body: z.strictObject({ proof: bytes32 }),
     reply: redeemedLoginSchema,
   },
@@ -185,7 +185,7 @@ export const credentialOperations = {
     access: "credentials.write",
     effect: "write",
     license: "exempt",
-    summary: "Revokes a client that the caller created, directly or through other clients; its tokens end, too",
+    summary: "Revokes a credential that the caller created, directly or indirectly, and invalidates its tokens",
     params: oneClient,
     query: deleteCredentialQuery,
     reply: undefined,
@@ -197,7 +197,7 @@ export const credentialOperations = {
     path: "/v1/cluster/credentials",
     access: "admin",
     license: "exempt",
-    summary: "The shared client, and until when each of its secrets is accepted; not the secrets themselves",
+    summary: "The shared credential and the expiry of each of its secrets, without the secrets themselves",
     reply: clusterCredentialsSchema,
   },
   rotateClusterCredentials: {
@@ -208,7 +208,7 @@ export const credentialOperations = {
     effect: "write",
     license: "exempt",
     summary:
-      "Gives the shared client a new secret; only that client may request it. The previous secret works for another 24 hours, or ends now",
+      "Gives the shared credential a new secret; only that credential may request it. The previous secret works for another 24 hours, or expires immediately",
     body: rotateSchema,
     reply: rotatedSchema,
   },

@@ -228,7 +228,7 @@ export const deviceOperations = {
     ...named,
     method: "PUT",
     path: "/v1/devices/{name}",
-    summary: "Adds a device, or replaces the one of that name",
+    summary: "Adds a device, or replaces the device with that name",
     /** Whether to accept a revoked key. Default: only if the request adds the device. */
     query: z.strictObject({ reinstate: z.enum(["true", "false"]).optional() }),
     body: deviceInputSchema,
@@ -264,7 +264,7 @@ export const deviceOperations = {
     method: "PUT",
     path: "/v1/access/device-defaults",
     condition: "IfMatch",
-    summary: "Replaces the defaults of devices",
+    summary: "Replaces the device defaults",
     body: deviceSettingsSchema,
     reply: deviceDefaultsSchema,
   },

@@ -30,7 +30,7 @@ export const healthOperations = {
     access: "public",
     before: "always",
     license: "exempt",
-    summary: "Whether the process runs",
+    summary: "Whether the process is running",
     reply: liveSchema,
   },
   getReady: {
@@ -58,7 +58,7 @@ export const healthOperations = {
     path: "/.well-known/jwks.json",
     access: "public",
     license: "exempt",
-    summary: "The public keys of all clients, which verify their tokens",
+    summary: "The public keys of all credentials, which verify their tokens",
     reply: jwksSchema,
   },
 } as const satisfies Record<string, Operation>;

@@ -147,7 +147,7 @@ export const peerOperations = {
     path: "/v1/tickets",
     access: "peers.write",
     effect: "write",
-    summary: "Lets one new host join this cluster within an hour, by a ticket",
+    summary: "Creates a ticket with which one new host can join this cluster within an hour",
     body: createTicketSchema,
     reply: ticketSchema,
     status: 201,
@@ -158,7 +158,7 @@ export const peerOperations = {
     path: "/v1/tickets",
     access: "any_token",
     license: "exempt",
-    summary: "The open tickets of the cluster: for hosts with peers.read, for clients with credentials.read",
+    summary: "The open tickets of the cluster: for hosts with peers.read, for credentials with credentials.read",
     reply: z.object({
       tickets: z.array(listedTicketSchema),
       /** These peers have more open tickets than they can announce. Query them directly for the rest. */
@@ -184,7 +184,7 @@ export const peerOperations = {
     path: "/v1/tickets/redeem",
     access: "own_rule",
     effect: "write",
-    summary: "Gives the first host that proves a ticket's secret what it needs to join",
+    summary: "Gives the first host that proves it has a ticket's secret the data that it needs to join",
     body: redeemSchema,
     reply: redeemedSchema,
   },

@@ -203,7 +203,7 @@ export const reportOperations = {
     access: "any_token",
     license: "exempt",
     summary:
-      "Follows a connection over the answering peer, and tries each hop; needs access.read, services.read or services.write",
+      "Traces a connection through the answering peer, and tests each hop; needs access.read, services.read or services.write",
     body: traceRequestSchema,
     reply: traceSchema,
   },

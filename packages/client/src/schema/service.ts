@@ -115,7 +115,7 @@ const settings = {
 const linkName = z
   .string()
   .trim()
-  .regex(/^\w[\w.@-]{0,14}$/, "is not the name of a link, such as eth0 or eth0.10");
+  .regex(/^\w[\w.@-]{0,14}$/, "is not an interface name, such as eth0 or eth0.10");
 const ipv4Interface = readBy(interfaceAddressReader(4), z.cidrv4(), "INVALID_CIDR");
 const ipv6Interface = readBy(interfaceAddressReader(6), z.string().meta({ format: "cidrv6" }), "INVALID_CIDR");
 

@@ -34,7 +34,7 @@ export const OLD_FIELDS = {
   addPeer: { name: old(z.string().min(1).max(128), "Use PUT /v1/peers/{peer_id} afterwards.") },
   deletePeerQuery: {
     introduced: old(flag, "Has no effect: a peer admits no other peers."),
-    credentials: old(flag, "Has no effect: a peer creates no clients."),
+    credentials: old(flag, "Has no effect: a peer creates no credentials."),
   },
   deletedPeer: {
     peer_id: old(peerId, "Use id."),
@@ -55,7 +55,7 @@ export const OLD_FIELDS = {
   credential: {
     license_id: old(
       z.custom<LicenseId>((value) => isId("lic", value)),
-      "The cluster's present license.",
+      "The cluster's current license.",
     ),
     is_open: old(z.boolean(), "Use revoked_at."),
   },
