@@ -74,7 +74,7 @@ const PROBLEM_ALERTS: readonly (Alert & { readonly codes: readonly ProblemKind[]
     codes: ["storage_failed"],
     pendingFor: "1m",
     severity: "critical",
-    text: `The disk of ${SUBJECT} refuses writes, so nothing can be changed there: free some space.`,
+    text: `The disk of ${SUBJECT} is not writable, so nothing can be changed there: free some space.`,
   },
   {
     name: "ArcticDuplicateIdentity",
@@ -95,7 +95,7 @@ const PROBLEM_ALERTS: readonly (Alert & { readonly codes: readonly ProblemKind[]
     codes: ["records_conflict"],
     pendingFor: "0m",
     severity: "warning",
-    text: `${SUBJECT} saw two different contents that an owner signed with the same version: was a host cloned, or an old disk started?`,
+    text: `${SUBJECT} saw two different records that one owner signed with the same version: was a host cloned, or started from an old disk?`,
   },
   {
     name: "ArcticLicenseExpires",

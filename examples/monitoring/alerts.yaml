@@ -49,7 +49,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.subject }} refuses writes, so nothing can be changed there: free some space."
+          summary: "The disk of {{ $labels.subject }} is not writable, so nothing can be changed there: free some space."
       - alert: ArcticDuplicateIdentity
         expr: max by (code, subject_type, subject) (arctic_problems{code=~"peer_cloned"})
         for: 0m
@@ -70,7 +70,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.subject }} saw two different contents that an owner signed with the same version: was a host cloned, or an old disk started?"
+          summary: "{{ $labels.subject }} saw two different records that one owner signed with the same version: was a host cloned, or started from an old disk?"
       - alert: ArcticLicenseExpires
         expr: max by (code, subject_type, subject) (arctic_problems{code=~"license_expires|license_in_grace|license_read_only"})
         for: 1h

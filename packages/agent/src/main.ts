@@ -64,7 +64,7 @@ async function run(configPath: string | undefined): Promise<void> {
     if (isStopping) return;
     isStopping = true;
     serviceManager?.stopping();
-    systemClock.after(STOP_LIMIT_MS, () => fail(EXIT.failed, "the agent did not stop in time and was cut off"));
+    systemClock.after(STOP_LIMIT_MS, () => fail(EXIT.failed, "the agent did not stop in time and was terminated"));
     agent.stop().then(
       () => process.exit(0),
       (error: unknown) => fail(EXIT.failed, `the agent did not stop cleanly: ${messageOf(error)}`),

@@ -38,7 +38,7 @@ export type OldToken =
 
 /** The refusal of a 0.1 client that tries to sign a decision. */
 export const STAND_IN_CANNOT_DECIDE =
-  "a client from 0.1 cannot decide about peers and clients: ask for a new one from arctic credentials create";
+  "a 0.1 credential cannot admit or revoke peers and credentials: get a new one with arctic credentials create";
 
 /**
  * Returns all clients, each under the id that its users know. For a 0.1 client, `clientId` is the id of its stand-in.
@@ -72,7 +72,7 @@ export function readOldToken(
   if (!isId("cli", iss)) return undefined;
   const founder = founderOf(node.cluster.id);
   if (iss !== founder && ulidOf(keyId) === ulidOf(founder)) {
-    const reason = `since the upgrade from 0.1 the id of this client is ${founder}`;
+    const reason = `since the upgrade from 0.1, the id of this credential is ${founder}`;
     return { type: "refused", reason, details: { client_id: founder } };
   }
   const old = oldClientsOf(node).find(({ client_id }) => client_id === iss);
@@ -81,7 +81,7 @@ export function readOldToken(
   if (secret !== undefined) return { type: "secret", clientId: iss, secret };
   return {
     type: "refused",
-    reason: "a client from 0.1 needs a token that this peer issued since its last start",
+    reason: "a 0.1 credential needs a token that this peer issued since its last start",
     details: { old_secret_proof: proofOfOldHash("agent", old.secret_hash) },
   };
 }

@@ -10,8 +10,8 @@ export function helpText(): string {
   return `arctic-agent: one host's part in an Arctic cluster.
 
 Usage: arctic-agent [--config FILE]
-       arctic-agent backup FILE [--config FILE]     the peer's identity and state, online, into a new file (0600)
-       arctic-agent restore FILE [--config FILE]    the same, into an empty state directory
+       arctic-agent backup FILE [--config FILE]     saves the peer's identity and state to a new file (0600), online
+       arctic-agent restore FILE [--config FILE]    restores a backup into an empty state directory
        arctic-agent --help | --version
 
 Settings (name, default, meaning), from the environment or from the file. The environment wins.
@@ -20,6 +20,6 @@ ${SETTINGS.map(row).join("\n")}
 The file is YAML with lines "key: value". A key is the name in lower case without ARCTIC_: API_PORT is api_port, and
 ARCTIC_STATE_DIR is state_dir. Without --config, the agent reads ${DEFAULT_CONFIG_PATH} if it exists.
 SIGHUP reads the file again and applies the settings marked [SIGHUP]. The others need a restart.
-SIGTERM and SIGINT end the agent within five seconds. Exit codes: 0 done, 1 failed, 2 wrong use, 3 wrong configuration.
+SIGTERM and SIGINT end the agent within five seconds. Exit codes: 0 done, 1 failed, 2 usage error, 3 invalid configuration.
 `;
 }

@@ -16,7 +16,7 @@ export function postureOf(config: AgentConfig, port: number, roots: readonly Lic
   return {
     listens_on: `${config.apiHost ?? "every address"}, port ${port}`,
     tls: "1.3 only",
-    plain_http: config.plainHttp ? "answered to every host" : "answered to this host only",
+    plain_http: config.plainHttp ? "served to every host" : "served to this host only",
     bootstrap: isLimited
       ? "by anyone with a license from these roots"
       : "from this host or with the recovery token; from elsewhere only under a root that is limited to its customer",

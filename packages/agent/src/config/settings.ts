@@ -53,7 +53,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
   apiPort: {
     name: "API_PORT",
     fallback: "8080",
-    text: "port of API and gossip; 0 takes any free one",
+    text: "port for the API and gossip; 0 picks a free port",
     expected: "a port, 0 to 65535",
     appliesAt: "restart",
     read: integerReader(0, 65535),
@@ -69,7 +69,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
   stateDir: {
     name: "ARCTIC_STATE_DIR",
     fallback: "/var/lib/arctic/agent",
-    text: "directory of key, database and certificate",
+    text: "directory for the key, database and certificate",
     expected: "an absolute path",
     appliesAt: "restart",
     read: readAbsolutePath,

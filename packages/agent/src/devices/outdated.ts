@@ -21,7 +21,7 @@ export function outdatedReasons(issued: IssuedFile, fresh: FreshFile, address: s
       reason(
         "gateway_key_changed",
         { gateway: fresh.gateway.name },
-        `the gateway ${fresh.gateway.name} has another key`,
+        `the gateway ${fresh.gateway.name} has a different key`,
       ),
     );
   if (!isEndpointAsGood(issued.endpoint, fresh))

@@ -27,7 +27,7 @@ export function fileWarnings(source: FileSource, device: Device, file: FreshFile
       warning(
         "resolver_missing",
         {},
-        "this full tunnel has no resolver, and it may cut off that of the local network. Name one with --dns.",
+        "this full tunnel has no resolver, and it may cut off the local network's resolver. Specify one with --dns.",
       ),
     );
   return [...endpointWarnings(source, file), ...routeWarnings(file), ...resolvers];
@@ -67,7 +67,7 @@ function endpointWarnings(source: FileSource, { endpoint, gateway, isEndpointAnn
       warning(
         "endpoint_shared",
         { endpoint, gateway: rival.name },
-        `devices of ${rival.name} also use the endpoint ${endpoint}, but only one gateway can answer there. Give each gateway's devices their own with --endpoint.`,
+        `devices of ${rival.name} also use the endpoint ${endpoint}, but only one gateway can answer there. Give each gateway's devices their own endpoint with --endpoint.`,
       ),
     );
   return warnings;
@@ -100,7 +100,7 @@ function routeWarnings({
       warning(
         "routes_not_allowed",
         { routes: lost },
-        `the routes take in the public addresses ${lost}, which no rule allows, so the device loses them. Allow them, or choose other routes with --routes.`,
+        `the routes include the public addresses ${lost}, which no rule allows, so the device cannot reach them. Allow them, or choose other routes with --routes.`,
       ),
     );
   return warnings;

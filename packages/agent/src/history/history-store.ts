@@ -150,7 +150,7 @@ export class HistoryStore {
   }
 
   get #database(): DatabaseSync {
-    const consequence = "this peer's history begins anew; the other peers still have theirs";
+    const consequence = "this peer starts a new history; the other peers still have theirs";
     this.#opened ??= openExpendableDatabase(this.#path, MIGRATIONS, consequence, this.#log);
     return this.#opened;
   }

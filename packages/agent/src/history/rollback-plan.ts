@@ -33,7 +33,7 @@ export function rollbackPlan(
       const isRestorable = !isRevoked && !peersIn(wanted ?? {}).some(isGone);
       if (isRestorable || (wanted ?? present) === undefined) steps.push({ type, present, wanted });
       else {
-        notes.push(`the ${type} ${name} is not restored: it depends on a peer or client that is gone`);
+        notes.push(`the ${type} ${name} is not restored: it depends on a peer or credential that no longer exists`);
         if (type === "service") keptServices.add(name);
       }
     } else {

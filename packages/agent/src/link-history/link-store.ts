@@ -94,7 +94,7 @@ export class LinkStore {
   }
 
   #open(): DatabaseSync {
-    const database = openExpendableDatabase(this.#path, MIGRATIONS, "this peer's link history begins anew", this.#log);
+    const database = openExpendableDatabase(this.#path, MIGRATIONS, "this peer starts a new link history", this.#log);
     this.#database = database;
     // Waiting for another program's lock would block the agent.
     database.exec("PRAGMA busy_timeout = 0; PRAGMA cache_size = -1000; PRAGMA journal_size_limit = 4200000");

@@ -35,8 +35,8 @@ export const METRICS = {
     panel: { group: "Agents", title: "Memory", unit: "bytes", legend: "{{instance}}" },
   }),
   process_heap_bytes: gauge("JavaScript heap in use"),
-  process_uptime_seconds: gauge("Since the agent was started"),
-  event_loop_delay_seconds: gauge("How late the event loop was, over the last minute or two", ["quantile"], {
+  process_uptime_seconds: gauge("Time since the agent started"),
+  event_loop_delay_seconds: gauge("Event loop delay over the last minute or two", ["quantile"], {
     panel: {
       group: "Agents",
       title: "Event loop delay",
@@ -58,25 +58,25 @@ export const METRICS = {
   records_merged_total: counter("Records that changed the registry, by their origin", ["from"]),
   records_ended_total: counter("Records that were dropped, by age or with their owner"),
   refused_total: counter("Refused records and frames, by reason", ["reason"]),
-  equivocations_total: counter("Cases of two different contents signed with the same version"),
+  equivocations_total: counter("Cases of two different records signed with the same version"),
   signature_checks_total: counter("Checked signatures, by outcome", ["outcome"]),
   signatures_made_total: counter("Signatures that this peer made"),
-  license_state: gauge("1 at the state that the license is in", ["state"]),
+  license_state: gauge("1 for the license's current state", ["state"]),
   license_days_left: gauge("Days until the license expires; negative after that"),
   license_max_nodes: gauge("Members that the license allows"),
   license_max_services: gauge("Services that the license allows"),
-  voucher_expires_seconds: gauge("Until this peer's voucher expires"),
-  storage_ok: gauge("1 while the disk takes writes"),
+  voucher_expires_seconds: gauge("Time until this peer's voucher expires"),
+  storage_ok: gauge("1 while the disk is writable"),
   storage_failures_total: counter("Changes that could not be stored"),
   storage_invalid_records: gauge("Stored records whose signature is not valid"),
-  dataplane_connected: gauge("1 while the data plane is reached"),
+  dataplane_connected: gauge("1 while the data plane is reachable"),
   identity_duplicate_seen_timestamp_seconds: gauge("When another running host last used this peer's key; 0 for never"),
   writes_open: gauge("1 once this peer has caught up after a start and accepts writes"),
   foreign_licenses: gauge("Other licenses that linked peers hold"),
   peers: gauge("Other peers, by standing", ["standing"]),
   peer_info: gauge("The name of a member", [...PEER, "name"]),
   peer_linked: gauge("1 while there is an authenticated link", PEER),
-  peer_state: gauge("1 at the state that the member is in", [...PEER, "state"], {
+  peer_state: gauge("1 for the member's current state", [...PEER, "state"], {
     panel: {
       group: "Cluster",
       title: "Unreachable peers",
@@ -88,36 +88,40 @@ export const METRICS = {
   peer_rtt_seconds: gauge("Round trip over the link", PEER, {
     panel: { group: "Cluster", title: "Round trip between peers", unit: "s", legend: "{{instance}} to {{name}}" },
   }),
-  peer_path: gauge("1 at the path of this host's TCP traffic to the peer: direct or relayed", [
+  peer_path: gauge("1 for the current path of this host's TCP traffic to the peer: direct or relayed", [
     "peer_id",
     "path",
     "relay_id",
   ]),
   peer_udp_over_tcp: gauge("1 if UDP does not pass to the peer, so that TCP links carry the tunnel", PEER),
   peer_segments_sent_total: counter("TCP segments that the services' links have sent to the peer", PEER),
-  peer_loss_ratio: gauge("The share of recent probes that the line to the peer lost. Copies do not hide it", PEER, {
-    panel: { group: "Cluster", title: "Loss of the line", unit: "percentunit", legend: "{{instance}} to {{name}}" },
-  }),
+  peer_loss_ratio: gauge(
+    "The share of recent probes lost on the path to the peer. Packet duplication does not mask this loss",
+    PEER,
+    {
+      panel: { group: "Cluster", title: "Path loss", unit: "percentunit", legend: "{{instance}} to {{name}}" },
+    },
+  ),
   peer_repairing: gauge("1 while small packets to the peer are sent twice", PEER),
-  peer_repair_bytes_total: counter("Bytes of the copies that repair loss on the way to the peer", PEER, {
-    panel: { group: "Cluster", title: "Cost of repair", unit: "Bps", legend: "{{instance}} to {{name}}" },
+  peer_repair_bytes_total: counter("Bytes of duplicate packets sent to repair loss on the path to the peer", PEER, {
+    panel: { group: "Cluster", title: "Duplication overhead", unit: "Bps", legend: "{{instance}} to {{name}}" },
   }),
-  peer_segments_resent_total: counter("TCP segments to the peer that were sent again, because they were lost", PEER, {
+  peer_segments_resent_total: counter("TCP segments that were retransmitted to the peer", PEER, {
     panel: {
       group: "Cluster",
-      title: "Lost on the way",
+      title: "TCP retransmissions",
       unit: "percentunit",
       expression: "rate(METRIC[5m]) / rate(arctic_peer_segments_sent_total[5m])",
       legend: "{{instance}} to {{name}}",
     },
   }),
-  peer_seen_age_seconds: gauge("Time since the last sign of life, usually a heartbeat", PEER),
+  peer_seen_age_seconds: gauge("Time since the peer was last heard from, usually a heartbeat", PEER),
   peer_handshake_age_seconds: gauge("Time since the last handshake with the peer", PEER),
   peer_clock_skew_seconds: gauge("The peer's clock minus ours", PEER),
   peer_hashes_differ_seconds: gauge("How long its registry has differed from ours; 0 if equal", PEER),
-  peer_link_bytes_total: counter("Bytes over the present link", [...PEER, "direction"]),
+  peer_link_bytes_total: counter("Bytes over the current link", [...PEER, "direction"]),
   peers_unreachable_total: counter("Peers that this peer stopped dialling after several attempts"),
-  uplink_state: gauge("1 at the state that the uplink is in", [...UPLINK, "state"], {
+  uplink_state: gauge("1 for the uplink's current state", [...UPLINK, "state"], {
     panel: {
       group: "Cluster",
       title: "Uplinks that are down",
@@ -126,14 +130,14 @@ export const METRICS = {
       legend: "{{instance}} {{uplink}}",
     },
   }),
-  uplink_carries: gauge("1 at what the uplink carries: all, tcp or nothing", [...UPLINK, "carries"]),
+  uplink_carries: gauge("1 for the traffic that the uplink carries: all, tcp or nothing", [...UPLINK, "carries"]),
   uplink_rtt_seconds: gauge("Round trip of the uplink's probes", UPLINK, {
     panel: { group: "Cluster", title: "Round trip of uplinks", unit: "s", legend: "{{instance}} {{uplink}}" },
   }),
   uplink_loss_ratio: gauge("The share of the uplink's recent probes that were lost", UPLINK, {
     panel: { group: "Cluster", title: "Loss on uplinks", unit: "percentunit", legend: "{{instance}} {{uplink}}" },
   }),
-  uplink_bytes_total: counter("Bytes on the uplink, with those of other programs", [...UPLINK, "direction"], {
+  uplink_bytes_total: counter("Bytes on the uplink, including other programs' traffic", [...UPLINK, "direction"], {
     panel: {
       group: "Cluster",
       title: "Traffic on uplinks",

@@ -25,7 +25,7 @@ export function eventsMessage(site: Site, batch: Batch): Message {
   const lines = [`Arctic, as seen from ${literal(site.name, NAME_CHARS)}:`];
   if (cut_off_at !== undefined)
     lines.push(
-      `This message is late. At ${timeText(cut_off_at)}, this site reached neither another site nor this webhook. It was probably cut off itself, and the others may have been up.`,
+      `This message is late. At ${timeText(cut_off_at)}, this site could reach neither another site nor this webhook. It was probably cut off itself, and the others may have been up.`,
     );
   const shown = eventLines(events);
   lines.push(...shown);

@@ -92,7 +92,7 @@ function seenFromOutside({ id, name, isDown, state }: End, other: End, role: str
   if (!isDown) return state?.reason === undefined ? state : { ...state, reason: `at ${name}: ${state.reason}` };
   if (!other.isDown && other.withoutAgent.includes(id))
     return { state: "degraded", reason: faultText(fault("agent_down", { name })) };
-  return { state: "inactive", reason: `the ${role} peer ${name} is down: no member reaches it` };
+  return { state: "inactive", reason: `the ${role} peer ${name} is down: no member can reach it` };
 }
 
 /**

@@ -101,7 +101,7 @@ const ROWS = {
   no_link: failing((facts, why) => ofHost(facts, `TCP is not carried: ${why}`)),
   no_tunnel: failing((facts, why) => ofHost(facts, `traffic other than TCP is not carried: ${why}`)),
   traffic_not_carried: failing(ofHost),
-  line_lossy: warning(({ name, peer }, predicate) => `the line from ${name} to ${peer} ${predicate}`),
+  line_lossy: warning(({ name, peer }, predicate) => `the path from ${name} to ${peer} ${predicate}`),
   // The cluster
   license_expires: warning(alone, OF_CLUSTER),
   license_in_grace: warning(alone, OF_CLUSTER),

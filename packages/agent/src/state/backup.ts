@@ -34,7 +34,7 @@ export function backUp(stateDir: string, file: string, now: Millis): string {
     const peer = addFiles(partial, stateDir, now);
     syncFile(partial);
     renameFile(partial, file);
-    return `${file} holds the peer ${peer} as of ${rfc3339FromMs(now)}, its private key too: keep it as safe as the host`;
+    return `${file} holds the peer ${peer} as of ${rfc3339FromMs(now)}, including its private key: keep it as safe as the host`;
   } catch (error) {
     removeFile(partial);
     throw error;

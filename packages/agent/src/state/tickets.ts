@@ -143,7 +143,7 @@ function readTickets(path: string, log: Log): readonly OpenTicket[] {
   try {
     return z.array(ticketSchema).parse(parseJson(readSecretFile(path) ?? "[]"));
   } catch {
-    setAside(path, "the open tickets are void: invite those hosts again", log);
+    setAside(path, "the open tickets are no longer valid: invite those hosts again", log);
     return [];
   }
 }

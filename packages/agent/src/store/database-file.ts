@@ -87,7 +87,7 @@ export function lockFor(path: string): DatabaseSync {
   } catch (error) {
     lock.close();
     if (isSqliteError(error) && (error.errcode & 0xff) === SQLITE_BUSY)
-      throw new Error(`another agent uses ${path}: stop it, or give this one another ARCTIC_STATE_DIR`);
+      throw new Error(`another agent uses ${path}: stop it, or give this agent a different ARCTIC_STATE_DIR`);
     throw error;
   }
 }

@@ -60,7 +60,7 @@ export class GuardedStore implements Store {
     try {
       options.reserve.fill();
     } catch (error) {
-      this.#refuse(new StoreError("full", `there is no room for a reserve of space (${messageOf(error)})`));
+      this.#refuse(new StoreError("full", `disk space cannot be reserved (${messageOf(error)})`));
     }
   }
 

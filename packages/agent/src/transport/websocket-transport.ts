@@ -173,7 +173,7 @@ export class WebSocketTransport implements Transport {
     const hosts = await resolvePermitted(target.host, this.#options.allowLoopback);
     let failure: unknown;
     for (const host of hosts.slice(0, DIAL_ADDRESSES)) {
-      if (stopped.aborted) throw new Error("the agent stops");
+      if (stopped.aborted) throw new Error("the agent is stopping");
       try {
         return await connect(hostPortText({ host, port: target.port }), request, stopped);
       } catch (error) {
@@ -289,7 +289,7 @@ function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): 
         upgrade.prependListener("timeout", () => reject(new Error("no answer in time"))).end(),
     });
     socket.once("unexpected-response", () => {
-      reject(new Error("the server there does not accept links of Arctic agents"));
+      reject(new Error("the server there does not accept links from Arctic agents"));
       socket.terminate();
     });
     const onStop = () => socket.terminate();
@@ -306,7 +306,7 @@ function connect(hostPort: string, request: DialRequest, stopped: AbortSignal): 
       else resolve({ socket, tls });
     });
     socket.on("error", (error) => reject(error));
-    socket.once("close", () => reject(new Error("the connection was closed during its opening")));
+    socket.once("close", () => reject(new Error("the connection was closed during setup")));
   });
 }
 

@@ -85,7 +85,7 @@ describe("the arctic-agent process", () => {
     expect(more).toEqual([]);
     expect(posture).toMatchObject({
       level: "warn",
-      plain_http: "answered to every host",
+      plain_http: "served to every host",
       peers_on_loopback: "dialled",
       license_roots: ["test-root for every customer"],
     });

@@ -88,7 +88,9 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
       } catch (error) {
         expect(error).toBeInstanceOf(ApiError);
         expect(error).toMatchObject({ status: 507, code: "STORAGE_FULL" });
-        expect((error as ApiError).message).toMatch(/^nothing was changed, .*there is no (space|room)/);
+        expect((error as ApiError).message).toMatch(
+          /^nothing was changed, .*(there is no space|disk space cannot be reserved)/,
+        );
         return acknowledged;
       }
     }

@@ -95,7 +95,7 @@ export function decisionOf(
     });
   throw new Problem(
     "SIGNATURE_NEEDED",
-    "an operator has to sign this: use the arctic command, or a token that this peer issued since its last start",
+    "an operator has to sign this: use the CLI, or a token that this peer issued since its last start",
     {
       kind,
       ...(id === undefined ? {} : { id }),

@@ -83,7 +83,7 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
   if (!withRemovals && policy.needsBasis(first.value))
     throw new Problem(
       "KEY_REVOKED",
-      `the key of ${first.subject} was revoked, and this client is too old to reinstate it: upgrade the client, or give the device a new key`,
+      `the key of ${first.subject} was revoked, and this API client is too old to reinstate it: upgrade the client, or give the device a new key`,
     );
 
   for (const statement of withRemovals ? full : requested) {
@@ -97,7 +97,7 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
     const earlier = recordAbout(statement.subject, records);
     const previousAt = earlier === undefined ? policy.changedAt(statement.subject) : versionAt(earlier.version);
     if (versionAt(record.version) <= previousAt || !says(record, completed(statement, records)))
-      throw new Problem("SIGNATURE_NEEDED", `${statement.subject} has changed meanwhile: sign it again`, details);
+      throw new Problem("SIGNATURE_NEEDED", `${statement.subject} has changed in the meantime: sign it again`, details);
     records.push(record);
   }
   return records;

@@ -113,11 +113,13 @@ export class TokenVerifier {
 }
 
 function validKey(clients: Clients, key: ClientKey | undefined, now: Millis): ClientKey {
-  if (key === undefined) throw unauthorized("this peer does not know its signer as a client of this cluster");
+  if (key === undefined) throw unauthorized("this peer does not know its signer as a credential of this cluster");
   if (now < key.opensUntil) return key;
   const { ended } = clients.get(key.clientId) ?? {};
   throw unauthorized(
-    ended === undefined ? "the client's secret was replaced: use the new one" : `its client was revoked by ${ended.by}`,
+    ended === undefined
+      ? "the credential's secret was replaced: use the new one"
+      : `its credential was revoked by ${ended.by}`,
   );
 }
 

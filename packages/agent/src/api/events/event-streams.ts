@@ -94,7 +94,7 @@ async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promis
     const caller = await tokens.verify(peer, bearer, context.clock.now());
     return includesScope(caller.scopes, "peers.read")
       ? undefined
-      : new Problem("FORBIDDEN", "the client no longer has the scope peers.read");
+      : new Problem("FORBIDDEN", "the credential no longer has the scope peers.read");
   } catch (error) {
     return problemFromError(error) ?? new Problem("INTERNAL", "the token could not be checked");
   }

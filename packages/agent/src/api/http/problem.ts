@@ -35,7 +35,7 @@ export function problemFromError(error: unknown): Problem | undefined {
   if (error instanceof StoreError) {
     return new Problem(
       "STORAGE_FULL",
-      `${error.isInEffect ? "" : "nothing was changed, because "}the disk does not take the change: ${error.message}`,
+      `${error.isInEffect ? "" : "nothing was changed, because "}the change could not be written to disk: ${error.message}`,
       error.isInEffect ? { is_in_effect: true } : undefined,
     );
   }

@@ -212,7 +212,7 @@ function listen(server: ReturnType<typeof createTcpServer>, port: number, host: 
       reject(
         new Error(
           error.code === "EADDRINUSE"
-            ? `port ${port} is in use: stop what listens there or set API_PORT`
+            ? `port ${port} is in use: stop the program that listens on it, or set API_PORT`
             : error.message,
         ),
       ),

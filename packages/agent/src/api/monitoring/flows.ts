@@ -41,7 +41,7 @@ function selectionOf(book: AddressBook, field: string, text: string | undefined)
   if (text === undefined) return undefined;
   const read = listReader(readSelector)(text);
   if (!read.ok) throw invalid(field, `${text} ${read.problem}`);
-  if (read.value.length === 0) throw invalid(field, "the list is empty: name an address, a network or a device");
+  if (read.value.length === 0) throw invalid(field, "the list is empty: specify an address, a network or a device");
   const selections = read.value.map((selector) => {
     const selection = book.select(selector);
     if (selection !== undefined) return selection;

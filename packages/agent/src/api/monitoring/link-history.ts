@@ -10,7 +10,7 @@ export const linkHistoryHandlers: Pick<Handlers, "getLinkHistory"> = {
     const until = query.until === undefined ? now : Math.min(Date.parse(query.until), now);
     const since = query.since === undefined ? until - DAY_MS : Date.parse(query.since);
     if (since > until) {
-      const end = `${until === now ? "this peer's present time" : "until"}, ${rfc3339FromMs(until)}`;
+      const end = `${until === now ? "this peer's current time" : "until"}, ${rfc3339FromMs(until)}`;
       throw new Problem("INVALID_REQUEST", `query.since: ${query.since} is after ${end}: choose an earlier start`);
     }
     const selection = { peerId: query.peer_id, uplink: query.uplink, withPoints: query.points === "true" };

@@ -87,7 +87,7 @@ function problemOf(context: ApiContext, error: unknown, method: string, route: R
   const problem = problemFromError(error);
   if (problem !== undefined) return problem;
   context.log.error("api.failed", { method, path: route?.operation.path, reason: String(error) });
-  return new Problem("INTERNAL", "the request failed because of a bug in the agent; its log says more");
+  return new Problem("INTERNAL", "the request failed because of a bug in the agent; see its log for details");
 }
 
 /** Operations that return a single service, network, rule or device. */

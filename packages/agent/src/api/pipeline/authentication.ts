@@ -81,7 +81,7 @@ export function checkBinding(
   if (caller === undefined || caller.type === "recovery") return;
   if (caller.request === undefined) {
     if (at.origin.type === "http") return;
-    throw new Problem("UNAUTHORIZED", "a relayed request needs a token that was signed for it alone");
+    throw new Problem("UNAUTHORIZED", "a relayed request needs a token that was signed for that request only");
   }
   const { method, path, body } = parts;
   if (caller.request !== requestDigest(method, path, body))
@@ -127,7 +127,7 @@ function checkRecoveryToken(
     refusals.write("api.recovery_refused", origin.remoteAddress);
     throw new Problem(
       "UNAUTHORIZED",
-      "the recovery token is not this peer's: read it again, it changes at every start of the agent",
+      "the recovery token is not this peer's: read it again, because it changes whenever the agent starts",
     );
   }
 }
@@ -162,6 +162,9 @@ export function checkInternal(
   if (isOnlyHere && origin.type === "relay") return;
   const { recovery } = credentialsFrom(headers);
   if (recovery === undefined)
-    throw new Problem("API_INTERNAL_ONLY", "this peer answers operators only through other peers: call one of those");
+    throw new Problem(
+      "API_INTERNAL_ONLY",
+      "this peer answers operators only through other peers: send the request to another peer",
+    );
   checkRecoveryToken(context, recovery, origin, refusals);
 }

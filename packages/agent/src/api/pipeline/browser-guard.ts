@@ -9,12 +9,12 @@ import type { IncomingRequest } from "./incoming-request.ts";
  */
 export function checkBrowserSafety(context: ApiContext, { headers, origin, isTls }: IncomingRequest): void {
   if (origin.type === "relay") return;
-  if (headers.get("origin") !== null) throw new Problem("FORBIDDEN", "requests from web pages are not answered");
+  if (headers.get("origin") !== null) throw new Problem("FORBIDDEN", "requests from web pages are refused");
   const host = hostOf(headers.get("host") ?? "");
   if (isTls || isIP(host) !== 0 || host === "localhost" || context.hostNames().includes(host)) return;
   throw new Problem(
     "FORBIDDEN",
-    `plain HTTP is not answered under the name ${host.slice(0, 64)}: use an address, localhost or https://`,
+    `plain HTTP is not served for the host name ${host.slice(0, 64)}: use an address, localhost or https://`,
   );
 }
 

@@ -83,7 +83,7 @@ export async function answerSession({ context }: DashboardState, incoming: Incom
   const parsed = signInSchema.safeParse(jsonFrom(await incoming.readBody()));
   const session = parsed.success ? context.dashboard.signIn(parsed.data.code, now) : undefined;
   if (session === undefined)
-    throw new Problem("UNAUTHORIZED", "this link is used up or too old: run arctic dashboard for a new one");
+    throw new Problem("UNAUTHORIZED", "this link was already used or has expired: run arctic dashboard for a new one");
   return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
 }
 
@@ -93,7 +93,7 @@ function isFromDashboard({ headers, origin, baseUrl }: IncomingRequest): boolean
   const sentBy = headers.get("origin");
   const site = headers.get("sec-fetch-site");
   if ((sentBy === null || sentBy === baseUrl) && (site === null || site === "same-origin")) return true;
-  throw new Problem("FORBIDDEN", "requests from other web pages are not answered");
+  throw new Problem("FORBIDDEN", "requests from other web pages are refused");
 }
 
 /** Removes the header `Origin`, which `isFromDashboard` has checked. */
@@ -105,7 +105,7 @@ function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSessi
   if (!servesDashboard(context.peer()?.ownBody())) throw new Problem("NOT_FOUND", "this peer's dashboard is off");
   const session = context.dashboard.find(cookieIn(context, headers) ?? "", context.clock.now());
   if (session !== undefined) return session;
-  throw new Problem("UNAUTHORIZED", "nobody is signed in here: run arctic dashboard for a link");
+  throw new Problem("UNAUTHORIZED", "you are not signed in: run arctic dashboard for a link");
 }
 
 function sessionReply({ peer }: ApiContext, { operator, scopes, expiresAt }: DashboardSession): DashboardSessionReply {

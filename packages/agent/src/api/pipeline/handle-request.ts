@@ -293,7 +293,7 @@ export function relayRequest(
   const { bearer } = credentialsFrom(headers);
   if (bearer === undefined || caller?.request === undefined) {
     const why = "another peer has to answer this, and it accepts only individually signed requests";
-    throw new Problem("SIGNATURE_NEEDED", `${why}: use the arctic command, or ask ${to} itself`, { peer_id: to });
+    throw new Problem("SIGNATURE_NEEDED", `${why}: use the CLI, or ask ${to} itself`, { peer_id: to });
   }
   if (bytes.length > 0) checkJson(headers.get("content-type") ?? "");
   return relay(peer, to, {

@@ -123,7 +123,7 @@ function cachedFrom({ digest, at, answer }: StoredOutcome): CachedOutcome {
 function answerLost(): Problem {
   return new Problem(
     "CONFLICT",
-    "Idempotency-Key: this request was carried out before the peer restarted, and its answer is lost: check whether the change is there",
+    "Idempotency-Key: this request was carried out before the peer restarted, and its response is lost: check whether the change was made",
   );
 }
 

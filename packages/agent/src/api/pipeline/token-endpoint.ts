@@ -26,7 +26,7 @@ export async function answerTokenRequest(
       400,
       "invalid_request",
       "INVALID_REQUEST",
-      "the body has to be application/x-www-form-urlencoded, or a JSON object of texts",
+      "the body has to be application/x-www-form-urlencoded, or a JSON object of strings",
     );
   if (hasRepeats(form)) return refusal(400, "invalid_request", "INVALID_REQUEST", "a parameter is given twice");
   if (form.get("grant_type") !== "client_credentials") {

@@ -21,7 +21,7 @@ export function checkInheritedRules(peer: LocalPeer, device: Device, before: Dev
     if (inherited !== undefined)
       throw new Problem(
         "CONFLICT",
-        `the device ${device.name} would inherit the rule ${rule.name}, which names ${inherited}: choose another address, or first change or delete that rule`,
+        `the device ${device.name} would inherit the rule ${rule.name}, which refers to ${inherited}: choose another address, or first change or delete that rule`,
       );
   }
 }

@@ -77,10 +77,10 @@ function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
   const source = parseAddress(query.source);
   const destination = parseAddress(query.destination);
   if (source === undefined || source.family !== destination?.family)
-    throw new Problem("INVALID_REQUEST", `${query.source} and ${query.destination} are not addresses of one family`);
+    throw new Problem("INVALID_REQUEST", `${query.source} and ${query.destination} are in different address families`);
   const range = parsePorts(query.port);
   if (range === undefined || (hasPorts(range.protocol) && range.first !== range.last))
-    throw new Problem("INVALID_REQUEST", `${query.port} is more than one port: name one, such as tcp/443`);
+    throw new Problem("INVALID_REQUEST", `${query.port} is more than one port: specify one, such as tcp/443`);
   return { source, destination, protocol: range.protocol, port: range.first };
 }
 

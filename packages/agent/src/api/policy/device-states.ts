@@ -113,7 +113,7 @@ function lockOutOf(device: Device, { facts }: CodedState, { policy }: LocalPeer,
 const CAUSES = {
   gateway_down: "is down",
   no_answer: "did not answer",
-  no_dataplane: "does not reach its data plane",
+  no_dataplane: "cannot reach its data plane",
   outdated: "runs an older version of Arctic",
 } as const;
 
@@ -126,7 +126,7 @@ function stateText(name: string, { code, facts }: CodedState): string {
     case "disconnected":
       return `${name} is not connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}. ${remedy}`;
     case "never_connected":
-      return `${name} has never connected: ${facts.gateway} has had no handshake with its present key. ${remedy}`;
+      return `${name} has never connected: ${facts.gateway} has had no handshake with its current key. ${remedy}`;
     case "not_seen":
       return `${name} is not connected: ${facts.gateway} has had no handshake with it since ${time(facts.since)}, and has no record of an earlier one. ${remedy}`;
     case "expired":

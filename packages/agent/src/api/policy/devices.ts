@@ -80,7 +80,10 @@ export const deviceHandlers: Pick<
   recordDeviceFile: (call) => {
     const { name, public_key } = existing("device", call.params.name, call.peer().policy.devices);
     if (public_key !== call.body.public_key)
-      throw new Problem("PRECONDITION_FAILED", `the device ${name} has another key than this file: make a new file`);
+      throw new Problem(
+        "PRECONDITION_FAILED",
+        `the device ${name} has a different key from this file: create a new file`,
+      );
     enact(call, `issued:${name}`, call.body);
     const { tunnel: _, ...device } = withTunnel(call);
     return reply(device);
@@ -239,7 +242,7 @@ function newAddress(peer: LocalPeer, publicKey: string): string {
   const why =
     text === undefined
       ? "networks overlap all usual ranges for devices"
-      : `the range ${text} has no free address (one that a rule names is not free)`;
+      : `the range ${text} has no free address (addresses that rules refer to are reserved)`;
   throw new Problem("CONFLICT", `${why}: set another one with arctic devices range CIDR`);
 }
 
@@ -255,7 +258,7 @@ function checkDevice(call: Call<"putDevice">, device: DeviceValue, before: Devic
     throw conflict(`has the ${twin.address === address ? "address" : "key"} of ${twin.name}: each needs its own`);
   const range = parseCidr(rangeOf(peer) ?? "");
   if (network !== undefined && range !== undefined && overlaps(range, parseCidr(network) as Cidr))
-    throw conflict(`has a network that overlaps ${rangeOf(peer)}, the range of devices`);
+    throw conflict(`has a network that overlaps ${rangeOf(peer)}, the device range`);
   if (network !== undefined && contains(parseCidr(network) as Cidr, parseCidr(`${address}/32`) as Cidr))
     throw conflict("has an address inside its own network: leave the address out");
   for (const own of networksOfDevice(device)) {

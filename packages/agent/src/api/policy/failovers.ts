@@ -81,7 +81,7 @@ function checkFilesSurvive(peer: LocalPeer, id: PeerId, publicKey: string): void
   const devices = names.length === 1 ? `the device ${names[0]}` : `${names[0]} and ${names.length - 1} more devices`;
   throw new Problem(
     "CONFLICT",
-    `${gateway} would get another key, so ${devices} there would need new files: name ${gateway} first to keep its key, or accept this with arctic devices failover --force`,
+    `${gateway} would get a different key, so ${devices} there would need new files: list ${gateway} first to keep its key, or accept this with arctic devices failover --force`,
   );
 }
 

@@ -75,7 +75,7 @@ export const networkHandlers: Pick<
     if (naming.length > 0)
       throw new Problem(
         "CONFLICT",
-        `rules still name the network ${name}: first change or delete ${naming.join(", ")}`,
+        `rules still refer to the network ${name}: first change or delete ${naming.join(", ")}`,
       );
     const facts = { typed: typedIn(call.peer(), [name]) };
     enactAll(call, networkStatements(name, undefined, facts), facts);
@@ -175,17 +175,14 @@ function checkNetwork(call: Call<"putNetwork">, network: NetworkValue, before: N
   if (as !== undefined && !isMappable(cidr, as))
     throw new Problem(
       "INVALID_CIDR",
-      `${cidr} cannot be mapped one to one to ${as}: both need one family and one size`,
+      `${cidr} cannot be mapped one to one to ${as}: both must have the same address family and prefix length`,
     );
   for (const text of [cidr, as]) checkAddresses(text);
   const { devices, deviceRange = devices.length > 0 ? usualRange(devices, []) : undefined } = peer.policy;
   const range = parseCidr(deviceRange ?? "");
   const addresses = parseCidr(as ?? cidr);
   if (range && addresses?.prefix && overlaps(range, addresses) && (before?.as ?? before?.cidr) !== (as ?? cidr))
-    throw new Problem(
-      "CONFLICT",
-      `${as ?? cidr} overlaps ${deviceRange}, the range of devices: see arctic devices range`,
-    );
+    throw new Problem("CONFLICT", `${as ?? cidr} overlaps ${deviceRange}, the device range: see arctic devices range`);
   if (devices.some((device) => device.name === name || lanNameOf(device.name) === name))
     throw new Problem("CONFLICT", `the network ${name} has the name of a device: choose another name`);
   const { invited } = sceneOf(peer, call.context);

@@ -67,7 +67,10 @@ export async function atPrimary(
   const isLastHop = origin.type === "relay" && origin.hops >= MAX_HOPS;
   // With no hop left, use the link's state to decide whether the primary is reachable.
   if (isLastHop && peer.node.peers.get(primary)?.reachability === "connected")
-    throw new Problem("PEER_UNREACHABLE", `the primary ${primary} has to do this: call it directly, or one hop nearer`);
+    throw new Problem(
+      "PEER_UNREACHABLE",
+      `the primary ${primary} has to do this: call it directly, or through a peer that is closer to it`,
+    );
   try {
     return await there(primary);
   } catch (error) {

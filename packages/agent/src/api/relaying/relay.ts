@@ -55,7 +55,7 @@ const requestSchema = z
 /** Sends the request over the link to the peer and waits for its answer. Throws Problem. */
 export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest): Promise<Answer> {
   if (request.hops > MAX_HOPS)
-    throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} links to reach ${to}`);
+    throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} hops to reach ${to}`);
   if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
   if (peer.isFollower(to))
     throw new Problem("INVALID_REQUEST", `${peer.nameOf(to)} is a follower: it runs no agent, and takes no requests`);

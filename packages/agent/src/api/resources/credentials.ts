@@ -53,7 +53,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const client = clientOrProblem(peer, call.params.client_id);
     const { clientId: client_id, shownId, ended } = client;
     if (client_id === call.caller?.clientId)
-      throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a client above it`);
+      throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a credential that outranks it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
     if (ended !== undefined && until === undefined) return reply(undefined);
     const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
@@ -77,7 +77,7 @@ function clientsOf({ node }: LocalPeer): ShownClient[] {
 
 function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
   const client = clientsOf(peer).find((one) => one.shownId === clientId || one.clientId === clientId);
-  if (client === undefined) throw new Problem("NOT_FOUND", `no client ${clientId} is known here`);
+  if (client === undefined) throw new Problem("NOT_FOUND", `no credential ${clientId} is known here`);
   return client;
 }
 
@@ -91,10 +91,10 @@ function notAboveProblem(peer: LocalPeer, client: ShownClient): Problem {
     ({ clientId, ended }) => ended === undefined && clients.isAbove(clientId, client),
   );
   const label = ({ name, shownId }: ShownClient) => (name === undefined ? shownId : `${name} (${shownId})`);
-  const who = above.map(label).join(" or ") || "an operator that the license names";
+  const who = above.map(label).join(" or ") || "an operator listed in the license";
   return new Problem(
     "FORBIDDEN",
-    `only ${who} can revoke ${label(client)}: that right belongs to a client's creator, and to that creator's creators`,
+    `only ${who} can revoke ${label(client)}: that right belongs to a credential's creator, and to that creator's creators`,
     { revocable_by: above.map(({ shownId }) => shownId) },
   );
 }
@@ -107,7 +107,7 @@ export function scopesFor(named: readonly string[], granted: readonly Scope[]): 
   if (beyond.length === 0) return scopes;
   throw new Problem(
     "FORBIDDEN",
-    `body.scopes: you cannot give a client scopes that you do not have: ${beyond.map(scopeName).join(" ")}`,
+    `body.scopes: you cannot give a credential scopes that you do not have: ${beyond.map(scopeName).join(" ")}`,
   );
 }
 

@@ -12,12 +12,12 @@ export const dashboardHandlers: Pick<Handlers, "createDashboardLink"> = {
       throw new Problem("CONFLICT", "this peer's dashboard is off: arctic peers update PEER --dashboard turns it on");
     if (origin.type === "relay") throw new Problem("FORBIDDEN", "a secret is not relayed: sign in at that peer itself");
     const { clientId } = caller ?? {};
-    if (clientId === undefined) throw new Problem("FORBIDDEN", "only a client can sign in, not the recovery token");
+    if (clientId === undefined) throw new Problem("FORBIDDEN", "signing in needs a credential, not the recovery token");
     const now = context.clock.now();
     const operator = operatorKeyFrom(context.crypto, body.client_secret, { clientId });
     const key = peer().node.cluster.clients.key(operator.keyId);
     if (key?.clientId !== clientId || now >= key.opensUntil)
-      throw new Problem("UNAUTHORIZED", "body.client_secret: not the secret of the client that signed the request");
+      throw new Problem("UNAUTHORIZED", "body.client_secret: not the secret of the credential that signed the request");
     const { code, expiresAt } = context.dashboard.createLink(operator, body.read_only ? READING : undefined, now);
     return reply({ path: `/#sign-in=${code}`, expires_at: rfc3339FromMs(expiresAt) });
   },

@@ -70,5 +70,5 @@ function unreached(peer: LocalPeer): string | undefined {
 function waitingWrites({ node }: LocalPeer, now: Millis): string | undefined {
   const { writesFrom } = node.cluster;
   if (now >= writesFrom) return undefined;
-  return `just started: writes wait for an answer from a neighbour, until ${rfc3339FromMs(writesFrom)} at most`;
+  return `just started: writes wait for an answer from a neighbour, until ${rfc3339FromMs(writesFrom)} at the latest`;
 }

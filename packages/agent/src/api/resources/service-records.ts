@@ -127,7 +127,7 @@ export function liveState(
     return {
       local_role: role,
       state: "inactive",
-      reason: `arctic-dataplane is not reached on this host: ${faultText(dataplane.fault)}`,
+      reason: `arctic-dataplane is unreachable on this host: ${faultText(dataplane.fault)}`,
     };
   }
   const seen = peer.dataplane.observationOf(record.id);

@@ -192,7 +192,10 @@ function requireRoute(body: ServiceBody, routeId: number): void {
 
 function requireTarget(peer: LocalPeer, target: PeerId): void {
   if (target === peer.identity.peerId) {
-    throw new Problem("INVALID_REQUEST", "body.target_peer_id: source and target are the same peer; name another one");
+    throw new Problem(
+      "INVALID_REQUEST",
+      "body.target_peer_id: source and target are the same peer; choose a different target",
+    );
   }
   requireMember(peer, target, "target_peer_id");
 }

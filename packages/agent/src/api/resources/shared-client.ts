@@ -36,7 +36,7 @@ function sharedClient(peer: LocalPeer): Client {
   const { id, clients } = peer.node.cluster;
   const client = clients.get(founderOf(id));
   if (client === undefined)
-    throw new Problem("CONFLICT", `this peer does not hold the record of the shared client of the cluster ${id}`);
+    throw new Problem("CONFLICT", `this peer does not hold the record of the shared credential of the cluster ${id}`);
   return client;
 }
 
@@ -60,7 +60,7 @@ function rotate(call: Call<"rotateClusterCredentials">) {
   if (call.caller?.clientId !== clientId)
     throw new Problem(
       "FORBIDDEN",
-      `only the shared client ${clientId} can give itself a new secret: send the request as that client`,
+      `only the shared credential ${clientId} can rotate its own secret: send the request with that credential`,
     );
   const { crypto, clock } = call.context;
   const secret = createSecret(crypto);

@@ -19,7 +19,7 @@ export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> 
     const { id } = call.params;
     const listed = openTickets(peer, tickets, clock.now()).tickets.find((ticket) => ticket.id === id);
     if (listed === undefined)
-      throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or it has ended`);
+      throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or is no longer valid`);
     const scope = `${TOPIC[listed.type]}.write` as const;
     if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `withdrawing this ticket needs the scope ${scope}`);
     const issuer = peer.node.peers.get(listed.issued_by);

@@ -47,5 +47,8 @@ export const loginHandlers: Pick<Handlers, "createLogin" | "redeemLogin"> = {
 };
 
 function cannotSign(): never {
-  throw new Problem("SIGNATURE_NEEDED", "only the caller knows the new client's key: use arctic credentials invite");
+  throw new Problem(
+    "SIGNATURE_NEEDED",
+    "only the caller knows the new credential's key: use arctic credentials invite",
+  );
 }

@@ -58,5 +58,5 @@ export function upgradeCluster(crypto: Crypto, peer: LocalPeer, body: BodyOf<"up
 }
 
 function notAnOldAdmin(): Problem {
-  return new Problem("UNAUTHORIZED", "this is not the secret of an admin client from before the upgrade");
+  return new Problem("UNAUTHORIZED", "this is not the secret of an admin credential from before the upgrade");
 }

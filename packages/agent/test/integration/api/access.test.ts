@@ -178,7 +178,7 @@ describe("each route of the API", () => {
 
   const withBody = guarded.filter(([, { body }]) => body !== undefined);
   it.each([
-    ["is no JSON", "{", /./],
+    ["is not JSON", "{", /./],
     ["has a key twice", '{"surprise":1,"surprise":2}', /surprise|twice|duplicate/i],
     ["has a key __proto__", '{"__proto__":{}}', /__proto__/],
     ["is a list", "[]", /^body: /],

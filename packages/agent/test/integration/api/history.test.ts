@@ -105,7 +105,7 @@ describe("the history of a cluster", () => {
     const reasons = () =>
       Promise.all([0, 2].map(async (index) => (await cluster.at(index).client.allServices()).map((one) => one.reason)));
     const both = (pattern: RegExp) => [[expect.stringMatching(pattern)], [expect.stringMatching(pattern)]];
-    await expect.poll(reasons).toEqual(both(/^at peer-1: arctic-dataplane is not reached/));
+    await expect.poll(reasons).toEqual(both(/^at peer-1: arctic-dataplane is unreachable/));
     await cluster.at(1).agent.agent.stop();
     await expect.poll(reasons).toEqual(both(/^the source peer peer-1 is down/));
     expect(await cluster.at(2).client.getPeer(idOf(1))).toMatchObject({ is_down: true });

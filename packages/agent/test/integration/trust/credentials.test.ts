@@ -202,7 +202,7 @@ describe("credentials in a cluster of three", () => {
   it.each([
     [{ scopes: ["peers.fly"] }, 400, /body\.scopes\.0/],
     [{ scopes: "admin" }, 400, /body\.scopes/],
-    [{ scopes: ["admin", scopeName("admin")] }, 400, /body\.scopes\.1: this scope is named twice/],
+    [{ scopes: ["admin", scopeName("admin")] }, 400, /body\.scopes\.1: this scope is listed twice/],
     [{ scope: ["admin"] }, 400, /scope/],
     [{ scopes: [7] }, 400, /body\.scopes\.0/],
   ])("refuses the body %j and names the field", async (body, status, message) => {

@@ -47,7 +47,7 @@ it("log, status, health and metrics report an owner that signed two contents wit
     expect((await client.getReady()).checks).toContainEqual({
       name: "records",
       status: "warning",
-      reason: expect.stringMatching(/two different contents with the same version, 1 times: was a host cloned/),
+      reason: expect.stringMatching(/two different records with the same version, 1 times: was a host cloned/),
     });
     const line = agent.logLines.find((text) => text.includes('"registry.equivocation"')) ?? "{}";
     expect(JSON.parse(line)).toMatchObject({ level: "error" });

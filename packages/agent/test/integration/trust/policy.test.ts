@@ -68,7 +68,7 @@ describe("networks and rules", () => {
     await expect(operator.putNetwork("nice", site)).rejects.toThrow(/nice .* overlaps the network lyon/);
     await expect(operator.putNetwork("nice", { ...site, as: "10.9.0.0/24" })).rejects.toThrow(/one to one/);
     await expect(operator.putNetwork("branches", { ...site, cidr: "10.9.0.0/24" })).rejects.toThrow(/name of a group/);
-    await expect(operator.putRule("x", { from: ["shops"], to: ["hq"] })).rejects.toThrow(/names shops/);
+    await expect(operator.putRule("x", { from: ["shops"], to: ["hq"] })).rejects.toThrow(/refers to shops/);
     await expect(operator.putRule("x", { from: ["all"], to: ["hq"], ports: ["tcp/70000"] })).rejects.toThrow(/65535/);
     expect([await operator.allNetworks(), await operator.allRules()]).toEqual(before);
   });

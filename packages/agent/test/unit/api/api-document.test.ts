@@ -22,8 +22,8 @@ describe("docs/api.md", () => {
 });
 
 function rowOf({ method, path, access, place, license, effect }: Operation): string {
-  const who = access === "any_token" ? "any token" : access === "own_rule" ? "its own rule" : access;
+  const who = access === "any_token" ? "any token" : access === "own_rule" ? "route-specific" : access;
   const where = place === "primary" ? "by the primary" : "here";
   const until = license === "exempt" ? "always" : effect === "write" ? "until read-only" : "until suspended";
-  return `| ${method} \`${path}\` | ${access === "public" ? "anybody" : who} | ${where} | ${until} |`;
+  return `| ${method} \`${path}\` | ${access === "public" ? "public" : who} | ${where} | ${until} |`;
 }

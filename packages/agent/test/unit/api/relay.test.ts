@@ -55,7 +55,7 @@ describe("a relayed call", () => {
   it("is not sent over a third link", async () => {
     await expect(relay(peerWith({}), FROM, { ...request, hops: 3 })).rejects.toMatchObject({
       code: "PEER_UNREACHABLE",
-      message: expect.stringContaining("more than 2 links"),
+      message: expect.stringContaining("more than 2 hops"),
     });
   });
 

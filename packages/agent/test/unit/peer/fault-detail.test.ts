@@ -15,7 +15,7 @@ describe("a fault that leaves the agent", () => {
     [fault("device_conflict", { cause: "name_of_network" }), "it has the name of a network: choose another name"],
     [
       fault("network_degraded", { cause: "socket_closed", gateway: "lyon" }),
-      "lyon does not reach its data plane: the control socket was closed",
+      "lyon cannot reach its data plane: the control socket was closed",
     ],
     [fault("peer_left"), undefined],
   ])("has the detail that 0.4 expects: %j", (found, detail) => {
@@ -37,7 +37,7 @@ describe("a fault from 0.4", () => {
 
   it("keeps the words around its detail", () => {
     expect(CATALOG.storage_failed.text({ name: "lyon", detail: "disk full" })).toBe(
-      "lyon: writes are refused: disk full; the agent accepts them again when the disk does",
+      "lyon: writes are refused: disk full; the agent accepts them again when the disk is writable",
     );
     expect(CATALOG.peer_down.text({ name: "lyon" })).toBe("lyon is down. If it is lost: arctic peers replace lyon");
   });

@@ -41,7 +41,7 @@ describe("the state of a service", () => {
     const down = end("b", active, { isDown: true });
     const other = end("a", { state: "inactive", reason: "no link" });
     expect(stateOfEnds(down, end("a", active)).state).toBe("inactive");
-    expect(stateOfEnds(other, down).reason).toBe("the target peer b is down: no member reaches it");
+    expect(stateOfEnds(other, down).reason).toBe("the target peer b is down: no member can reach it");
   });
 
   it("is degraded if only the agent of a host is down", () => {

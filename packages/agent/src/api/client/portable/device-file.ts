@@ -33,7 +33,7 @@ export function deviceFile(
   const values = [...addresses, tunnel.endpoint, ...tunnel.routes, ...dns, String(mtu)];
   // Validate the values: they come from another host, and wg-quick runs a file's commands as root.
   if (values.some((value) => !/^[\w.:/[\]-]+$/.test(value)))
-    throw new TypeError("the agent's answer is not fit for a WireGuard file");
+    throw new TypeError("the agent's reply has a value that is not valid in a WireGuard file");
   return [
     "[Interface]",
     privateKey === undefined ? "# PrivateKey = the device's own" : `PrivateKey = ${privateKey}`,

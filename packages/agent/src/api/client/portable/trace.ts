@@ -20,7 +20,7 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   const exit = near.exit ?? (await tracer.exitOf(service_id).catch(() => undefined));
   const far =
     exit === undefined
-      ? [exitHop("unknown", "not tested: the entry has not named its exit. Try again, or see arctic status")]
+      ? [exitHop("unknown", "not tested: the entry did not report its exit. Try again, or see arctic status")]
       : await hopsAtExit(tracer, exit, { ...request, source, destination, service_id });
   return { ...near, hops: joinHops(near.hops, far) };
 }
