@@ -16,13 +16,13 @@ export const cidrFlag = flagReadBy(readNetwork);
 
 /** The flag that names a network's gateways. It overrides the global `--peer` flag. */
 export const gatewayFlag = (required: boolean) =>
-  listFlag("PEER", "Name or id of its gateway. Several are used in this order, each while those before it are down.", {
+  listFlag("PEER", "Name or id of its gateway. With several gateways, the first one that is up is used.", {
     required,
   });
 
 /** @param dependsOn the flag that names the network, for commands in which the network is optional */
 export const networkFlags = (...dependsOn: string[]) => ({
-  group: listFlag("NAME", "Groups of the network, with commas between them. Rules can name a group.", { dependsOn }),
+  group: listFlag("NAME", "Groups of the network, separated by commas. Rules can refer to a group.", { dependsOn }),
   as: cidrFlag({
     helpValue: "CIDR",
     dependsOn,
@@ -50,7 +50,7 @@ export const ruleFlags = (required: boolean) => ({
   proxy: Flags.boolean({
     allowNo: true,
     summary:
-      "With --no-proxy, its TCP takes the tunnel unchanged, even if other rules allow it too. Slower, but keeps urgent data.",
+      "With --no-proxy, its TCP passes through the tunnel unchanged, even if other rules also allow it. Slower, but preserves TCP urgent data.",
   }),
 });
 

@@ -13,6 +13,6 @@ export function warnOfEffects(
 ): void {
   const { closes, broken } = previewOf(now, { replacedNetwork: name, network: after });
   for (const text of closes.slice(0, SHOWN)) say(oneLine(`This closes ${text}`));
-  if (closes.length > SHOWN) say(`This closes ${closes.length - SHOWN} more ways.`);
+  if (closes.length > SHOWN) say(`This closes ${closes.length - SHOWN} more paths.`);
   for (const text of broken) say(oneLine(`Warning: ${text}`));
 }

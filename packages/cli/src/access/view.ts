@@ -8,7 +8,7 @@ import { oneLine, table } from "../view/table.ts";
 const COLORS: Readonly<Record<string, Color>> = { active: "green", degraded: "yellow", inactive: "red" };
 
 export function networksTable(networks: readonly Network[], peers: readonly Peer[], paint: Paint): string {
-  if (networks.length === 0) return "The cluster has no networks. To name a LAN: arctic networks add CIDR --peer PEER";
+  if (networks.length === 0) return "The cluster has no networks. To add a LAN: arctic networks add CIDR --peer PEER";
   return table<Network>(
     [
       { head: "name", cell: ({ name }) => name },

@@ -5,7 +5,7 @@ import { BaseCommand } from "../oclif/base-command.ts";
 export default class Autocomplete extends BaseCommand {
   static override summary = "Print the completion script for a shell.";
   static override description =
-    "Load it in the start file of your shell. It completes commands, flags, and the names of peers and services. Those names " +
+    "Load it in your shell's startup file. It completes commands, flags, and the names of peers and services. Those names " +
     "come from a cache, which arctic peers list, arctic services list and arctic cache refresh update.";
   static override examples = [
     `echo 'eval "$(arctic autocomplete bash)"' >> ~/.bashrc`,

@@ -16,8 +16,8 @@ type BootstrapFlags = Interfaces.InferredFlags<typeof BootstrapCommand.flags & t
 export default class BootstrapCommand extends ClusterCommand {
   static override summary = "Create a cluster on a host, with your own license.";
   static override description =
-    "The host becomes the first peer of a new cluster. The configuration stores the cluster, the secret of its client and the " +
-    "fingerprint of the agent's certificate. To let the host join an existing cluster instead, name a peer of that cluster with " +
+    "The host becomes the first peer of a new cluster. The configuration stores the cluster, the secret of its credential and the " +
+    "fingerprint of the agent's certificate. To let the host join an existing cluster instead, specify a peer of that cluster with " +
     "--accept-key. Within one hour, run arctic peers add there. --reopen does the same for a host that is a peer already.";
   static override examples = [
     "arctic bootstrap --url https://10.0.0.1:8080 --license-file license.json --name alpha",
@@ -70,7 +70,7 @@ export default class BootstrapCommand extends ClusterCommand {
     const { url } = flags;
     if (url === undefined)
       throw usageFailure(
-        "--url is missing: it names the host to bootstrap.",
+        "--url is missing: it specifies the host to bootstrap.",
         "For example: --url https://10.0.0.1:8080",
       );
     const license = readLicense(licenseFile);

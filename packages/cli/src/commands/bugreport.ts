@@ -9,8 +9,8 @@ import { pickPeer } from "../session/pick.ts";
 export default class Bugreport extends ClusterCommand {
   static override summary = "Collect diagnostic data from the cluster in one file.";
   static override description =
-    "It has versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
-    "out. It does have names and addresses of your hosts and networks: look through it before you pass it on. It needs the role viewer.";
+    "The file contains versions, states, plans, firewall rules, routes and recent logs of every peer, or of one with --only. Secrets are left " +
+    "out. It does contain the names and addresses of your hosts and networks: review it before you share it. The command needs the viewer role.";
   static override examples = ["arctic bugreport", "arctic bugreport --only gamma --out gamma.txt"];
   static override flags = {
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: arctic-bugreport-TIME.txt." }),
@@ -32,7 +32,7 @@ export default class Bugreport extends ClusterCommand {
     const missing = answers.flatMap(({ type, peer }) => (type === "silent" ? [peer.name] : []));
     this.print(flags, { file: out, peers: answers.length - missing.length, missing }, () =>
       [
-        `Wrote ${out}. It has no secrets, but names and addresses: look through it before you pass it on.`,
+        `Wrote ${out}. It contains no secrets, but it does contain names and addresses: review it before you share it.`,
         ...(missing.length === 0 ? [] : [`These peers did not answer: ${missing.join(", ")}`]),
       ].join("\n"),
     );

@@ -8,11 +8,11 @@ export default class Dashboard extends ClusterCommand {
   static override summary = "Print a link that opens the dashboard in your browser, signed in.";
   static override description =
     "Every agent serves the dashboard. The link works once, within 5 minutes, and signs one browser in for 12 hours. The agent gets " +
-    "your client's secret and keeps it in memory, so choose one that you trust with --url. The browser warns about the agent's " +
+    "your credential's secret and keeps it in memory, so choose an agent that you trust with --url. The browser warns about the agent's " +
     "certificate, which no public authority has signed.";
   static override examples = ["arctic dashboard", "arctic dashboard --read-only --url https://10.0.0.1:8080"];
   static override flags = {
-    "read-only": Flags.boolean({ summary: "The browser may look at everything and change nothing." }),
+    "read-only": Flags.boolean({ summary: "Give the browser read-only access." }),
   };
 
   async run(): Promise<void> {
@@ -20,8 +20,8 @@ export default class Dashboard extends ClusterCommand {
     const { client, auth, cluster } = await this.connect(flags);
     if (auth.type !== "credentials") {
       throw configFailure(
-        "signing in to the dashboard needs a client's secret.",
-        "Run this without a token where the client is configured, usually on the host where arctic init ran.",
+        "signing in to the dashboard needs a credential's secret.",
+        "Run this without a token where the credential is configured, usually on the host where arctic init ran.",
       );
     }
     const link = await client.createDashboardLink(flags["read-only"]);

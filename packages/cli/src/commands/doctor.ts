@@ -11,8 +11,8 @@ import { oneLine } from "../view/table.ts";
 export default class Doctor extends ClusterCommand {
   static override summary = "Find what is wrong in the cluster, and what to do about it.";
   static override description =
-    "It lists the problems of arctic status, but asks every peer itself, and adds the notes about its host. Exit codes: " +
-    "0 nothing has to be done, 1 something is wrong, 6 some peers did not answer.";
+    "It lists the problems of arctic status, but queries every peer directly, and adds notes about each host. Exit codes: " +
+    "0 no action is needed, 1 something is wrong, 6 some peers did not answer.";
   static override examples = ["arctic doctor", "arctic doctor --json"];
 
   async run(): Promise<void> {

@@ -13,8 +13,8 @@ import { table } from "../view/table.ts";
 export default class History extends ClusterCommand {
   static override summary = "Show who changed what, and when.";
   static override description =
-    "Lists the changes of peers, networks, rules, services, clients and the license, the newest first. The steps of one command are one entry. Every peer keeps the " +
-    "latest 16 MiB of them, from the time when it joined. An open conflict shows both the kept and the discarded version. --json also has the settings before and after each change.";
+    "Lists the changes of peers, networks, rules, services, credentials and the license, newest first. The steps of one command are one entry. Every peer keeps the " +
+    "latest 16 MiB of changes since it joined. An open conflict shows both the kept and the discarded version. --json also has the settings before and after each change.";
   static override examples = [
     "arctic history",
     "arctic history web --limit 5",
@@ -22,11 +22,14 @@ export default class History extends ClusterCommand {
     "arctic history --by bob --since 2026-03-01",
   ];
   static override args = {
-    name: Args.string({ ignoreStdin: true, description: "Show only the changes of what has this name or id." }),
+    name: Args.string({ ignoreStdin: true, description: "Show only the changes to the object with this name or id." }),
   };
   static override flags = {
     limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many entries. Default: 20." }),
-    by: Flags.string({ helpValue: "CLIENT", summary: "Show only the changes by the client with this name or id." }),
+    by: Flags.string({
+      helpValue: "CREDENTIAL",
+      summary: "Show only the changes made by the credential with this name or id.",
+    }),
     since: sinceFlag({
       helpValue: "TIME",
       summary: "Show only the changes from this time on, such as 24h, yesterday or 2026-03-01.",

@@ -15,9 +15,9 @@ import { loginTicketFrom } from "../ticket/ticket.ts";
 import { oneLine } from "../view/table.ts";
 
 export default class Login extends ClusterCommand {
-  static override summary = "Get a client of your own for a cluster, with a ticket.";
+  static override summary = "Get your own credential for a cluster, with a ticket.";
   static override description =
-    "Another operator prints the ticket with arctic credentials invite. This saves the client and the cluster's peers in your " +
+    "Another operator prints the ticket with arctic credentials invite. This saves the credential and the cluster's peers in your " +
     "configuration, and makes the cluster the current one. It needs neither root nor an agent on this machine.";
   static override examples = ["arctic login arctic-login1:7Qk…", "arctic login - < ticket"];
   // A line-wrapped ticket can arrive as several arguments.
@@ -36,8 +36,12 @@ export default class Login extends ClusterCommand {
     const config = readConfig(configPath);
     const known = config.clusters[cluster_id];
     if (known !== undefined) {
-      const question = `${configPath} has the client ${known.client_id} for this cluster. Replace it? Its secret will be lost.`;
-      await confirm(question, flags, "Add --yes to confirm, or name another file with --config. The ticket is unused.");
+      const question = `${configPath} has the credential ${known.client_id} for this cluster. Replace it? Its secret will be lost.`;
+      await confirm(
+        question,
+        flags,
+        "Add --yes to confirm, or choose another file with --config. The ticket is unused.",
+      );
     }
     requireWritable(configPath);
 
@@ -66,6 +70,6 @@ export default class Login extends ClusterCommand {
 function explainInvalid(error: unknown): never {
   if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
   throw new Failure(EXIT.general, "TICKET_USED", `${error.message}.`, {
-    next: "Ask for a new one: arctic credentials invite --name NAME. If somebody else may have used it, check arctic credentials list.",
+    next: "Ask for a new one: arctic credentials invite --name NAME. If someone else may have used it, check arctic credentials list.",
   });
 }

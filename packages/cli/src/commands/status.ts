@@ -22,10 +22,10 @@ const REPAIR: Column<Site> = {
 };
 
 export default class Status extends ClusterCommand {
-  static override summary = "Show the sites, their lines and their networks, with problems first.";
+  static override summary = "Show the sites, their paths and their networks, with problems first.";
   static override description =
     "It asks only one peer, so it is quick even if sites are down. Root can run it on any member, without a configuration. " +
-    "Lines are those from the answering peer. arctic doctor looks deeper into each host.";
+    "Paths are shown as seen from the answering peer. arctic doctor looks deeper into each host.";
   static override examples = ["arctic status", "arctic status --watch", "arctic status --peer lyon --all"];
   static override flags = {
     all: Flags.boolean({ summary: `Show every row. Default: the first ${MAX_ROWS} of each list.` }),
@@ -68,7 +68,7 @@ function overviewText(
       [
         { head: "site", cell: ({ name }) => name },
         state,
-        { head: "line", cell: ({ line }) => line },
+        { head: "path", cell: ({ line }) => line },
         { head: "rtt", cell: ({ rtt_ms }) => millisText(rtt_ms), align: "right" },
         {
           head: "loss",

@@ -32,7 +32,7 @@ export default class Top extends ClusterCommand {
       min: 1,
       max: 3600,
       helpValue: "SECONDS",
-      summary: "Time between two repetitions. Default: 2.",
+      summary: "Refresh interval. Default: 2.",
     }),
   };
 

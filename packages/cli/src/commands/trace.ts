@@ -20,11 +20,11 @@ import { pickPeer, pickService, withName } from "../session/pick.ts";
 import type { Paint } from "../view/color.ts";
 
 export default class Trace extends ClusterCommand {
-  static override summary = "Find out why a connection works or not, hop by hop.";
+  static override summary = "Test a connection hop by hop, and show where it fails.";
   static override description =
     "Write arctic trace SOURCE DESTINATION PORT, as for arctic access check. The source is a client's address, the name of its " +
-    "gateway, or a device; without one, the trace starts at the answering peer. The command tests the path through both gateways to the " +
-    "destination, and names the first hop that fails. DESTINATION:PORT stands for TCP, and an address alone for a ping. The " +
+    "gateway, or a device; without one, the trace starts at the answering peer. The trace tests the path through both gateways to the " +
+    "destination, and reports the first hop that fails. DESTINATION:PORT stands for TCP, and an address alone for a ping. The " +
     "destination can be a device, too.";
   static override examples = [
     "arctic trace 10.71.1.20 10.71.3.5 tcp/443",

@@ -9,6 +9,6 @@ export const oldPeersDeleteFlags = { introduced: noLongerNeeded(), credentials: 
 function noLongerNeeded() {
   return Flags.boolean({
     deprecated: true,
-    summary: "Deprecated. No effect: only operators admit peers and create clients.",
+    summary: "Deprecated. No effect: only operators admit peers and create credentials.",
   });
 }

@@ -33,13 +33,13 @@ export function explainNoBypass(error: unknown, rule: RuleInput): never {
 /** Throws a Failure for an agent before 0.5. Throws all other errors unchanged. */
 export function explainNoDeviceDefaults(error: unknown): never {
   if (!(error instanceof ApiError && isUnknownRoute(error))) throw error;
-  throw outdatedPeer(error, "defaults of devices");
+  throw outdatedPeer(error, "device defaults");
 }
 
 /** Throws a Failure for an agent before 0.5. Throws all other errors unchanged. */
 export function explainNoFailover(error: unknown): never {
   if (!isUnknownRoute(error)) throw error;
-  throw new Failure(EXIT.general, "NOT_FOUND", "the answering peer is older than 0.5, and knows no failover.", {
+  throw new Failure(EXIT.general, "NOT_FOUND", "the answering peer is older than 0.5, and does not support failover.", {
     next: "Upgrade it and the gateways first.",
   });
 }

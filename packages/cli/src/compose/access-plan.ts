@@ -82,7 +82,7 @@ export type AccessStep =
 const REASON_TO_DELETE = {
   pruned: "it is not in the file",
   /** A later step recreates the rule. */
-  replaced: "it names a network that is not in the file",
+  replaced: "it refers to a network that is not in the file",
   revoked: "in the file, one of its sides has only devices whose keys are revoked",
 };
 
@@ -351,9 +351,9 @@ export function accessStepText(step: AccessStep): string {
     case "put_device":
       return `${verb} device ${step.device.name} at ${step.device.peer}`;
     case "put_defaults":
-      return "set the defaults of devices";
+      return "set the device defaults";
     case "put_range":
-      return `set the range of devices to ${step.cidr}`;
+      return `set the device range to ${step.cidr}`;
     case "put_failover":
     case "delete_failover":
       return failoverStepText(step);

@@ -34,7 +34,7 @@ export const networkSchema = z
   })
   .refine(({ peer, peers }) => (peer ?? peers) !== undefined, "needs a peer")
   .refine(({ cidr, as }) => as === undefined || isMappable(cidr, as), {
-    message: "needs the family and the size of cidr",
+    message: "must have the same address family and prefix length as cidr",
     path: ["as"],
   })
   .transform(({ name, cidr, as, peer = [], peers = [], group = [], groups = [], masquerade = false }) => ({

@@ -39,7 +39,7 @@ export async function applyPlan(prepared: Prepared, options: ApplyOptions): Prom
     const failure = failureFromClient(error, false);
     if (!(failure instanceof Failure)) throw failure;
     const done = runner.done.map(stepText);
-    const made = `${done.length} of ${prepared.plan.steps.length} steps were made${done.length === 0 ? "" : ", those marked ✓"}.`;
+    const made = `${done.length} of ${prepared.plan.steps.length} steps were completed${done.length === 0 ? "" : ", those marked ✓"}.`;
     const next = [failure.next, made].filter(Boolean).join(" ");
     throw new Failure(failure.exitCode, failure.code, failure.message, {
       next,

@@ -56,7 +56,7 @@ export function composeFrom(
       const source = names.get(service.source_peer_id);
       const target = names.get(service.target_peer_id);
       if (source !== undefined && target !== undefined) return [serviceValue(service, source, target)];
-      leaveOut(`the service ${service.name}, because its target is no member`);
+      leaveOut(`the service ${service.name}, because its target is not a member`);
       return [];
     }),
   };
@@ -78,7 +78,7 @@ function accessValue(
 ): ComposeValue {
   const all = observed?.networks ?? [];
   const usable = (observed?.devices ?? []).filter(({ name, peer_id }) => {
-    if (!names.has(peer_id)) leaveOut(`the device ${name}, because its gateway is no member`);
+    if (!names.has(peer_id)) leaveOut(`the device ${name}, because its gateway is not a member`);
     return names.has(peer_id);
   });
   const access = accessOf(
@@ -124,8 +124,8 @@ function accessValue(
     const absent = peer_ids.filter((id) => !names.has(id));
     const conflict = access.conflictOf(name);
     if (conflict !== undefined) leaveOut(`the network ${name}, because it ${conflict}`);
-    else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is no member`);
-    else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is no member`);
+    else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is not a member`);
+    else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is not a member`);
   }
   const networks = access.networks
     .filter(({ device }) => device === undefined)

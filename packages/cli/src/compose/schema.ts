@@ -22,7 +22,7 @@ import {
 
 // Fields that become part of a request use the API's own schemas, so a valid file produces valid requests.
 const api = createServiceSchema.shape;
-const name = api.name.unwrap().refine((text) => !/\p{Surrogate}/u.test(text), "has half of a character");
+const name = api.name.unwrap().refine((text) => !/\p{Surrogate}/u.test(text), "has an unpaired surrogate");
 const address = readBy(hostPortReader(8080), z.string());
 const yesOrNo = readBy(readBoolean, z.boolean());
 

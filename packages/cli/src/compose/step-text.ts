@@ -29,7 +29,7 @@ export function stepText(step: Step): string {
 const REASON_TO_DELETE = {
   moved: "it moves to another source peer",
   pruned: "it is not in the file",
-  repeated: "its source peer has two of that name, and the file has one",
+  repeated: "its source peer has two services with that name, and the file has one",
 };
 
 const ALWAYS_GRANTING: readonly Step["type"][] = ["add", "create_service", "approve_service"];

@@ -59,6 +59,6 @@ export const configSchema = z
     preferences: preferencesSchema.default({}),
   })
   .refine(({ current_cluster: current, clusters }) => current === undefined || Object.hasOwn(clusters, current), {
-    message: "names a cluster that is not in clusters",
+    message: "refers to a cluster that is not in clusters",
     path: ["current_cluster"],
   });

@@ -64,4 +64,4 @@ function* tokensOf(text: string, lines: LineCounter): Generator<CST.Token> {
 }
 
 export const TOO_DEEP = `the file is nested more than ${YAML_LIMITS.depth} deep`;
-export const TOO_MANY = `the file has more than ${YAML_LIMITS.values} values, with those that its aliases repeat`;
+export const TOO_MANY = `the file has more than ${YAML_LIMITS.values} values, including those that its aliases repeat`;

@@ -81,7 +81,7 @@ export function exportedFailovers(
 ): ComposeFailover[] {
   return failovers.flatMap(({ name, peer_ids }) => {
     for (const id of peer_ids.filter((one) => !nameById.has(one)))
-      leaveOut(`the gateway ${id} of the failover ${name}, because it is no member`);
+      leaveOut(`the gateway ${id} of the failover ${name}, because it is not a member`);
     const peers = peer_ids.flatMap((id) => nameById.get(id) ?? []);
     return peers.length === 0 ? [] : [{ name, peers }];
   });

@@ -70,7 +70,7 @@ export async function removeGateway(client: Client, failover: Failover, gateway:
 
 /** Returns the warning for a gateway that leaves a failover for any reason. */
 export function keptKeyWarning(gateway: string): string {
-  return `${gateway} may still know the private key for devices, and can pose as their gateway. If you do not trust it, change the key: see "Two gateways" in docs/devices.md.`;
+  return `${gateway} may still know the private key for devices, and can impersonate their gateway. If you do not trust it, change the key: see "Two gateways" in docs/devices.md.`;
 }
 
 /** Prints {@link keptKeyWarning} if the peer is in a failover. A failed read does not throw. */

@@ -11,15 +11,16 @@ import { pickGateways } from "./failover.ts";
 export const settingsFlags = {
   routes: Flags.string({
     helpValue: "CIDRS",
-    summary: "What goes into the tunnel, with commas. 0.0.0.0/0 is everything, and auto follows networks and rules.",
+    summary:
+      "Destinations to route into the tunnel, separated by commas. 0.0.0.0/0 is everything, and auto follows networks and rules.",
   }),
   dns: Flags.string({
     helpValue: "ADDRESSES",
-    summary: "Resolvers with commas between them, or none. Search domains may follow.",
+    summary: "Resolvers separated by commas, or none. Search domains may follow.",
   }),
   "search-domains": Flags.string({
     helpValue: "DOMAINS",
-    summary: "DNS search domains with commas between them, or none.",
+    summary: "DNS search domains separated by commas, or none.",
   }),
   endpoint: Flags.string({
     helpValue: "HOST:PORT",
@@ -40,18 +41,24 @@ export const deviceFlags = (required: boolean) => ({
     multiple: true,
     multipleNonGreedy: true,
     helpValue: "GROUPS",
-    summary: "Its groups, with commas between them. Rules can name a group.",
+    summary: "Its groups, separated by commas. Rules can refer to a group.",
   }),
   network: Flags.string({ helpValue: "CIDR", summary: "The IPv4 LAN behind it, if it is a router." }),
   expires: Flags.string({
     helpValue: "TIME",
     summary:
-      "When it is locked out: after a span such as 30d, after a day such as 2027-03-31, at a local time, or never.",
+      "When it is locked out: after a duration such as 30d, after a day such as 2027-03-31, at a local time, or never.",
   }),
   "public-key": Flags.string({ helpValue: "KEY", summary: "The public key of a device that has made its own key." }),
   ...settingsFlags,
-  address: Flags.string({ helpValue: "ADDRESS", summary: "Its IPv4 address. Default: a free one of the range." }),
-  out: Flags.string({ helpValue: "FILE", summary: "Write its WireGuard file there. Default: stdout, with a QR code." }),
+  address: Flags.string({
+    helpValue: "ADDRESS",
+    summary: "Its IPv4 address. Default: a free address in the device range.",
+  }),
+  out: Flags.string({
+    helpValue: "FILE",
+    summary: "Write its WireGuard file to this path. Default: stdout, with a QR code.",
+  }),
 });
 
 type SettingsFlags = Partial<Record<keyof typeof settingsFlags, string | undefined>>;

@@ -39,7 +39,7 @@ export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, r
   const keepKey = () => (out === undefined ? rescueSecret(keyOnly) : `The private key is saved in ${out}.`);
   const remedy = `For the rest of the file: arctic devices get ${name}`;
   if (out !== undefined) {
-    if (existsSync(out)) throw usageFailure(`${out} exists already.`, "Name a new file. Nothing was changed.");
+    if (existsSync(out)) throw usageFailure(`${out} exists already.`, "Specify a new file. Nothing was changed.");
     writeNew(out, keyOnly, 0o600, "the device's file");
   }
 
@@ -76,7 +76,7 @@ function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: D
     if (showsQrCode && device.tunnel !== undefined) say(qrCodeOf(file, { columns, rows, hasColor }));
   }
   if (privateKey !== undefined) say("The private key is stored nowhere else, and is not shown again.");
-  else if (out !== undefined) say("The file lacks the private key: add the device's line PrivateKey to it.");
+  else if (out !== undefined) say("The file lacks the private key: add the device's PrivateKey line to it.");
   say(oneLine(device.problem === undefined ? reachText(device) : `Warning: ${device.problem}`));
   if (out !== undefined) print(device, oneLine(`Wrote ${out}. On the device: wg-quick up ${pathOnDevice(name, out)}`));
 }

@@ -27,7 +27,7 @@ export async function withStatus(
   if (silent.length > 0)
     say(
       oneLine(
-        `Handshakes and traffic are missing for ${silent.map(({ name }) => name).join(", ")}, which did not tell them.`,
+        `Handshakes and traffic are missing for ${silent.map(({ name }) => name).join(", ")}, which did not report them.`,
       ),
     );
   return all;

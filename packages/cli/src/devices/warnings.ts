@@ -19,10 +19,10 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
     const remedy = `Change the rule, or run: arctic access delete ${rule.name}`;
     const name = [...rule.from, ...rule.to].find((selector) => names.includes(selector));
     if (name !== undefined)
-      return `the rule ${rule.name} names ${name}, and would apply to a new device of this name. ${remedy}`;
+      return `the rule ${rule.name} refers to ${name}, and would apply to a new device of this name. ${remedy}`;
     const [address] = selectorsInside(device, rule);
     if (address === undefined) return [];
-    return `the rule ${rule.name} names ${address} of ${device.name}, so no other device can get that address. ${remedy}`;
+    return `the rule ${rule.name} refers to ${address} of ${device.name}, so no other device can get that address. ${remedy}`;
   });
 }
 
@@ -53,7 +53,7 @@ export function enforcementWarnings(
 ): string[] {
   const warnings = peers
     .filter(({ id, is_down }) => is_down && devices.some(({ peer_id }) => peer_id === id))
-    .map(({ name }) => `the gateway ${name} is down, and locks the key out only when it hears of this.`);
+    .map(({ name }) => `the gateway ${name} is down, and locks the key out only when it receives this change.`);
   if (access === undefined)
     return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
   // An edit can also move the device to another gateway, so every outdated peer matters.

@@ -27,7 +27,7 @@ export function targetFrom(
   const { host, port: written } = partsOf(destination ?? address);
   if (words !== undefined && (written ?? protocol) !== undefined)
     throw usageFailure(
-      `${words} names the protocol and the port.`,
+      `${words} already specifies the protocol and the port.`,
       "Leave out --protocol, and the port after the address.",
     );
   const { port = written, protocol: chosen = protocol ?? (written === undefined ? "icmp" : "tcp") } = flowFrom(words);
@@ -57,7 +57,7 @@ function flowFrom(words: string | undefined): Partial<Pick<TraceRequest, "port" 
     );
   if (!hasPorts(range.protocol)) return { protocol };
   if (range.first === range.last) return { protocol, port: range.first };
-  throw usageFailure(`${formatPorts(range)} is more than one port.`, "Name one, such as tcp/443.");
+  throw usageFailure(`${formatPorts(range)} is more than one port.`, "Specify one, such as tcp/443.");
 }
 
 function partsOf(text: string): { readonly host: string; readonly port: number | undefined } {
@@ -91,7 +91,7 @@ export function withAddresses(
 const notADestination = (text: string) =>
   usageFailure(
     `"${text}" is not an address or a device.`,
-    "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443, or a name from arctic devices list. Clients resolve names of hosts themselves.",
+    "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443, or a name from arctic devices list. Clients resolve host names themselves.",
   );
 
 export { joinHops } from "@arctic/agent/client/portable";

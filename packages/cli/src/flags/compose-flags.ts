@@ -22,7 +22,7 @@ export const fileArgs = {
 export function composePath(...given: readonly { readonly file?: string | undefined }[]): string {
   const [path = "cluster.yaml", other] = new Set(given.flatMap(({ file }) => file ?? []));
   if (other !== undefined)
-    throw usageFailure(`both ${path} and ${other} are named as the compose file.`, "Name one of them.");
+    throw usageFailure(`both ${path} and ${other} are given as the compose file.`, "Specify only one of them.");
   return path;
 }
 
@@ -43,7 +43,8 @@ export function composeAt(
 
 export const credentialsFileFlag = Flags.string({
   helpValue: "FILE",
-  summary: "File with the clients of clusters, in the format of the configuration. New ones are added to it.",
+  summary:
+    "File with the credentials for clusters, in the format of the configuration. New credentials are added to it.",
 });
 
 /** Flags of all commands that read a compose file. */

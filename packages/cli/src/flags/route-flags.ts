@@ -9,7 +9,7 @@ export const routeFlags = {
     min: -1_000_000,
     max: 1_000_000,
     helpValue: "NUMBER",
-    summary: "Of several exits for the same networks, the highest priority is used first.",
+    summary: "If several exits serve the same networks, the highest priority is used first.",
   }),
   weight: integerFlag({
     min: 1,

@@ -7,7 +7,7 @@ const scopesFlag = Flags.string({
   multiple: true,
   multipleNonGreedy: true,
   delimiter: ",",
-  summary: `Scopes of the client, separated by commas: ${SCOPES.join(", ")}. Default: all scopes of the caller.`,
+  summary: `Scopes of the credential, separated by commas: ${SCOPES.join(", ")}. Default: all scopes of the caller.`,
 });
 
 export const scopeFlags = {
@@ -15,7 +15,7 @@ export const scopeFlags = {
     options: ["viewer", "operator", "admin"] as const,
     exclusive: ["scopes"],
     summary:
-      "A viewer reads and diagnoses. An operator also changes everything except logins. An admin may do everything.",
+      "A viewer reads and diagnoses. An operator also changes everything except credentials. An admin may do everything.",
   })(),
   scopes: scopesFlag,
 };

@@ -27,9 +27,9 @@ export const serviceFlags = {
     summary: "IPv6 address of that interface, such as fd00::9/64.",
   }),
   "interface-parent": Flags.string({
-    helpValue: "LINK",
+    helpValue: "INTERFACE",
     summary:
-      "The parent link of that interface on the source host. Default, also for an empty name: the link in the address's network, or for DHCP the host's LAN, never a gateway's uplink.",
+      "The parent interface on the source host. If omitted or empty: the interface in the address's network, or for DHCP the host's LAN interface, never a gateway's uplink.",
   }),
   "fully-transparent": Flags.boolean({
     allowNo: true,

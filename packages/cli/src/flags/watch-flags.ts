@@ -12,7 +12,7 @@ export const watchFlags = {
     min: 1,
     max: 3600,
     helpValue: "SECONDS",
-    summary: "Time between two repetitions of --watch. Default: 2.",
+    summary: "Refresh interval for --watch. Default: 2.",
     dependsOn: ["watch"],
   }),
 };

@@ -42,13 +42,13 @@ export async function readWholeCluster(client: Client): Promise<ClusterView> {
   const { missing, ...view } = await readCluster(client);
   if (missing.length === 0) return view;
   throw new Failure(EXIT.authentication, "FORBIDDEN", `${missingText(missing)}. Nothing was done.`, {
-    next: "Ask an admin for a login with --role viewer or --role operator.",
+    next: "Ask an admin for a credential with --role viewer or --role operator.",
   });
 }
 
 export function missingText(missing: readonly string[]): string {
   const scopes = [...new Set(missing.map((what) => (what === "services" ? "services.read" : "access.read")))];
-  return `this login cannot read ${missing.join(", ")}, because it lacks ${scopes.join(" and ")}`;
+  return `this credential cannot read ${missing.join(", ")}, because it lacks ${scopes.join(" and ")}`;
 }
 
 export async function readConfiguration(client: Client): Promise<Configuration> {

@@ -48,7 +48,12 @@ export async function carryOut(
     } catch (error) {
       say(`  ✗  ${text}`);
       if (error instanceof ApiError && error.code === "PEER_UNREACHABLE") skipped.push(text);
-      else throw failureAfter(error, done, `${done.length} of ${steps.length} steps were made. To continue: ${again}`);
+      else
+        throw failureAfter(
+          error,
+          done,
+          `${done.length} of ${steps.length} steps were completed. To continue: ${again}`,
+        );
     }
   }
   if (skipped.length > 0) {

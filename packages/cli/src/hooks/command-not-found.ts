@@ -5,7 +5,10 @@ import { usageFailure } from "../host/failure.ts";
 const commandNotFound: Hook.CommandNotFound = async ({ id, config }) => {
   const words = id.replaceAll(":", " ");
   if (id.startsWith("-")) {
-    throw usageFailure(`the line begins with the flag ${id}.`, "Put the command first: arctic peers list --json");
+    throw usageFailure(
+      `the command line begins with the flag ${id}.`,
+      "Put the command first: arctic peers list --json",
+    );
   }
   const command = config.commandIDs.find((known) => id.startsWith(`${known}:`));
   if (command !== undefined) {

@@ -32,7 +32,8 @@ export abstract class BaseCommand extends Command {
     token: Flags.string({
       helpGroup,
       helpValue: "TOKEN",
-      summary: "Access token to use instead of the configured client. ARCTIC_TOKEN keeps it out of the process list.",
+      summary:
+        "Access token to use instead of the configured credential. ARCTIC_TOKEN keeps it out of the process list.",
     }),
     config: Flags.string({
       helpGroup,

@@ -39,7 +39,7 @@ export async function bootstrapHost(request: BootstrapRequest): Promise<Bootstra
       "TLS_FINGERPRINT",
       `${endpoint.text} presented the certificate ${shown}, but the agent's certificate is ${reply.tls_fingerprint}.`,
       {
-        next: "Someone may have intercepted the connection and the new client's secret. Bootstrap the host again over another path.",
+        next: "Someone may have intercepted the connection and the new credential's secret. Bootstrap the host again over another path.",
       },
     );
   }

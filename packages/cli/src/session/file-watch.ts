@@ -21,7 +21,7 @@ export async function watchFiles(client: Client, before?: readonly Device[]): Pr
     if (watched.length === 0) return;
     const lines = await client.allDevices().then(
       (after) => fileChanges(watched, after),
-      () => ["Warning: cannot tell whether files of devices are outdated now: see arctic devices list."],
+      () => ["Warning: cannot tell whether device files are now outdated: see arctic devices list."],
     );
     for (const line of lines) say(oneLine(line));
   };

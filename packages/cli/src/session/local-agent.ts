@@ -96,7 +96,7 @@ function readState(path: string): string {
         next: "Run the same command with sudo.",
       });
     throw new Failure(EXIT.connection, "NO_AGENT", `arctic-agent never ran on this host: ${path} does not exist.`, {
-      next: "Start it: systemctl enable --now arctic-agent. If its state is elsewhere, name it with --recovery-token-file.",
+      next: "Start it: systemctl enable --now arctic-agent. If its state is elsewhere, specify the token file with --recovery-token-file.",
     });
   }
   return readPrivate(path, "the agent's file") ?? "";
@@ -105,11 +105,11 @@ function readState(path: string): string {
 function failureOf(error: unknown, url: string): unknown {
   if (error instanceof ConnectionError && error.errno === "ECONNREFUSED")
     return new Failure(EXIT.connection, "NO_AGENT", `no agent answers at ${url}.`, {
-      next: "Start it: systemctl start arctic-agent. journalctl -u arctic-agent says why it stopped. If it has another port, name it with --url.",
+      next: "Start it: systemctl start arctic-agent. journalctl -u arctic-agent says why it stopped. If it uses another port, specify it with --url.",
     });
   if (error instanceof ConnectionError || error instanceof TlsMismatchError)
     return new Failure(EXIT.connection, "PORT_TAKEN", `another program answers at ${url}, not this host's agent.`, {
-      next: "ss -ltnp shows which. Stop it, or set api_port in /etc/arctic/agent.yaml; then restart arctic-agent and name the port with --url.",
+      next: "ss -ltnp shows which program. Stop it, or set api_port in /etc/arctic/agent.yaml; then restart arctic-agent and specify the port with --url.",
     });
   return error;
 }

@@ -63,8 +63,8 @@ export function pickCredential(credentials: readonly Credential[], text: string)
   const named = text.trim() === "" ? [] : withName(all, text);
   if (named.length > 0) return onlyOne("client", text, named, all).credential;
   const ids = credentials.map((credential) => credential.client_id);
-  throw new Failure(EXIT.general, "NOT_FOUND", `there is no client "${text}".`, {
-    next: `Clients: ${ids.join(", ")}`,
+  throw new Failure(EXIT.general, "NOT_FOUND", `there is no credential "${text}".`, {
+    next: `Credentials: ${ids.join(", ")}`,
     details: { candidates: ids },
   });
 }

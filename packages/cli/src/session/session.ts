@@ -164,13 +164,13 @@ function endpointsOfCluster(cluster: KnownCluster | undefined, configPath: strin
   if (cluster === undefined) {
     throw configFailure(
       `there is no current cluster in ${configPath}.`,
-      "Choose one with arctic config use, create one with arctic init, or name an agent with --url. On a host that " +
+      "Choose one with arctic config use, create one with arctic init, or specify an agent with --url. On a host that " +
         "joined a cluster, root needs no configuration.",
     );
   }
   const endpoints = endpointsOf(cluster);
   if (endpoints.length > 0) return endpoints;
-  throw configFailure(`${configPath} has no endpoint for ${cluster.cluster_id}.`, "Name an agent with --url.");
+  throw configFailure(`${configPath} has no endpoint for ${cluster.cluster_id}.`, "Specify an agent with --url.");
 }
 
 function recoveryTokenIn(path: string | undefined): string | undefined {

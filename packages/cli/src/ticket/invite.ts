@@ -16,7 +16,7 @@ export async function invite(client: Client, known: KnownCluster | undefined): P
     throw new Failure(
       EXIT.authentication,
       "CLUSTER_UNEXPECTED",
-      `${client.currentEndpoint()} names another cluster or license root than the configuration; no ticket was made.`,
+      `${client.currentEndpoint()} reports a different cluster or license root from the configuration; no ticket was made.`,
       { next: "That host may be compromised. If you changed the license root yourself, delete license_root there." },
     );
   return prepared.issue(terms);

@@ -88,7 +88,7 @@ function unexpected(endpoint: string): Failure {
   return new Failure(
     EXIT.authentication,
     "CLUSTER_UNEXPECTED",
-    `${endpoint} names another cluster or license root than the ticket. This host did not join.`,
+    `${endpoint} reports a different cluster or license root from the ticket. This host did not join.`,
     { next: "The inviting host may be compromised. Ask the person who created the ticket." },
   );
 }

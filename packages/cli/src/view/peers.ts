@@ -56,7 +56,7 @@ export function peerFields(peer: Peer, now: number): string {
     ["name", peer.name],
     ["description", peer.description],
     ["state", peer.is_local ? `${peer.state} (the answering peer)` : peer.state],
-    ["down", peer.is_down === true ? "yes: no member reaches it" : undefined],
+    ["down", peer.is_down === true ? "yes: no member can reach it" : undefined],
     ["last seen", peer.is_local ? undefined : agoText(peer.last_seen_at, now)],
     ["address", peer.address],
     ["addresses", peer.addresses.join(", ")],

@@ -43,7 +43,7 @@ export function serviceText(service: Service, names: NameById): string {
     ["answering peer", roleText(service)],
     ["TCP between peers", service.transport_type],
     ["interface", interfaceText(service)],
-    ["parent link", service.interface_parent],
+    ["parent interface", service.interface_parent],
     ["transparent", yesNo(service.fully_transparent)],
     ["limit", limitText(service)],
     ["created", service.created_at],

@@ -162,7 +162,7 @@ test.each([
   [["peers", "list"], 3, "there is no current cluster"],
   [["peers", "list", "--json", "-o", "yaml"], 2, "cannot also be provided"],
   [["peers", "list", "--interval", "3"], 2, "--watch"],
-  [["dashboard", "--url", "http://127.0.0.1:1", "--token", "t"], 3, "needs a client's secret"],
+  [["dashboard", "--url", "http://127.0.0.1:1", "--token", "t"], 3, "needs a credential's secret"],
   [["health", "--timeout", "0"], 2, "--timeout"],
   [["config", "set", "frob", "1"], 2, 'there is no setting "frob"'],
   [["config", "set", "cache_ttl", "-1"], 2, ""],

@@ -132,7 +132,10 @@ test("a ticket stays unused if the inviting host cannot be reached or verified, 
 
   const licenseRoot = Buffer.alloc(32).toString("base64url");
   const elsewhere = await joinBy(changed(ticket, { licenseRoot }), "site-c");
-  expect([elsewhere.code, elsewhere.stderr]).toEqual([5, expect.stringContaining("another cluster or license root")]);
+  expect([elsewhere.code, elsewhere.stderr]).toEqual([
+    5,
+    expect.stringContaining("a different cluster or license root"),
+  ]);
 
   const both = changed(ticket, { addresses: [`127.0.0.1:${port}`, addressOf("site-a")] });
   expect((await joinBy(both, "site-c")).stdout).toContain("site-c joined site-a's cluster: 3 peers");

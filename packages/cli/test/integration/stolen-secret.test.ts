@@ -109,5 +109,5 @@ test("a renewal keeps the revocations, and a license without them is refused", a
 test("the operator of a license cannot be replaced", async () => {
   const key = (await owner.json("license", "operator-key")).operator_key;
   const refused = await owner.arctic(...renew("--license", at("license-3.json"), "--operator-key", key));
-  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining("names the operator")]);
+  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining("lists the operator")]);
 });

@@ -18,7 +18,7 @@ export async function referenceText(): Promise<string> {
 
 const HEAD = `# The \`arctic\` command
 
-This page is generated from the commands. After a change, write it again with
+This page is generated from the commands. After a change, regenerate it with
 \`npm test -- packages/cli/test/unit/reference.test.ts -u\`. For a first cluster, see [Connect two sites](connect-two-sites.md).
 
 \`arctic TOPIC VERB [ARGUMENTS] [FLAGS]\`. Data goes to stdout, everything else to stderr. You can use names instead of ids.`;
@@ -73,7 +73,7 @@ preferences:
   color: auto               # auto, never
 \`\`\`
 
-The client's secret stays on this machine. The command signs requests with a key that it derives from the secret.
+The credential's secret stays on this machine. The CLI signs requests with a key that it derives from the secret.
 
 \`$XDG_CACHE_HOME/arctic\` holds names for completion and compiled code. You can delete it at any time.`;
 

@@ -76,7 +76,7 @@ test("the error for a wrong field has its line and path", () => {
   const failure = failureOf(() => parseConfig("preferences:\n  timeout: 0\n", "c.yaml"));
   expect(failure.message).toMatch(/^c\.yaml:2:12: preferences\.timeout is not a whole number from 1 to 3600/);
   expect(failureOf(() => parseConfig("current_cluster: nowhere\n", "c.yaml")).message).toBe(
-    "c.yaml:1:18: current_cluster names a cluster that is not in clusters.",
+    "c.yaml:1:18: current_cluster refers to a cluster that is not in clusters.",
   );
 });
 

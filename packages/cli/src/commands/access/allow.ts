@@ -7,7 +7,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 export default class AccessAllow extends ClusterCommand {
   static override summary = "Allow connections from some networks to others.";
   static override description =
-    "Answers pass by themselves. Rules only allow, so their order does not matter. `all` is every network, also those added later, " +
+    "Replies are allowed automatically. Rules only allow, so their order does not matter. `all` is every network, including those added later, " +
     "except the internet.";
   static override examples = [
     "arctic access allow --name web --from branches --to hq --ports tcp/80,443,dns,ping",

@@ -7,9 +7,9 @@ import { argReadBy } from "../../oclif/read-flags.ts";
 const required = (description: string) => ({ required: true as const, ignoreStdin: true, description });
 
 export default class AccessCheck extends ClusterCommand {
-  static override summary = "Say whether a connection is allowed, and by which rule.";
+  static override summary = "Show whether a connection is allowed, and by which rule.";
   static override description =
-    "It asks the rules and sends no packet; arctic trace tries the connection. It also says if a device has expired or is " +
+    "It evaluates the rules and sends no packets; arctic trace tries the connection. It also says if a device has expired or is " +
     "not connected. Exit codes: 0 allowed, 1 not allowed.";
   static override examples = [
     "arctic access check 10.2.0.7 10.1.0.5 tcp/22",
@@ -28,10 +28,10 @@ export default class AccessCheck extends ClusterCommand {
     const { args, flags } = await this.parse(AccessCheck);
     const { source, destination, port } = args;
     if (source.includes(":") !== destination.includes(":"))
-      throw usageFailure(`${source} and ${destination} belong to two families.`);
+      throw usageFailure(`${source} and ${destination} are in different address families.`);
     const range = parsePorts(port);
     if (range !== undefined && hasPorts(range.protocol) && range.first !== range.last)
-      throw usageFailure(`${port} is more than one port.`, "Name one, such as tcp/443.");
+      throw usageFailure(`${port} is more than one port.`, "Specify one, such as tcp/443.");
     const { client } = await this.connect(flags);
     const verdict = await client.checkAccess({ source, destination, port }).catch((error: unknown) => {
       // Report a usage error, because exit code 1 would mean "not allowed".

@@ -9,19 +9,19 @@ import { fields } from "../../view/table.ts";
 export default class ClusterInit extends ClusterCommand {
   static override summary = "Create a cluster on a standalone peer. --force replaces the one it has.";
   static override description =
-    "It fails if the peer has connected to others. With --force the peer gets a new cluster id and a new client, and all earlier " +
-    "clients lose access. The configuration then has the new cluster. If the cluster is not configured, the new secret is " +
+    "It fails if the peer has connected to others. With --force the peer gets a new cluster id and a new credential, and all earlier " +
+    "credentials lose access. The configuration then has the new cluster. If the cluster is not configured, the new secret is " +
     "printed once.";
   static override examples = ["arctic cluster init", "arctic cluster init --force --yes"];
   static override flags = {
-    force: Flags.boolean({ summary: "Replace the existing cluster and revoke its clients." }),
+    force: Flags.boolean({ summary: "Replace the existing cluster and revoke its credentials." }),
   };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterInit);
     const session = await this.connect(flags);
     if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
-    if (flags.force) await confirm("Replace the cluster of this peer? All its clients lose access.", flags);
+    if (flags.force) await confirm("Replace the cluster of this peer? All its credentials lose access.", flags);
     const made = await session.client.initCluster(flags.force ? { force: true } : {});
     const { cluster_id, client_id, client_secret } = made;
     const isSaved = client_secret !== undefined && session.cluster !== undefined;

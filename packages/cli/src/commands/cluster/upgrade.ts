@@ -21,7 +21,7 @@ export default class ClusterUpgrade extends ClusterCommand {
   static override summary = "Upgrade a cluster that was created with version 0.1.";
   static override description =
     "Run it once, after all agents are upgraded. Since version 0.2, operators sign each decision. This command confirms the " +
-    "members, clients and revocations that the peers know from 0.1. It finds members that the configuration lacks, and sends " +
+    "members, credentials and revocations that the peers know from 0.1. It finds members that the configuration lacks, and sends " +
     "your secret to each member. Traffic continues meanwhile. If a peer was not reached, run it again.";
   static override examples = ["arctic cluster upgrade"];
 
@@ -83,7 +83,7 @@ async function upgrade(client: Client, { name }: KnownPeer, { cluster, survey, f
       return {
         peer: name,
         state: "refused",
-        reason: `${founderOf(foreign)} began the upgrade: finish it as that client`,
+        reason: `${founderOf(foreign)} began the upgrade: finish it with that credential`,
       };
     const members = survey.members.map(({ peer_id }) => peer_id);
     const state = await client.upgradeCluster(oldClient(cluster), members, survey.ended).then(

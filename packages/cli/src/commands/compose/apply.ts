@@ -30,8 +30,8 @@ export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
   static override description = [
     "Bootstraps new hosts, adds them to the cluster, creates and updates networks, rules and services, and waits until all peers have the new",
-    "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes the others only",
-    "with --prune, or if a peer has two services of one name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
+    "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes other objects only",
+    "with --prune, or if a peer has two services with the same name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
     `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key, or if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
@@ -76,7 +76,7 @@ export default class ComposeApply extends ClusterCommand {
     const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
     if (isBootstrapping && !access.store.canSave) {
       throw usageFailure(
-        "this bootstraps a host, and there is no place to save the secret of the new client.",
+        "this bootstraps a host, and there is no place to save the secret of the new credential.",
         "Add --save-config or --credentials-file FILE. Nothing was changed.",
       );
     }
@@ -84,7 +84,7 @@ export default class ComposeApply extends ClusterCommand {
     if (isValidating) await checkLicense(prepared, license);
     if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
-    if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not have?`, flags);
+    if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not list?`, flags);
     const removed = plan.steps.filter((step) =>
       step.type === "delete_rule" ? step.why !== "revoked" : ["delete_network", "delete_device"].includes(step.type),
     ).length;
@@ -112,7 +112,7 @@ function licensePath(compose: Compose, file: string, given: string | undefined):
   if (given !== undefined) return given;
   if (compose.license === undefined) {
     throw usageFailure(
-      `${file} names no license, and a bootstrap needs one.`,
+      `${file} specifies no license, and a bootstrap needs one.`,
       "Add --license-file FILE. Without a license, first form the cluster with arctic init, arctic peers invite and arctic join. Nothing was changed.",
     );
   }
@@ -138,5 +138,5 @@ function appliedText({ done, failed }: Applied, unlisted: Plan["unlisted"]): str
       ? "Nothing to do: the cluster matches the file."
       : `Done: ${countText(done.length, "step")}. The cluster matches the file.`;
   if (unlisted.length === 0) return result;
-  return `${result} It also has ${countText(unlisted.length, "service")} that the file does not have.`;
+  return `${result} It also has ${countText(unlisted.length, "service")} that the file does not list.`;
 }

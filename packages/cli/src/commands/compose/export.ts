@@ -12,7 +12,7 @@ import { oneLine } from "../../view/table.ts";
 export default class ComposeExport extends ClusterCommand {
   static override summary = "Write a compose file for the running cluster.";
   static override description =
-    "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out. Whatever a file cannot hold is named on stderr.";
+    "arctic compose apply changes nothing with this file. It goes to stdout, or to a new file with --out. Anything that a compose file cannot express is listed on stderr.";
   static override examples = [
     "arctic compose export > cluster.yaml",
     "arctic compose export --license-file license.json --out cluster.yaml",
@@ -46,7 +46,7 @@ export default class ComposeExport extends ClusterCommand {
       if (approval === "missing") leaveOut(`that the service ${name} is not approved. Applying the file approves it`);
     const others = clients?.filter(({ is_shared }) => !is_shared).map(({ name, client_id }) => name ?? client_id);
     if (others?.length !== 0)
-      leaveOut(`the logins${others ? ` ${others.join(", ")}` : ""}. A new cluster needs new ones`);
+      leaveOut(`the credentials${others ? ` ${others.join(", ")}` : ""}. A new cluster needs new ones`);
     const text = outputFormat(flags) === "json" ? `${JSON.stringify(value, null, 2)}\n` : composeText(value);
     if (flags.out === undefined) process.stdout.write(text);
     else writeNew(flags.out, text, 0o644, "the compose file");

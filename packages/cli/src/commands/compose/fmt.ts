@@ -9,7 +9,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 export default class ComposeFmt extends BaseCommand {
   static override summary = "Format a compose file.";
   static override description =
-    "Orders fields and sets spaces; comments and values stay. The result goes to stdout, or into the file with --write. With " +
+    "Sorts fields and normalises whitespace; comments and values are preserved. The result goes to stdout, or into the file with --write. With " +
     "--check nothing is written, and the exit code is 1 if the file is not formatted.";
   static override examples = ["arctic compose fmt cluster.yaml", "arctic compose fmt cluster.yaml --write"];
   static override args = fileArgs;

@@ -7,7 +7,7 @@ import { BaseCommand } from "../../oclif/base-command.ts";
 export default class ConfigView extends BaseCommand {
   static override summary = "Show the configuration.";
   static override examples = ["arctic config view", "arctic config view --show-secrets"];
-  static override flags = { "show-secrets": Flags.boolean({ summary: "Show the secrets of the clients." }) };
+  static override flags = { "show-secrets": Flags.boolean({ summary: "Show the secrets of the credentials." }) };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ConfigView);

@@ -30,7 +30,7 @@ export default class ConflictsDismiss extends ClusterCommand {
       });
     if (matching.length > 1) {
       const subjects = matching.map(({ subject }) => subject).join(", ");
-      throw usageFailure(`several conflicts have the name ${args.subject}.`, `Name one of ${subjects}.`);
+      throw usageFailure(`several conflicts have the name ${args.subject}.`, `Specify one of ${subjects}.`);
     }
     await client.dismissConflict(conflict);
     const { title, kept } = conflictText(conflict);

@@ -22,28 +22,30 @@ import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
 
 export default class CredentialsDelete extends ClusterCommand {
-  static override summary = "Revoke a client permanently, or withdraw its ticket.";
+  static override summary = "Revoke a credential permanently, or withdraw its ticket.";
   static override description =
-    "Its open tickets end. The peers, networks and rules that it added stay. The command lists the clients that it created and the " +
+    "Its open tickets become invalid. The peers, networks and rules that it added stay. The CLI lists the credentials that it created and the " +
     "devices that it added or re-keyed, and asks whether to remove them too; with --yes they stay, unless you add --with-created or " +
     "--with-devices. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
-    "later changes, but devices whose keys it revoked stay locked out. A client can be revoked by the client that created " +
-    "it, and by that client's creators. Only the operator of the license can revoke the shared client.";
+    "later changes, but devices whose keys it revoked stay locked out. A credential can be revoked by the credential that created " +
+    "it, and by that credential's creators. Only the license's operator can revoke the shared credential.";
   static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
     "arctic credentials delete bob --with-devices --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
-    client: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the client." }),
+    client: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the credential." }),
   };
   static override flags = {
-    "with-created": Flags.boolean({ summary: "Also revoke the clients that it created, and theirs." }),
-    "with-devices": Flags.boolean({ summary: "Also delete the devices that the revoked clients added or re-keyed." }),
+    "with-created": Flags.boolean({ summary: "Also revoke the credentials that it created, directly or indirectly." }),
+    "with-devices": Flags.boolean({
+      summary: "Also delete the devices that the revoked credentials added or re-keyed.",
+    }),
     "decisions-until": instantFlag({
       helpValue: "TIME",
       summary:
-        "Also undo what the client decided after this time, such as 2h or 'yesterday 18:00'. Default: undo nothing.",
+        "Also undo the credential's decisions after this time, such as 2h or 'yesterday 18:00'. Default: undo nothing.",
     }),
   };
 
@@ -63,7 +65,7 @@ export default class CredentialsDelete extends ClusterCommand {
     }
     const { client_id } = pickCredential(live, args.client);
     const created = createdBy(client_id, all).filter((one) => live.includes(one));
-    if (created.length > 0) say(oneLine(`${args.client} has created these clients: ${namesOf(created)}`));
+    if (created.length > 0) say(oneLine(`${args.client} has created these credentials: ${namesOf(created)}`));
     const caller = live.find(({ is_current }) => is_current);
     const mayDeleteDevices = includesScope(parseScopes(caller?.scopes ?? []), "access.write");
     // A failure to list the devices must not prevent the revocation.
@@ -72,20 +74,20 @@ export default class CredentialsDelete extends ClusterCommand {
       throw new Failure(
         EXIT.authentication,
         "FORBIDDEN",
-        "this client cannot list and delete devices. Nothing was changed.",
+        "this credential cannot list and delete devices. Nothing was changed.",
         {
-          next: "Leave out --with-devices, or use a client with the scopes access.read and access.write.",
+          next: "Leave out --with-devices, or use a credential with the scopes access.read and access.write.",
         },
       );
 
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
-    await confirm(`Revoke the client ${client_id}${effect}? This is permanent.`, flags);
+    await confirm(`Revoke the credential ${client_id}${effect}? This is permanent.`, flags);
     if (until !== undefined) await this.watchDeviceFiles(client, before?.devices ?? []);
     // If the agent will refuse to revoke the named credential, the credentials that it created must not be revoked
     // first.
     const isAbove = createdBy(caller?.client_id ?? "", all).some((one) => one.client_id === client_id);
     const offer = async (question: string) => isAbove && !flags.yes && (await ask(question));
-    const withCreated = flags["with-created"] || (created.length > 0 && (await offer("Revoke those clients too?")));
+    const withCreated = flags["with-created"] || (created.length > 0 && (await offer("Revoke those credentials too?")));
     // Revoke descendants before their creators, so that an interrupted run can be repeated.
     const also = isAbove && withCreated ? created.map((one) => one.client_id).reverse() : [];
     const revoked = [...also, client_id];
@@ -93,7 +95,7 @@ export default class CredentialsDelete extends ClusterCommand {
     if (added.length > 0)
       say(
         oneLine(
-          `${args.client}${also.length > 0 ? " or those clients" : ""} added or re-keyed these devices: ${added.join(", ")}`,
+          `${args.client}${also.length > 0 ? " or those credentials" : ""} added or re-keyed these devices: ${added.join(", ")}`,
         ),
       );
     const withDevices =
@@ -139,7 +141,7 @@ async function settleDevices(
   const after = await readDeviceState(client).catch(() => undefined);
   if (before === undefined || after === undefined) {
     const undone = isBackdated ? ", and those that it locked out after that time work again" : "";
-    warn([`cannot list the devices. Those that the client added stay${undone}: check arctic devices list.`]);
+    warn([`cannot list the devices. Devices that the credential added stay${undone}: check arctic devices list.`]);
     return undefined;
   }
   const revived = isBackdated ? await keepLockedOut(client, before, after) : { deleted: [], failed: [] };

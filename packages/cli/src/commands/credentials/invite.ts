@@ -6,7 +6,7 @@ import { warnOfClientNamed } from "../../session/pick.ts";
 export default class CredentialsInvite extends ClusterCommand {
   static override summary = "Create a ticket with which another operator or machine can log in.";
   static override description =
-    "Run arctic login TICKET on the other machine. It must be able to reach the answering peer, and gets a client " +
+    "Run arctic login TICKET on the other machine. It must be able to reach the answering peer, and gets a credential " +
     "of its own, which the history shows under this name. The ticket works once, within one hour. Keep it secret until then.";
   static override examples = [
     "arctic credentials invite --name bob --role operator",

@@ -5,10 +5,10 @@ import { openTickets, ticketsTable } from "../../ticket/open-tickets.ts";
 import { credentialsTable } from "../../view/credentials.ts";
 
 export default class CredentialsList extends ClusterCommand {
-  static override summary = "List the clients of the cluster, and the open tickets for new ones.";
-  static override description = "An asterisk marks the client that you use. Secrets are never shown.";
+  static override summary = "List the credentials of the cluster, and the open tickets for new ones.";
+  static override description = "An asterisk marks the credential that you use. Secrets are never shown.";
   static override examples = ["arctic credentials list", "arctic credentials list --all --json"];
-  static override flags = { all: Flags.boolean({ summary: "Include revoked clients." }), ...watchFlags };
+  static override flags = { all: Flags.boolean({ summary: "Include revoked credentials." }), ...watchFlags };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsList);

@@ -11,17 +11,17 @@ import { clientSecretText, printOrRescue } from "../../view/rescue-secret.ts";
 import { fields } from "../../view/table.ts";
 
 export default class CredentialsRotate extends ClusterCommand {
-  static override summary = "Replace the secret of the cluster's shared client.";
+  static override summary = "Replace the secret of the cluster's shared credential.";
   static override description =
     "The previous secret works for another 24 hours, so other operators can switch. If the secret may be stolen, add --now: the " +
-    "previous secret then ends at once. Check arctic peers list and arctic credentials list for changes that you did not make. If " +
+    "previous secret then stops working immediately. Check arctic peers list and arctic credentials list for changes that you did not make. If " +
     "someone else has already replaced the secret, recover the cluster with its license: arctic license operator-key.";
   static override examples = [
     "arctic credentials rotate --update-config",
     "arctic credentials rotate --update-config --now --yes",
   ];
   static override flags = {
-    now: Flags.boolean({ summary: "End the previous secret at once instead of after 24 hours." }),
+    now: Flags.boolean({ summary: "Invalidate the previous secret immediately instead of after 24 hours." }),
     "update-config": Flags.boolean({ summary: "Save the new secret in the configuration instead of printing it." }),
   };
 
@@ -34,7 +34,7 @@ export default class CredentialsRotate extends ClusterCommand {
       await requireSharedClient(session);
     }
     const end = flags.now ? "at once" : "in 24 hours";
-    await confirm(`Replace the secret of the shared client? The previous secret ends ${end}.`, flags);
+    await confirm(`Replace the secret of the shared credential? The previous secret expires ${end}.`, flags);
     const entry = isSaved ? await configEntryOf(session) : undefined;
     const rotated = await keepingSecret((onSecret) =>
       session.client.rotateClusterCredentials(flags.now ? { now: true } : {}, onSecret),
@@ -63,7 +63,7 @@ async function requireSharedClient(session: Session): Promise<void> {
   const { client_id } = await session.client.getClusterCredentials();
   if (client_id === cluster.client_id) return;
   throw configFailure(
-    `the configuration uses the client ${cluster.client_id}, not the shared client ${client_id}. Nothing was changed.`,
-    "Run this with a configuration that uses the shared client.",
+    `the configuration uses the credential ${cluster.client_id}, not the shared credential ${client_id}. Nothing was changed.`,
+    "Run this with a configuration that uses the shared credential.",
   );
 }

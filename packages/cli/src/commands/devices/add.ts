@@ -13,7 +13,7 @@ import { argReadBy } from "../../oclif/read-flags.ts";
 export default class DevicesAdd extends ClusterCommand {
   static override summary = "Let a laptop, a phone or a router join with stock WireGuard.";
   static override description =
-    "It prints a file for wg-quick, and its QR code for WireGuard's apps. The private key is made here and stored nowhere. The " +
+    "It prints a file for wg-quick, and its QR code for WireGuard's apps. The private key is generated locally and stored nowhere. The " +
     "device reaches only what rules allow to its name or its groups: `all` leaves devices out.";
   static override examples = [
     "arctic devices add phone-1 --peer hq --group staff",

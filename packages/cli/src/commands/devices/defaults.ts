@@ -8,7 +8,7 @@ export default class DevicesDefaults extends ClusterCommand {
   static override summary = "Show or set the routes, DNS, endpoint and MTU of all devices' files.";
   static override description =
     'A device with a setting of its own keeps that setting. An empty value, such as --dns "", removes a default. ' +
-    "The command names the files that a change makes outdated.";
+    "The CLI lists the files that a change makes outdated.";
   static override examples = [
     "arctic devices defaults",
     "arctic devices defaults --dns 10.1.0.53 --search-domains corp.example --endpoint vpn.example.com:51830",

@@ -8,7 +8,7 @@ import { awaitRemoval } from "../../session/write-outcome.ts";
 export default class DevicesDelete extends ClusterCommand {
   static override summary = "Lock a device out.";
   static override description =
-    "Its open connections stop within two seconds, and its key is revoked. The command names the rules that refer to the device.";
+    "Its open connections stop within two seconds, and its key is revoked. The CLI lists the rules that refer to the device.";
   static override examples = ["arctic devices delete phone-1 --yes"];
   static override args = {
     device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),

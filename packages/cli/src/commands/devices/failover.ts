@@ -21,14 +21,14 @@ export default class DevicesFailover extends ClusterCommand {
   static override summary = "Show or set the gateways between which devices fail over.";
   static override description =
     "The gateways share a public address, as with VRRP, and each serves the devices of all. They get the first gateway's private " +
-    "key for devices, so the files of its devices stay valid. If a named gateway is in a failover already, the others join it.";
+    "key for devices, so the files of its devices stay valid. If a listed gateway is already in a failover, the others join it.";
   static override examples = [
     "arctic devices failover",
     "arctic devices failover hq,spare",
     "arctic devices failover --remove spare",
   ];
   static override args = {
-    gateways: Args.string({ ignoreStdin: true, description: "Names or ids of gateways, with commas between them." }),
+    gateways: Args.string({ ignoreStdin: true, description: "Names or ids of gateways, separated by commas." }),
   };
   static override flags = {
     remove: Flags.string({
@@ -36,7 +36,7 @@ export default class DevicesFailover extends ClusterCommand {
       summary: "Take this gateway out of its failover. It cannot be made to forget the key.",
     }),
     force: Flags.boolean({
-      summary: "Go on even if a gateway has devices that then need new files.",
+      summary: "Continue even if a gateway has devices that then need new files.",
       exclusive: ["remove"],
     }),
   };
@@ -44,14 +44,14 @@ export default class DevicesFailover extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesFailover);
     if (args.gateways !== undefined && flags.remove !== undefined)
-      throw usageFailure("name either gateways or --remove, not both.");
+      throw usageFailure("specify either gateways or --remove, not both.");
     const { client } = await this.connect(flags);
     const peers = await client.allPeers();
     if (flags.remove !== undefined) await remove(client, peers, flags.remove, flags);
     if (args.gateways !== undefined) {
       const gateways = pickGateways(peers, args.gateways);
       if (gateways.length < 2)
-        throw usageFailure("a failover needs two gateways.", "Name them with a comma between them, such as hq,spare.");
+        throw usageFailure("a failover needs two gateways.", "Separate them with a comma, such as hq,spare.");
       await this.watchDeviceFiles(client);
       await shareKey(client, peers, gateways, flags.force);
     }
@@ -71,7 +71,7 @@ async function remove(
   const id = failovers.flatMap(({ peer_ids }) => peer_ids).find((one) => one === text) ?? pickPeer(peers, text).id;
   const failover = failoverOf(failovers, id);
   if (failover === undefined)
-    throw new Failure(EXIT.general, "NOT_FOUND", `${text} is in no failover.`, {
+    throw new Failure(EXIT.general, "NOT_FOUND", `${text} is not in a failover.`, {
       next: "See arctic devices failover.",
     });
   const own = devices.filter(({ peer_id }) => peer_id === id).map(({ name }) => name);

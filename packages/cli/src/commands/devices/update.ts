@@ -16,7 +16,7 @@ import { say } from "../../view/output.ts";
 export default class DevicesUpdate extends ClusterCommand {
   static override summary = "Change a device.";
   static override description =
-    'It prints the present file. An empty value, such as --dns "", removes a setting, and so does --expires never. ' +
+    'It prints the current file. An empty value, such as --dns "", removes a setting, and so does --expires never. ' +
     "With --new-key, --new-file, --public-key or --out, Arctic records the file as the one that the device has.";
   static override examples = [
     "arctic devices update phone-1 --group staff,admins",
@@ -28,11 +28,11 @@ export default class DevicesUpdate extends ClusterCommand {
   static override flags = {
     ...deviceFlags(false),
     "new-key": Flags.boolean({
-      summary: "Make a new key and a whole file. The old file stops working.",
+      summary: "Generate a new key and a complete file. The old file stops working.",
       exclusive: ["public-key"],
     }),
     "new-file": Flags.boolean({
-      summary: "Hand over the present file for the key that the device has. The file lacks the private key.",
+      summary: "Hand over the current file for the key that the device has. The file lacks the private key.",
     }),
   };
 
@@ -66,6 +66,6 @@ export default class DevicesUpdate extends ClusterCommand {
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
     const isUnjudged = !checksFileOf(device);
     if (isUnjudged && keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
-      say("The file has changed: copy its lines to the device, or make a whole new one with --new-key.");
+      say("The file has changed: copy its lines to the device, or generate a complete new file with --new-key.");
   }
 }

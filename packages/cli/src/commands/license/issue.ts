@@ -32,7 +32,7 @@ export default class LicenseIssue extends BaseCommand {
     expires: Flags.string({
       required: true,
       helpValue: "WHEN",
-      summary: "never, a span such as 365d, its last day such as 2030-01-31, or a time.",
+      summary: "never, a duration such as 365d, its last day such as 2030-01-31, or a time.",
     }),
     feature: Flags.string({
       multiple: true,

@@ -13,8 +13,8 @@ export default class LicenseRenew extends BaseCommand {
   static override summary = "Issue the successor of a license.";
   static override description =
     "It keeps the customer and the license id, so a cluster accepts it in place of the old one. Limits, features and revocations " +
-    "stay, unless you change them. --end revokes peers and clients, whatever the operators decided. --operator-key adds an operator " +
-    "above all others. Use both to recover a cluster whose first secret was stolen.";
+    "stay, unless you change them. --end revokes peers and credentials, overriding the operators' decisions. --operator-key adds an operator " +
+    "who outranks all others. Use both to recover a cluster whose first secret was stolen.";
   static override examples = [
     "arctic license renew --key root.key --license license.json --expires 365d --out license-2.json",
     "arctic license renew --key root.key --license license.json --expires 365d --max-nodes 50 --out license-2.json",
@@ -26,7 +26,7 @@ export default class LicenseRenew extends BaseCommand {
     expires: Flags.string({
       required: true,
       helpValue: "WHEN",
-      summary: "never, a span such as 365d, its last day such as 2030-01-31, or a time.",
+      summary: "never, a duration such as 365d, its last day such as 2030-01-31, or a time.",
     }),
     "max-nodes": integerFlag({ min: 1, helpValue: "COUNT", summary: "Maximum number of peers." }),
     "max-services": integerFlag({ min: 0, helpValue: "COUNT", summary: "Maximum number of services." }),
@@ -40,18 +40,18 @@ export default class LicenseRenew extends BaseCommand {
       multiple: true,
       multipleNonGreedy: true,
       helpValue: "ID",
-      summary: "Id of a peer or client to revoke permanently. Can be repeated.",
+      summary: "Id of a peer or credential to revoke permanently. Can be repeated.",
     }),
     "decisions-until": instantFlag({
       helpValue: "TIME",
       dependsOn: ["end"],
       summary:
-        "Also undo what the clients in --end decided after this time (RFC 3339, UTC). For a stolen secret, give the last " +
+        "Also undo the decisions that the credentials in --end made after this time (RFC 3339, UTC). For a stolen secret, give the last " +
         "time when it was safe. Default: now.",
     }),
     "operator-key": Flags.string({
       helpValue: "KEY",
-      summary: "Operator key from arctic license operator-key. Its operator is above all others.",
+      summary: "Operator key from arctic license operator-key. Its operator outranks all others.",
     }),
     out: Flags.string({ helpValue: "FILE", summary: "File to create. Default: stdout." }),
   };
@@ -97,8 +97,8 @@ function operatorOf({ operator: current }: License, text: string | undefined): P
   const operator = operatorFrom(text);
   if (current === undefined || current.client_id === operator.client_id) return { operator };
   throw usageFailure(
-    `the license already names the operator ${current.client_id}. Replacing it would undo all its decisions.`,
-    "Use that operator to create more clients: arctic credentials create",
+    `the license already lists the operator ${current.client_id}. Replacing it would undo all its decisions.`,
+    "Use that operator to create more credentials: arctic credentials create",
   );
 }
 
@@ -111,7 +111,7 @@ function withRevocations(current: Ends | undefined, ids: readonly string[], deci
   const named = ids.map((id): Ends[number] => {
     if (isId("peer", id)) return { id };
     if (isId("cli", id)) return { id, decisions_until: decisionsUntil };
-    throw usageFailure(`--end ${id} is not the id of a peer or client.`, "Ids start with peer_ or cli_.");
+    throw usageFailure(`--end ${id} is not the id of a peer or credential.`, "Ids start with peer_ or cli_.");
   });
   const kept = (current ?? []).filter(({ id }) => !named.some((other) => other.id === id));
   return [...kept, ...named];

@@ -12,8 +12,8 @@ import { say } from "../../view/output.ts";
 export default class LicenseUpdate extends ClusterCommand {
   static override summary = "Install a renewed license in the cluster.";
   static override description =
-    "It reaches all peers within a heartbeat. If the license names the operator key from arctic license operator-key, the " +
-    "configuration uses that operator from then on. If no client's secret works any more, use the recovery token of a host.";
+    "It reaches all peers within a heartbeat. If the license contains the operator key from arctic license operator-key, the " +
+    "configuration uses that operator from then on. If no credential's secret works any more, use the recovery token of a host.";
   static override examples = [
     "arctic license update license-2.json",
     "arctic license update license-2.json --url https://10.0.0.1:8080 --recovery-token-file recovery.token",
@@ -43,7 +43,7 @@ export default class LicenseUpdate extends ClusterCommand {
     if (!revokesClients) return;
     const after = await readDevices();
     if (before !== undefined && after !== undefined) await keepLockedOut(session.client, before, after);
-    else warn(["devices that a revoked client had locked out may work again: check arctic devices list."]);
+    else warn(["devices that a revoked credential had locked out may work again: check arctic devices list."]);
   }
 }
 
@@ -59,8 +59,8 @@ function requireAllRevocations(license: License, next: License): void {
   const lost = lostRevocations(license, next);
   if (lost.length === 0) return;
   throw usageFailure(
-    `the new license lacks ${lost.join(", ")}, which the present license revokes or names as operator. Nothing was changed.`,
-    "Renew the present license instead: arctic license show --json > license.json",
+    `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as its operator. Nothing was changed.`,
+    "Renew the current license instead: arctic license show --json > license.json",
   );
 }
 

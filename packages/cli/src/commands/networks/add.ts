@@ -9,7 +9,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class NetworksAdd extends ClusterCommand {
-  static override summary = "Name a LAN and its gateway.";
+  static override summary = "Add a LAN and its gateway.";
   static override description =
     "Nothing reaches the network until a rule allows it: see arctic access allow. The network 0.0.0.0/0 is the internet behind its " +
     "gateway. Adding a network again with the same name and another peer gives it a second gateway.";
@@ -24,7 +24,7 @@ export default class NetworksAdd extends ClusterCommand {
     )({ required: true, ignoreStdin: true, description: "The addresses of the LAN." }),
   };
   static override flags = {
-    name: nameFlag({ helpValue: "NAME", summary: "Name of the network. Default: that of its gateway, or internet." }),
+    name: nameFlag({ helpValue: "NAME", summary: "Name of the network. Default: its gateway's name, or internet." }),
     peer: gatewayFlag(true),
     ...networkFlags(),
   };

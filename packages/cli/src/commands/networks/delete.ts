@@ -9,7 +9,7 @@ import { awaitRemoval } from "../../session/write-outcome.ts";
 export default class NetworksDelete extends ClusterCommand {
   static override summary = "Delete a network.";
   static override description =
-    "Its open connections end, and other gateways route its addresses as they did before. Rules that name it must be changed or deleted first.";
+    "Its open connections end, and other gateways route its addresses as they did before. Rules that refer to it must be changed or deleted first.";
   static override examples = ["arctic networks delete lyon --yes"];
   static override args = {
     network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),

@@ -11,7 +11,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 export default class NetworksUpdate extends ClusterCommand {
   static override summary = "Change a network.";
   static override description =
-    '--peer and --group replace the whole list. --group "" takes the network out of all groups, and --as with its own CIDR ends its mapping. With --name, its rules follow and no connection ends.';
+    '--peer and --group replace the whole list. --group "" takes the network out of all groups, and --as with its own CIDR ends its mapping. With --name, its rules are updated and connections stay open.';
   static override examples = [
     "arctic networks update hq --peer paris,paris-2",
     "arctic networks update lyon --masquerade",

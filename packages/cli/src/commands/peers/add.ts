@@ -14,7 +14,7 @@ export default class PeersAdd extends ClusterCommand {
   static override summary = "Add a host that was bootstrapped for this cluster.";
   static override description =
     "Bootstrap the host with --accept-key first, or open it with arctic bootstrap --reopen. It then belongs to this cluster only, and the " +
-    "client from its bootstrap loses access. If this configuration has the host's key, it must match. If not, the command " +
+    "credential from its bootstrap loses access. If this configuration has the host's key, it must match. Otherwise the CLI " +
     "shows the key and asks for a confirmation. For a new host, arctic peers invite is simpler.";
   static override examples = [
     "arctic peers add 10.0.0.2:8080 --name beta",

@@ -20,10 +20,10 @@ import { oneLine } from "../../view/table.ts";
 const POLL_MS = 500;
 
 export default class PeersReplace extends ClusterCommand {
-  static override summary = "Put a new host in the place of a dead one.";
+  static override summary = "Replace a dead host with a new one.";
   static override description =
     "Revokes the old peer, prints a ticket, and waits until the new host has joined with it. The new host then gets the old " +
-    "one's name, settings, networks and services. If the new host has joined already, or this command was interrupted, name " +
+    "one's name, settings, networks and services. If the new host has joined already, or this command was interrupted, specify " +
     "the host with --with. The old peer may have been revoked before. Exits with 6 if a step needs a peer that is down.";
   static override examples = ["arctic peers replace lyon", "arctic peers replace lyon --with spare --yes"];
   static override args = {

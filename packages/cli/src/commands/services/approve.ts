@@ -14,8 +14,8 @@ import { table } from "../../view/table.ts";
 export default class ServicesApprove extends ClusterCommand {
   static override summary = "Approve services that a host has created or widened by itself.";
   static override description =
-    "An exit carries only what an operator has approved: a service's target, routes and flags. What an operator creates or changes " +
-    "is approved at once. A cluster from before 0.3 carries every service until --all has listed and approved those that exist.";
+    "An exit carries only what an operator has approved: a service's target, routes and flags. A service that an operator creates or changes " +
+    "is approved at once. A cluster created before 0.3 carries every service until --all has listed and approved the existing ones.";
   static override examples = ["arctic services approve web", "arctic services approve --all"];
   static override args = {
     service: Args.string({ ignoreStdin: true, description: "Name or id of the service." }),
@@ -26,7 +26,7 @@ export default class ServicesApprove extends ClusterCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesApprove);
-    if ((args.service === undefined) !== (flags.all === true)) throw usageFailure("name one service, or add --all.");
+    if ((args.service === undefined) !== (flags.all === true)) throw usageFailure("specify one service, or add --all.");
     const { client } = await this.connect(flags);
     const [peers, all, access] = await Promise.all([client.allPeers(), client.allServices(), client.getAccess()]);
     const named = args.service === undefined ? all : [pickService(all, args.service)];

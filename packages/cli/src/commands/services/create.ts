@@ -16,7 +16,7 @@ export default class ServicesCreate extends ClusterCommand {
     "A service carries traffic from its source peer to its target peer. Its routes select the traffic: --source-cidr and " +
     "--dest-cidr create the first one, and arctic routes add creates more. With --requires-interface the service also has its own " +
     "address in the source peer's LAN, and carries everything that clients send through that address as their gateway. The default " +
-    "name is that of the target peer, such as to-gamma.";
+    "name comes from the target peer, such as to-gamma.";
   static override examples = [
     "arctic services create --target-peer gamma --dest-cidr 192.168.3.0/24",
     "arctic services create --source-peer alpha --target-peer gamma --requires-interface --desired-ipv4 10.0.0.9/24 --fully-transparent --name web",
@@ -80,7 +80,10 @@ export default class ServicesCreate extends ClusterCommand {
 function requireUsualPeer({ cluster }: Session, peers: readonly Peer[]): void {
   const usual = peers.find(({ id }) => id === (cluster?.default_peer ?? cluster?.peers[0]?.peer_id));
   if (usual === undefined || usual.is_local || isEnded(usual) || usual.api_access === "internal") return;
-  throw usageFailure(`${usual.name} does not answer, so the source peer is not clear.`, "Name it with --source-peer.");
+  throw usageFailure(
+    `${usual.name} does not answer, so the source peer is not clear.`,
+    "Specify it with --source-peer.",
+  );
 }
 
 /** Returns the name, with a numeric suffix if another service already has it. */

@@ -7,7 +7,7 @@ import { awaitRemoval } from "../../session/write-outcome.ts";
 export default class ServicesDelete extends ClusterCommand {
   static override summary = "Delete a service.";
   static override description =
-    "An operator can delete it also while its source peer is away. Its exit then refuses its traffic.";
+    "An operator can delete it even while its source peer is offline. Its exit then refuses its traffic.";
   static override examples = ["arctic services delete web --yes"];
   static override args = {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),

@@ -8,7 +8,7 @@ import { namesOf, servicesTable } from "../../view/services.ts";
 export default class ServicesList extends ClusterCommand {
   static override summary = "List the services of the cluster.";
   static override description =
-    "The state is that of the worse end, and the same on every peer. arctic services get shows the reason.";
+    "The state is the worse of the two ends' states, and is the same on every peer. arctic services get shows the reason.";
   static override examples = ["arctic services list", "arctic services list --source-peer alpha --json"];
   static override flags = {
     "source-peer": Flags.string({ helpValue: "PEER", summary: "Show only services with this source peer." }),

@@ -109,6 +109,6 @@ test("a change of a network names what it closes and the rule that it breaks", a
   await admin.ok("access allow --name one --from shop --to 10.1.0.10 --ports icmp");
   const { stderr } = await admin.run("networks update hq --cidr 10.31.0.0/24");
   expect(stderr).toContain("This closes shop (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443");
-  expect(stderr).toContain("the rule one then names 10.1.0.10/32, which is not inside a network");
+  expect(stderr).toContain("the rule one then refers to 10.1.0.10/32, which is not inside a network");
   expect((await admin.run("compose export")).stderr).toContain("Not in the file: the rule one");
 });

@@ -72,7 +72,7 @@ describe("networks and rules in a compose file", () => {
   });
 
   test.each([
-    ["access: [{name: x, from: shops, to: hq}]", /cluster.yaml:6:.* names shops/],
+    ["access: [{name: x, from: shops, to: hq}]", /cluster.yaml:6:.* refers to shops/],
     ["access: [{name: x, from: all, to: hq, ports: [443]}]", /can mean tcp\/443 or udp\/443/],
     ["access: [{name: x, from: all, to: hq, ports: []}]", /ports/],
     ["  - {name: nice, cidr: 10.2.0.0/16, peer: alpha}", /nice .* overlaps the network lyon/],

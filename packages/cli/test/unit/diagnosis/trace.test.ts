@@ -20,7 +20,7 @@ describe("the connection to trace", () => {
 
   test("needs an address, and a port for TCP", () => {
     const named = targetFrom({ address: "example.org:443" }, undefined);
-    expect(failureOf(() => withAddresses(named, [], [])).next).toContain("resolve names");
+    expect(failureOf(() => withAddresses(named, [], [])).next).toContain("resolve host names");
     expect(failureOf(() => targetFrom({ address: "10.71.3.5:70000" }, undefined)).exitCode).toBe(2);
     expect(failureOf(() => targetFrom({ address: "10.71.3.5" }, "tcp")).next).toContain("10.71.3.5:443");
   });
@@ -68,8 +68,8 @@ describe("the hops of both ends", () => {
 
   test("are merged up to the first failure, and each end reports on its own host", () => {
     const near = [hop("service", "ok"), hop("entry", "ok"), hop("link", "ok"), hop("exit", "failing", "refused")];
-    const far = [hop("exit", "failing", "exit_allow does not name it")];
-    expect(joinHops(near, far).map(({ text }) => text)).toEqual(["", "", "", "exit_allow does not name it"]);
+    const far = [hop("exit", "failing", "exit_allow does not list it")];
+    expect(joinHops(near, far).map(({ text }) => text)).toEqual(["", "", "", "exit_allow does not list it"]);
     expect(joinHops([hop("link", "failing")], [hop("exit", "ok")])).toEqual([hop("link", "failing")]);
     expect(joinHops([hop("tunnel", "ok")], [hop("exit", "ok"), hop("destination", "ok")])).toHaveLength(3);
   });
