@@ -49,7 +49,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     const other = await openContext();
     const late = await other.newPage();
     await late.goto(url);
-    await late.getByText("this link is used up or too old").waitFor();
+    await late.getByText("this link was already used or has expired").waitFor();
     expect(await late.locator("pre").textContent()).toBe(
       `arctic dashboard --url https://${cluster.at(0).agent.address()}`,
     );
@@ -263,7 +263,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await press("Create a ticket");
     await page.locator("pre").waitFor();
     await follow("Peers");
-    await confirm(/^a host/, "Withdraw", "admits nobody");
+    await confirm(/^a host/, "Withdraw", "can then no longer be used");
     expect((await cluster.at(0).client.listTickets()).tickets).toEqual([]);
   });
 

@@ -20,7 +20,7 @@ const INPUTS: readonly (readonly [Field, string, string[] | string | undefined |
   ["ports", "80,443/tcp, udp:5000 - 5100", ["tcp/80", "tcp/443", "udp/5000-5100"]],
   ["ports", "all", undefined],
   ["ports", "443", /can mean tcp\/443 or udp\/443/],
-  ["ports", "all, ssh", /has all beside other ports/],
+  ["ports", "all, ssh", /combines all with other ports/],
   ["expires_at", "2099-03-31", "2099-03-31T23:59:59.999Z"],
   ["expires_at", "2099-03-01 09:00+01:00", "2099-03-01T08:00:00.000Z"],
   ["expires_at", "Never", undefined],

@@ -36,7 +36,7 @@ async function read(): Promise<Shown> {
   const problems = await page.locator(".problems li > span").allTextContents();
   const map = await page.locator(".map .site").evaluateAll((sites) => sites.map((site) => `${site.ariaLabel}`));
   await open("#/peers", "Peers");
-  const sites = await rowsOf("Peers", ["Name", "State", "Line"]);
+  const sites = await rowsOf("Peers", ["Name", "State", "Path"]);
   await open("#/services", "Services");
   const services = await rowsOf("Services", ["Name", "State"]);
   await open("#/access", "Access");

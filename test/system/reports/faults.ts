@@ -209,7 +209,7 @@ export const FAULTS: readonly SeededFault[] = [
   {
     ...stopped("a data plane is killed", "dataplane_down c", "arctic-dataplane"),
     isQuick: true,
-    outputs: { "networks list": /^c .* inactive +c does not reach its data plane/m },
+    outputs: { "networks list": /^c .* inactive +c cannot reach its data plane/m },
   },
   stopped("an agent is killed", "agent_down c", "arctic-agent"),
   {

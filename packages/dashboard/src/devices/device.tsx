@@ -31,7 +31,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
   const rekey = (): Question => ({
     title: `Give ${name} a new key?`,
     lines: [
-      "Its present file stops working, and its connections end. You get a whole new file.",
+      "Its current file stops working, and its connections end. You get a complete new file.",
       ...delayNotes(state, device),
     ],
     act: async () => setIssued(await putWithNewKey(name, inputOf(device), etag)),
@@ -96,5 +96,5 @@ export function deletion(state: State, device: Device): Question {
 function delayNotes({ peers }: State, { peer_id }: Device): string[] {
   return peers
     .filter(({ id, is_down }) => id === peer_id && is_down)
-    .map(({ name }) => `The gateway ${name} is down, and locks the key out only when it hears of this.`);
+    .map(({ name }) => `The gateway ${name} is down, and locks the key out only when it receives this change.`);
 }

@@ -65,7 +65,7 @@ export function HandOver({
           <pre class="ticket">{file}</pre>
           <p class="hint">
             {privateKey === undefined
-              ? "Only the device has its private key. Copy the line PrivateKey from its old file into this one."
+              ? "Only the device has its private key. Copy the PrivateKey line from its old file into this one."
               : "Scan or save it now. The private key is stored nowhere else, and is not shown again."}
           </p>
           <div class="actions">

@@ -15,10 +15,13 @@ export function OpenTickets({ state }: { readonly state: State }) {
   const waiting = (id: string) =>
     state.networks.flatMap(({ name, peer_ids }) => (peer_ids.every((one) => one === id) ? name : []));
   const purposeOf = ({ type, id, name = id }: ListedTicket) =>
-    type === "client" ? `the login ${name}` : ["a host", ...waiting(id)].join(" with the network ");
+    type === "client" ? `the credential ${name}` : ["a host", ...waiting(id)].join(" with the network ");
   const question = (ticket: ListedTicket) => ({
     title: `Withdraw the ticket for ${purposeOf(ticket)}?`,
-    lines: ["It then admits nobody.", ...waiting(ticket.id).map((name) => `Deletes the network ${name}.`)],
+    lines: [
+      "The ticket can then no longer be used.",
+      ...waiting(ticket.id).map((name) => `Deletes the network ${name}.`),
+    ],
     act: () => request("DELETE", `/v1/tickets/${ticket.id}`).then(read),
   });
   if (tickets.length === 0) return null;

@@ -33,7 +33,7 @@ export function AccessPage({ state }: { readonly state: State }) {
       </div>
       {networks.length === 0 && state.devices.length === 0 ? (
         <p class="empty">
-          There are no networks yet. Name each site's LAN with <code>arctic networks add</code>.
+          There are no networks yet. Add each site's LAN with <code>arctic networks add</code>.
         </p>
       ) : (
         <>

@@ -138,10 +138,10 @@ function Matrix({ matrix }: { readonly matrix: AccessMatrix }) {
       </div>
       <p aria-live="polite">{chosen && explanationOf(...chosen)}</p>
       {cells.some(({ state }) => state === "refused") && (
-        <p class="hint">The gateways refuse what is struck out. Click a cell to see why.</p>
+        <p class="hint">The gateways refuse the connections that are struck out. Click a cell to see why.</p>
       )}
       {!matrix.is_checked && <p class="hint">These are the rules. Filter the rows to see what the gateways refuse.</p>}
-      {matrix.is_truncated && <p class="hint">Some rows or columns are left out. The filters find them.</p>}
+      {matrix.is_truncated && <p class="hint">Some rows or columns are left out. Use the filters to find them.</p>}
       {isDense && (
         <p class="matrix-key">
           <span class="whole">everything</span> <span class="part">some ports or hosts</span>

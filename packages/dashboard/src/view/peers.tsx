@@ -24,7 +24,7 @@ export function Peers({ state }: { readonly state: State }) {
         columns={[
           { head: "Name", cell: ({ id, name }) => <a href={`#/peers/${id}`}>{name}</a> },
           { head: "State", cell: (peer) => <PeerBadge peer={peer} site={siteById.get(peer.id)} /> },
-          { head: "Line", cell: ({ id }) => siteById.get(id)?.line },
+          { head: "Path", cell: ({ id }) => siteById.get(id)?.line },
           { head: "Round trip", cell: ({ id }) => millisText(siteById.get(id)?.rtt_ms), isNumber: true },
           {
             head: "Services",

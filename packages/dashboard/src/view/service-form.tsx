@@ -157,7 +157,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
                   onInput={(event) => change({ ipv6: event.currentTarget.value })}
                 />
               </Field>
-              <Field label="Parent link" problem={problemOf("interface_parent")}>
+              <Field label="Parent interface" problem={problemOf("interface_parent")}>
                 <input
                   placeholder="automatic"
                   value={draft.parent}

@@ -44,7 +44,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
               "Own address",
               service.requires_interface && (service.desired_ipv4_cidr ?? service.desired_ipv6_cidr ?? "from DHCP"),
             ],
-            ["Parent link", service.requires_interface && service.interface_parent],
+            ["Parent interface", service.requires_interface && service.interface_parent],
             [
               "Last probe",
               latest?.probed_at &&
