@@ -247,7 +247,7 @@ class History {
     const { device } = host.team;
     const refusal = await this.#world.call(process, () => team.remove(device)).then(() => undefined, String);
     this.#log(host, "is removed", refusal);
-    if (refusal?.includes("only those who joined")) this.#violations.push(`irreplaceable: ${host.name} stays`);
+    if (refusal?.includes("only members that you invited")) this.#violations.push(`irreplaceable: ${host.name} stays`);
     this.#isSureByRemoved.set(device, refusal === undefined);
     for (const one of this.#hosts)
       if (one.team.device === device) for (const write of one.unshared) write.mustSurvive = false;

@@ -65,7 +65,7 @@ export function removedError({ device, team }: Terms, reason = ""): HostError {
 export function damagedError(store: string, reason: string): HostError {
   return new HostError(
     "store_failed",
-    `${store} is damaged or incomplete (${reason}), and was left as it is. Restore a backup, or move it away and join by a new invite`,
+    `${store} is damaged or incomplete (${reason}), and was left as it is. Restore a backup, or move it away and join with a new invite`,
   );
 }
 

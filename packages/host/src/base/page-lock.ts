@@ -9,7 +9,7 @@ export async function lockPage(name: string, mode: LockMode = "exclusive"): Prom
   if (navigator.locks === undefined)
     throw new HostError(
       "option_invalid",
-      "this page cannot keep a store, or listen: open it by https:, or from localhost",
+      "this page cannot keep a store, or listen: open it over HTTPS, or from localhost",
     );
   return new Promise((resolve, reject) => {
     const held = navigator.locks.request(name, { ifAvailable: true, mode }, (lock) => {

@@ -214,7 +214,7 @@ export class Device {
       this.engine.mergeSaved(records.filter((record) => !this.holds(record)));
       return;
     }
-    this.#warnings.warn("duplicate_device", `another tab has joined the ${terms.team} anew: reload this page`);
+    this.#warnings.warn("duplicate_device", `another tab has joined the ${terms.team} again: reload this page`);
     void close();
   }
 
@@ -301,7 +301,7 @@ export class Device {
       if (error.code !== "decision_without_right") throw error;
       throw new HostError(
         error.code,
-        "you can remove only those who joined by your invites, or by theirs: ask an admin above. Only the founder's own admins remove the founder's devices",
+        "you can remove only members that you invited, directly or indirectly: ask an admin who outranks you. Only the founder's own admins remove the founder's devices",
       );
     }
     const { tabs } = this.#parts;

@@ -37,7 +37,7 @@ export class Warnings {
     if (notice.type === "duplicate_identity")
       this.warn(
         "duplicate_device",
-        `a copy of ${storeName} runs as this ${terms.device}, too: close one, and let it join by an invite with a new store`,
+        `a copy of ${storeName} runs as this ${terms.device}, too: close one, and let it join with an invite and a new store`,
       );
   }
 

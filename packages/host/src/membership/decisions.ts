@@ -115,7 +115,7 @@ function unusedInvite({ crypto, node, terms }: Signer, text: string): Target {
   if (key === undefined || !isValid(key))
     throw new HostError(
       "option_invalid",
-      `this ${terms.device} knows no such unused invite. If somebody has joined by it, remove the newcomer by its id`,
+      `this ${terms.device} knows no such unused invite. If someone has joined with it, remove the newcomer by its id`,
     );
   return { member: client, ids: [], keys: withUnusedKeys(node, [key]) };
 }

@@ -40,7 +40,7 @@ export function inviteFrom(text: string): Invite {
   } catch {
     // Reported below, like any other text that is not an invite.
   }
-  throw new HostError("invite_invalid", "this is not a whole invite: copy all of the text that invite() returned");
+  throw new HostError("invite_invalid", "this is not a complete invite: copy all of the text that invite() returned");
 }
 
 /**

@@ -25,7 +25,7 @@ export function defineKind<Schema extends StandardSchemaV1>(name: string, schema
   if (!/^[a-z0-9._-]{1,50}$/.test(name))
     throw new HostError(
       "option_invalid",
-      `the kind ${name}: a name has 1 to 50 small letters, digits, ".", "_" or "-"`,
+      `the kind ${name}: a name must have 1 to 50 lower-case letters, digits, ".", "_" or "-"`,
     );
   return Object.freeze({ name, schema });
 }
@@ -42,7 +42,7 @@ export function definitionOf({ name }: Kind): KindDefinition {
     isDeletable: true,
     ...RECORD_LIMITS,
     checkId: () => undefined,
-    checkBody: ({ json }) => (typeof json === "string" ? undefined : "json: not a text"),
+    checkBody: ({ json }) => (typeof json === "string" ? undefined : "json: not a string"),
   };
 }
 

@@ -52,8 +52,7 @@ export function openRecords(kind: Kind, device: Device, whenWritable: () => Prom
 
   async function change(id: string, contentOf: () => string | undefined): Promise<void> {
     try {
-      if (typeof id !== "string" || id === "")
-        throw new HostError("value_refused", "an id is a text that is not empty");
+      if (typeof id !== "string" || id === "") throw new HostError("value_refused", "an id must be a non-empty string");
       const json = contentOf();
       const waiting = whenWritable();
       if (waiting !== undefined) await waiting;

@@ -81,7 +81,7 @@ function openDatabase(name: string, mayCreate: boolean): Promise<IDBDatabase> {
         opening.result.createObjectStore(TABLE);
         return;
       }
-      reject(new Error("the database was deleted. Reload the page, and join by a new invite"));
+      reject(new Error("the database was deleted. Reload the page, and join with a new invite"));
       opening.transaction?.abort();
     };
     opening.onsuccess = () => {

@@ -69,7 +69,7 @@ export class ChannelTransport implements Transport {
       (pipe) => {
         const opened = (link: LinkId, binding: Uint8Array) =>
           this.#emit({ type: "opened", direction: "out", link, binding, dial, address });
-        this.#adopt(pipe, undefined, opened, () => failed("the connection was closed during its opening"));
+        this.#adopt(pipe, undefined, opened, () => failed("the connection was closed during setup"));
       },
       (error: unknown) => failed(error instanceof Error ? error.message : "the connection failed"),
     );

@@ -21,7 +21,7 @@ export function connectWebSocket(address: string, cluster: string): Promise<Pipe
       fail("no answer in time");
       socket.close();
     }, DIAL_MS);
-    socket.addEventListener("error", () => fail("nobody answers there"));
+    socket.addEventListener("error", () => fail("nothing answers at that address"));
     socket.addEventListener("close", () => fail("the connection was closed"));
     socket.addEventListener("open", () => {
       clearTimeout(timer);

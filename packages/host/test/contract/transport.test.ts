@@ -36,7 +36,7 @@ describeTransport("host's transport over MessagePorts", async () => {
   const acceptByAddress = new Map<string, (pipe: Pipe, remoteHost: string) => void>();
   const connect = async (address: string) => {
     const accept = acceptByAddress.get(address);
-    if (accept === undefined) throw new Error(`${address}: nobody answers there`);
+    if (accept === undefined) throw new Error(`${address}: nothing answers at that address`);
     const { port1, port2 } = new MessageChannel();
     accept(pipeOf(port2), "");
     return pipeOf(port1);

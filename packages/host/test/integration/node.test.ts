@@ -137,7 +137,7 @@ describe("a member whose only server has moved", () => {
 
 describe("the kinds of a node", () => {
   it("need names that are allowed and differ", async () => {
-    expect(() => defineKind("My service", z.string())).toThrow("small letters");
+    expect(() => defineKind("My service", z.string())).toThrow("lower-case letters");
     await expect(openNode({ kinds: { close: kinds.things } })).rejects.toThrow("a method of this name");
     await expect(openNode({ kinds: { a: kinds.things, b: kinds.things } })).rejects.toThrow(
       "two kinds are called thing",

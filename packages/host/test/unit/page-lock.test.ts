@@ -5,5 +5,5 @@ afterEach(() => vi.unstubAllGlobals());
 
 it("a page without a secure context is told what to do", async () => {
   vi.stubGlobal("navigator", {});
-  await expect(lockPage("store")).rejects.toThrow(/^this page cannot keep a store.* https:/);
+  await expect(lockPage("store")).rejects.toThrow(/^this page cannot keep a store.* HTTPS/);
 });

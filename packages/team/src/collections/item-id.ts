@@ -10,14 +10,14 @@ export function recordIdOf(itemId: string): string {
   if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
   // A lone surrogate has no UTF-8 encoding, so other devices would show the item under another id.
   if (typeof itemId === "string" && !itemId.isWellFormed())
-    throw new TeamError("value_refused", "an item's id is well-formed Unicode: it has half of a surrogate pair");
+    throw new TeamError("value_refused", "an item's id must be well-formed Unicode: it has half of a surrogate pair");
   const bytes = new TextEncoder().encode(itemId);
   const parts = [...bytes].map((byte) => {
     const character = String.fromCharCode(byte);
     return PLAIN.test(character) ? character : `:${byte.toString(16).padStart(2, "0")}`;
   });
   const id = parts.join("");
-  if (id === "") throw new TeamError("value_refused", "an item's id is a text that is not empty");
+  if (id === "") throw new TeamError("value_refused", "an item's id must be a non-empty string");
   if (id.length > MAX_ID_LENGTH)
     throw new TeamError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
   return id;

@@ -36,7 +36,7 @@ export function kindsOf(collection: string): readonly KindDefinition[] {
     checkBody: ({ count, text = "" }) =>
       Number.isSafeInteger(count) && Number(count) > 0 && typeof text === "string"
         ? undefined
-        : "an item has a count, and its text is a text",
+        : "an item must have a count, and its text must be a string",
   }));
 }
 

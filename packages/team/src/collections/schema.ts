@@ -43,10 +43,10 @@ export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }
   if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name) || kindNameOf(name, true).length > MAX_KIND_LENGTH)
     throw new TeamError(
       "option_invalid",
-      `the collection ${name}: a name is short, has letters, digits and _, and begins with a small letter`,
+      `the collection ${name}: a name must be short, contain only letters, digits and _, and begin with a lower-case letter`,
     );
   if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
-    throw new TeamError("option_invalid", `the collection ${name}: maxBytes is at most ${MAX_VALUE_BYTES}`);
+    throw new TeamError("option_invalid", `the collection ${name}: maxBytes must be at most ${MAX_VALUE_BYTES}`);
 }
 
 export function optionsOf(collection: StandardSchemaV1 | CollectionOptions): CollectionOptions {

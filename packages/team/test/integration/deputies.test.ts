@@ -25,7 +25,7 @@ describe("a deputy", () => {
     await anna.notes.put("n", "by anna");
     await phone.notes.until((items) => items.length === 1);
     await expect(emil.remove(anna.device)).rejects.toThrow("founder's own admins");
-    await expect(phone.remove(carl.me)).rejects.toThrow("only those who joined");
+    await expect(phone.remove(carl.me)).rejects.toThrow("only members that you invited");
 
     anna.setOnline(false);
     await phone.remove(anna.device, "lost");

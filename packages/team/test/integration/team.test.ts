@@ -173,7 +173,7 @@ describe("a team of three", () => {
       expect(ben.members().map(({ name }) => name)).toEqual(["Anna's laptop", "Ben's laptop", "Carl's phone"]),
     );
     expect(() => carl.invite()).toThrow("only admins invite others");
-    await expect(open({ invite: invite.slice(9) })).rejects.toThrow("not a whole invite");
+    await expect(open({ invite: invite.slice(9) })).rejects.toThrow("not a complete invite");
     const used = { invite, store: store("dora") };
     await expect(open(used)).rejects.toMatchObject({ code: "not_admitted", reason: "used" });
     const dora = await open({ ...used, invite: anna.invite() });
@@ -224,7 +224,7 @@ describe("a team of three", () => {
     const dora = await open({ invite: anna.invite({ as: "admin" }) });
     const emil = await open({ invite: dora.invite() });
     await until(() => expect(dora.members().map(({ id }) => id)).toContain(carl.me));
-    await expect(dora.remove(carl.me)).rejects.toThrow("only those who joined by your invites");
+    await expect(dora.remove(carl.me)).rejects.toThrow("only members that you invited");
     await dora.remove(emil.me);
     await until(() => expect(anna.members().map(({ id }) => id)).not.toContain(emil.me));
     await anna.remove(dora.me);
