@@ -37,7 +37,7 @@ function lockedPackage(name: string): LockedPackage {
     packages: Record<string, LockedPackage>;
   };
   const locked = lock.packages[`node_modules/${name}`];
-  if (locked === undefined) throw new Error(`package-lock.json does not name ${name}: install it and commit the file`);
+  if (locked === undefined) throw new Error(`package-lock.json does not list ${name}: install it and commit the file`);
   return locked;
 }
 

@@ -64,7 +64,7 @@ function asRootOn(run: Run, { name, namespace, address }: HostSpec, ...args: str
 
 function ticketIn(output: string): string {
   const [ticket] = /arctic1:\S+/.exec(output) ?? [];
-  if (ticket === undefined) throw new Error(`the command printed no ticket: ${output}`);
+  if (ticket === undefined) throw new Error(`the CLI printed no ticket: ${output}`);
   return ticket;
 }
 

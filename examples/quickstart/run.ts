@@ -35,7 +35,7 @@ export async function openRun(directory: string, screen: Screen, signal: AbortSi
 export async function removeLeftovers(directory: string, screen: Screen): Promise<void> {
   const left = readOwned(directory);
   if (left === "foreign")
-    throw new Error(`${directory} holds something else: remove it, or name another with --run-dir`);
+    throw new Error(`${directory} contains other files: remove it, or choose another directory with --run-dir`);
   if (left !== undefined) {
     await screen.step(`removed what run ${left.run_id} had left behind`, async () => {
       await removeAll(left, directory);

@@ -124,7 +124,7 @@ export async function exchangeDatagrams(run: Run, world: World, host: string, co
   return {
     amount: `${answered} of ${count} answered`,
     rate: `${(answered / (elapsed_ms / 1e3)).toFixed(0)} a second`,
-    proof: `each answer equal; ${sent - count} sent again`,
+    proof: `all replies match; ${sent - count} retransmitted`,
   };
 }
 

@@ -23,7 +23,7 @@ export async function ensureModules() {
     const difference = differenceFromLock();
     if (difference !== undefined) {
       throw new Failure(
-        `node_modules is not what package-lock.json names: ${difference}. ` +
+        `node_modules does not match package-lock.json: ${difference}. ` +
           "If package.json was changed, run npm install and commit both; otherwise remove node_modules and start again.",
       );
     }

@@ -16,7 +16,7 @@ describe("the package's upgrade", () => {
   });
 
   test.each([
-    ["finds nothing", "echo nothing on this host stands in the way of its services"],
+    ["finds nothing", "echo nothing on this host blocks its services"],
     ["has no plan to check", "echo no plan was ever applied on this host: start arctic-agent; exit 1"],
     ["crashes", "echo broken >&2; exit 70"],
   ])("succeeds silently if the check %s", (_, check) => {

@@ -83,14 +83,14 @@ describe("opening a run", () => {
 
   test("refuses a directory that holds something else", async () => {
     writeFileSync(join(directory, "someone's work"), "");
-    await expect(openRun(directory, screen, signal)).rejects.toThrow("holds something else");
+    await expect(openRun(directory, screen, signal)).rejects.toThrow("contains other files");
     expect(existsSync(join(directory, "someone's work"))).toBe(true);
   });
 
   test("refuses a directory that other users can read", async () => {
     rmSync(directory, { recursive: true });
     mkdirSync(directory);
-    await expect(openRun(directory, screen, signal)).rejects.toThrow("holds something else");
+    await expect(openRun(directory, screen, signal)).rejects.toThrow("contains other files");
   });
 });
 

@@ -150,7 +150,7 @@ describe("the emulator's input", () => {
   });
 
   test.each([
-    ["a", "Name the two interfaces"],
+    ["a", "Specify the two interfaces"],
     ["a b 5 0 fast", '"fast" is not a number'],
     ["a b 5 0 0", "The rate must be above 0"],
     ["a b 1 2 3 4 5 6 7", "has 7 numbers"],

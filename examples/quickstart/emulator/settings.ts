@@ -38,7 +38,7 @@ export function readCommandLine(args: string[], now: number): CommandLine {
   const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
   const { policer, varying, outages = false, trace: files } = values;
   const [left, right, ...numbers] = positionals;
-  if (left === undefined || right === undefined) throw new Error("Name the two interfaces to connect.");
+  if (left === undefined || right === undefined) throw new Error("Specify the two interfaces to connect.");
   if ([policer, varying, files].filter((flag) => flag !== undefined).length > 1)
     throw new Error("Give only one of --policer, --varying and --trace.");
   if (outages && varying === undefined) throw new Error("--outages needs --varying SEED.");

@@ -72,7 +72,7 @@ export function readInventory(runDirectory: string): InventoryState | undefined 
   }
   const state = JSON.parse(text) as InventoryState;
   if (state.format !== 1)
-    throw new Error(`${inventoryPath(runDirectory)} was written by another version: remove what it names`);
+    throw new Error(`${inventoryPath(runDirectory)} was written by another version: remove what it lists`);
   return state;
 }
 

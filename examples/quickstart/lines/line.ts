@@ -44,7 +44,7 @@ export async function insertLine(run: Run, world: World, port: string, name: str
   });
   await poll(30_000, async () => {
     const said = readFileSync(emulator.logPath, "utf8");
-    return said.includes("ready") ? undefined : `the line's emulator has not started: ${said}`;
+    return said.includes("ready") ? undefined : `the WAN emulator has not started: ${said}`;
   });
   return emulator;
 }

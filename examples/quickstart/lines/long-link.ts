@@ -100,7 +100,7 @@ function conclude(ours: Progress, theirs: Progress, elapsedMs: number, wasCut: b
   return {
     bytes: fileBytes,
     rate: `${((fileBytes * 8) / seconds / 1e6).toFixed(0)} Mbit/s`,
-    detail: `every byte right despite an outage of ${outageMs / 1000} s; CUBIC by plain routing had copied ${(plainShare * 100).toFixed(0)} % by then`,
+    detail: `all bytes intact despite an outage of ${outageMs / 1000} s; CUBIC by plain routing had copied ${(plainShare * 100).toFixed(0)} % by then`,
   };
 }
 

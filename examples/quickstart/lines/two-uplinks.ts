@@ -32,7 +32,7 @@ export async function showTwoUplinks(run: Run, checks: Checks, world: World): Pr
   });
   let copy: Copy | undefined;
   try {
-    await checks.need("a call beside a download", logs, async () => {
+    await checks.need("a call during a download", logs, async () => {
       const idle = qualityOf(await call(run, world, callSeconds.idle));
       copy = startCopy(run, world, "copy-uplinks", addresses.server, fileBytes);
       const beside = qualityOf(await call(run, world, callSeconds.beside));
@@ -41,7 +41,7 @@ export async function showTwoUplinks(run: Run, checks: Checks, world: World): Pr
     });
     const started = copy;
     if (started !== undefined)
-      await checks.need("the faster line's cable is pulled", logs, () => pullCable(run, world, started));
+      await checks.need("the faster uplink's cable is pulled", logs, () => pullCable(run, world, started));
   } finally {
     await copy?.stop();
   }
@@ -89,14 +89,14 @@ async function pullCable(run: Run, world: World, copy: Copy): Promise<string> {
     if (!heard.packets.some(({ sent_at, round_trip_ms }) => sent_at < at && round_trip_ms !== undefined))
       throw new Error("the call had not begun when the cable was pulled");
     if (!heard.packets.some(({ sent_at, round_trip_ms }) => sent_at > at && round_trip_ms !== undefined))
-      throw new Error("the call did not come back on the other line");
+      throw new Error("the call did not resume on the other uplink");
     await poll(90_000, async () => {
       run.signal.throwIfAborted();
       const { bytes, isComplete } = copy.progress();
       return isComplete ? undefined : `${bytes} of ${fileBytes} bytes have arrived`;
     });
     const gap = `the call's longest gap is ${(qualityOf(heard).longestGapMs / 1000).toFixed(2)} s`;
-    return `${gap}; the download goes on at ${rateOf(copy.progress(), copied)}, every byte right`;
+    return `${gap}; the download continues at ${rateOf(copy.progress(), copied)}, all bytes intact`;
   } finally {
     await ip(world, "backbone", "link set fibre master br0");
   }

@@ -12,7 +12,7 @@ let localAddress = "";
 const startedAt = performance.now();
 
 const socket = connect({ host, port: Number(port) });
-const limit = setTimeout(() => socket.destroy(new Error(`no end after ${seconds} s`)), Number(seconds) * 1000);
+const limit = setTimeout(() => socket.destroy(new Error(`not finished after ${seconds} s`)), Number(seconds) * 1000);
 socket.on("connect", () => {
   localAddress = socket.localAddress ?? "";
   socket.write(`${JSON.stringify({ seed, bytes: Number(bytes) })}\n`);
