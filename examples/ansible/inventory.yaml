@@ -9,4 +9,4 @@ arctic:
   vars:
     ansible_user: root
     # The package that `npm run package` built.
-    arctic_package: ../../build/packages/arctic_0.4.0_amd64.deb
+    arctic_package: ../../build/packages/arctic_0.5.0_amd64.deb
