@@ -5,16 +5,21 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
 import { LinkRecorder } from "../../packages/agent/src/link-history/link-recorder.ts";
 import { LinkStore } from "../../packages/agent/src/link-history/link-store.ts";
+import { StateFile } from "../../packages/agent/src/notifications/state-file.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
 import { clientOf, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
+import { reportWith, startScriptedDataplane } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
 import { silentLog } from "../../packages/agent/test/helpers/doubles/silent-log.ts";
 import { createMovedClock } from "../../packages/agent/test/helpers/moved-clock.ts";
 import { loginTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { personWith } from "../../packages/cli/test/support/arctic.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
+import { createLog } from "../../packages/dataplane/src/linux/log.ts";
 import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
 import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
+import { HandshakeLog } from "../../packages/dataplane/src/tempest/devices/handshake-log.ts";
+import { FlowFile } from "../../packages/dataplane/src/traffic/flow-file.ts";
 import { openTeam } from "../../packages/team/src/index.ts";
 import { type Sample, unpack } from "./unpack.ts";
 
@@ -79,7 +84,38 @@ it("an agent opens a link history of version 1", () => {
   expect(recorder.query({ since, withPoints: true })).toMatchObject(history);
 });
 
-it("the command reads a login ticket of version 1, and derives the same secret from it", () => {
+it("an agent opens the state of 0.5, with its revoked keys, device files and failover", async () => {
+  const { at, json } = open("cluster-0.5");
+  const { now, operator, device_key, ...expected } = json("expected.json");
+  travelTo(now);
+  const dataplaneSocket = at("dataplane.sock");
+  const dataplane = startScriptedDataplane(dataplaneSocket, reportWith(["10.1.0.2/24"]));
+  onTestFinished(dataplane.close);
+  dataplane.devicePort = 51_830;
+  dataplane.deviceReport = { can_share: true };
+  const config = { stateDir: at("state"), allowLoopbackPeers: false, dataplaneSocket };
+  const agent = await startTestAgent(at("roots.json"), config);
+  onTestFinished(agent.remove);
+  const client = clientOf(agent, operator);
+
+  expect({
+    peers: await client.allPeers(),
+    devices: await client.allDevices(),
+    defaults: await client.getDeviceDefaults(),
+    revoked_keys: await client.allRevokedKeys(),
+    failovers: await client.allFailovers(),
+    rules: await client.allRules(),
+  }).toMatchObject(expected);
+  // The other gateway sealed this key for the sample's peer.
+  await expect.poll(() => dataplane.deviceKey, { timeout: 60_000 }).toBe(device_key);
+});
+
+it("an agent reads the notifications of version 1", () => {
+  const { at, json } = open("notifications-1");
+  expect(new StateFile(at("notifications.json"), silentLog).read()).toMatchObject(json("expected.json"));
+});
+
+it("the CLI reads a login ticket of version 1, and derives the same secret from it", () => {
   const { at, json } = open("login-ticket-1");
   const expected = json("expected.json");
   const ticket = loginTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
@@ -103,12 +139,26 @@ it.each([1, 2])("a team opens a store of version %i", async (version) => {
   ).toEqual(members);
 });
 
-it("the data plane reads a plan of version 1", async () => {
-  const { at, json } = open("plan-1");
+it.each(["plan-1", "dataplane-0.5"])("the data plane reads the plan of version 1 in %s", async (name) => {
+  const { at, json } = open(name);
   expect(await readPlan(await openStateDir(at(".")))).toMatchObject(json("plan.json"));
 });
 
-it("the command reads the configuration, compose file, license and key of 0.1", async () => {
+it("the data plane reads the devices' handshakes of 0.5", async () => {
+  const { at, json } = open("dataplane-0.5");
+  const { handshakes } = await new HandshakeLog(await openStateDir(at("."))).history();
+  expect(handshakes).toEqual(json("expected.json").handshakes);
+});
+
+it("the data plane opens a flow log of version 1", async () => {
+  const { at, json } = open("flows-1");
+  const { now, found } = json("expected.json");
+  const file = new FlowFile(at("flows.db"), 16_000_000, createLog({ format: "json", level: "error" }));
+  onTestFinished(() => file.close());
+  expect(await file.search({ limit: 100 }, true, now)).toMatchObject(found);
+});
+
+it("the CLI reads the configuration, compose file, license and key of 0.1", async () => {
   const { at, json: file } = open("cluster-0.1");
   const { ok, json } = personWith(() => ({ ARCTIC_CONFIG: at("config.yaml") }));
   expect(await ok("config", "view")).toContain("127.29.0.2:18080");
