@@ -79,7 +79,7 @@ describe("restricted APIs", () => {
 
 const PACKAGES = ["core", "host", "team", "client", "agent", "dataplane", "cli"];
 
-/** Source files of a package that match outside of their comments, by path from the root. */
+/** Returns the package's source files that match the pattern outside comments, as paths relative to the root. */
 function filesUsing(name: string, pattern: RegExp): string[] {
   const folder = join(ROOT, "packages", name, "src");
   return readdirSync(folder, { recursive: true, withFileTypes: true })

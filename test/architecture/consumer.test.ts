@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 
-/** Another project: the built package under node_modules, no ambient types at all. */
+/** Simulates another project that has the built package under node_modules and no ambient types. */
 describe("core as another project uses it", () => {
   const folder = mkdtempSync(join(tmpdir(), "arctic-consumer-"));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -12,7 +12,7 @@ const program = ts.createProgram(ENTRIES.map(pathOf), {
   types: [],
 });
 
-/** Exports of an entry that no comment explains, with the file that they are in. */
+/** Returns the exports of an entry point that have no doc comment, each with its file. */
 function unexplained(entry: string): string[] {
   const path = pathOf(entry);
   const checker = program.getTypeChecker();

@@ -2,7 +2,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { describe, expect, it } from "vitest";
 
-/** The size of a whole entry point, with its dependencies: minified, and gzipped at level 9. */
+/** Measures a whole entry point with its dependencies, both minified and gzipped at level 9. */
 async function bundled(entryPoint: string) {
   const { outputFiles, metafile } = await build({
     entryPoints: [`packages/${entryPoint}.ts`],

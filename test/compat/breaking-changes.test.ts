@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 // @ts-expect-error The scripts have no types.
 import { breakingChanges } from "../../scripts/released/breaking-changes.mjs";
 
-/** Each row is a released declaration of `NAME`, today's, and the loss, if there is one. */
+/** Each row has a released declaration of `NAME`, the current declaration, and the breaking change, if any. */
 const CHANGES: readonly (readonly [string, string, string?])[] = [
   ["function NAME(a: string): void", "function NAME(a: string | number, b?: number): number"],
   ["function NAME(a: { x: 1 }): { x: 1 }", "function NAME(a: { x?: 1; y?: 2 }): { x: 1; y: 2 }"],

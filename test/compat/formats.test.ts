@@ -1,4 +1,7 @@
-/** Today's code opens what each earlier format version stored. `samples/README.md` says where the samples come from. */
+/**
+ * Checks that the current code opens the data stored in each earlier format version. `samples/README.md` says where
+ * the samples come from.
+ */
 import { readFileSync } from "node:fs";
 import { base64urlFromBytes } from "@arctic/core";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -29,7 +32,7 @@ function open(name: string): Sample {
   return sample;
 }
 
-/** Records expire, so a sample is opened a minute after it was written. */
+/** Records expire, so set the clock to one minute after the sample was written. */
 function travelTo(now: number): void {
   vi.useFakeTimers({ toFake: ["Date"], now: now + 60_000, shouldAdvanceTime: true });
   onTestFinished(() => void vi.useRealTimers());

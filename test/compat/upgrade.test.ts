@@ -1,6 +1,7 @@
 /**
- * The upgrade of a cluster that version 0.1 stored. Its operator rotated the shared secret. Then a colleague added the peer c,
- * revoked the peer b and a client, and created the client `late`. The operator's configuration still lists a and b.
+ * Tests the upgrade of a cluster that version 0.1 stored. The cluster's operator rotated the shared secret. Then a
+ * colleague added peer c, revoked peer b and a client, and created the client `late`. The operator's configuration
+ * still lists a and b.
  */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";

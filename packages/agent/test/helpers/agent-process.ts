@@ -10,25 +10,25 @@ export interface AgentProcess {
   readonly child: ChildProcess;
   readonly port: number;
   readonly fingerprint: string;
-  /** All that it has written so far. */
+  /** Returns everything that the process has written so far. */
   log(): string;
-  /** Its log lines of one event. */
+  /** Returns the log lines for the given event. */
   lines(event: string): Readonly<Record<string, unknown>>[];
   client(auth?: ClientOptions["auth"]): Client;
-  /** Sends the signal and resolves with the exit code, or `null` if a signal ended it. */
+  /** Sends the signal and resolves with the exit code, or with `null` if a signal terminated the process. */
   end(signal: "SIGKILL" | "SIGTERM"): Promise<number | null>;
 }
 
 export interface ProcessOptions {
   readonly environment: Readonly<Record<string, string>>;
   readonly args?: readonly string[];
-  /** Runs as this user and group. */
+  /** The user and group id that the process runs as. */
   readonly user?: number;
   /** A wrapper that executes another command, as `nsenter` does. */
   readonly within?: readonly string[];
 }
 
-/** Settings for an agent on loopback whose state is in the directory. */
+/** Returns the environment for an agent that listens on loopback and keeps its state in `stateDir`. */
 export function loopbackEnvironment(stateDir: string, rootsPath: string, port = 0): Record<string, string> {
   return {
     API_PORT: String(port),
@@ -41,12 +41,12 @@ export function loopbackEnvironment(stateDir: string, rootsPath: string, port = 
   };
 }
 
-/** Starts the process and waits until it listens. Throws an Error with its log if it ends instead. */
+/** Starts the process and waits until it listens. If the process exits first, throws an Error with its log. */
 export function startAgentProcess(options: ProcessOptions): Promise<AgentProcess> {
   return launchAgentProcess(options).listening();
 }
 
-/** A process that may not listen yet. */
+/** An agent process that may not be listening yet. */
 export interface LaunchedAgent extends Pick<AgentProcess, "child" | "log" | "lines" | "end"> {
   listening(): Promise<AgentProcess>;
 }
@@ -108,7 +108,7 @@ function ended(child: ChildProcess, signal: "SIGKILL" | "SIGTERM"): Promise<numb
   });
 }
 
-/** Runs `arctic-agent` to its end. */
+/** Runs `arctic-agent` and waits for it to exit. */
 export function runAgentCommand(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},

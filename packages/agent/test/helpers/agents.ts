@@ -10,11 +10,11 @@ export interface TestAgent {
   readonly agent: Agent;
   readonly config: AgentConfig;
   readonly logLines: string[];
-  /** `127.0.0.1:port`. */
+  /** Returns the agent's address as `127.0.0.1:port`. */
   address(): string;
   /** A client without credentials, over pinned TLS. */
   stranger(): Client;
-  /** `between` is done while the agent is down. */
+  /** Restarts the agent, and calls `between` while the agent is down. */
   restart(between?: () => void): Promise<void>;
   remove(): Promise<void>;
 }
@@ -74,7 +74,7 @@ export async function startTestAgent(
   };
 }
 
-/** Bootstraps the agent, open to any cluster of its customer; it announces its loopback address. */
+/** Bootstraps the agent so that it announces its loopback address and any cluster of the same customer may add it. */
 export async function bootstrapped(test: TestAgent, license: License, name: string): Promise<Bootstrapped> {
   const client = test.stranger();
   try {
@@ -84,7 +84,7 @@ export async function bootstrapped(test: TestAgent, license: License, name: stri
   }
 }
 
-/** A client for any agent, with the shared credential in `made`. */
+/** Returns a client for the given agent that authenticates with the shared credential in `made`. */
 export function clientOf(test: TestAgent, made: Pick<Bootstrapped, "client_id" | "client_secret">): Client {
   return createClient({
     endpoints: [`https://${test.address()}`],
@@ -94,10 +94,10 @@ export function clientOf(test: TestAgent, made: Pick<Bootstrapped, "client_id" |
   });
 }
 
-/** Longer than anything takes, even on a host that is busy with other work. */
+/** Longer than any operation takes, even on a busy host. */
 const LIMIT_MS = 90_000;
 
-/** Waits until the check returns something other than `undefined` or false, and returns that. */
+/** Waits until the check returns a value other than `undefined` or false, and returns that value. */
 export async function until<T>(
   what: string,
   check: () => Promise<T | undefined | false> | T | undefined | false,

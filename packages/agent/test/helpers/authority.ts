@@ -14,7 +14,7 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 
-/** A license authority for tests: one root, in a roots file of its own. */
+/** A license authority for tests. It has a single root, which is stored in its own roots file. */
 export interface Authority {
   readonly rootsPath: string;
   readonly customerId: CustomerId;

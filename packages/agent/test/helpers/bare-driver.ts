@@ -20,13 +20,13 @@ export interface BareDriverParts
   readonly identity: Identity;
   readonly roots: readonly LicenseRoot[];
   readonly license: License;
-  /** Its cluster and the admissions of its members. Default: a new cluster. */
+  /** The peer's cluster and the admission records of the members. Defaults to a new cluster. */
   readonly cluster?: { readonly clusterId: ClusterId; readonly records: readonly SignedRecord[] };
-  /** The time after the start during which any cluster may add the peer. */
+  /** How long after startup any cluster may add the peer. */
   readonly openMs?: number;
 }
 
-/** A driver and its node with no agent around them. It is not started. */
+/** Creates a driver and its node without an agent. The caller must start the driver. */
 export function bareDriver({
   identity,
   roots,

@@ -47,9 +47,9 @@ export interface BareMember {
   linkTo(address: string, peer: PeerId): Promise<(message: object) => void>;
   /** Offers an admission to the agent at the address, and waits for the outcome. */
   invite(address: string, admission: SignedRecord): Promise<"joined" | "join_failed">;
-  /** The boot id in the peer's heartbeats. */
+  /** Returns the boot id from the peer's heartbeats. */
   bootOf(peer: PeerId): string | undefined;
-  /** Relays an operator's request to a linked peer, without checks. */
+  /** Relays an operator's request to a linked peer without validating the request. */
   relay(peer: PeerId, request: Partial<RelayedRequest>): Promise<RelayReply>;
   stop(): void;
 }
@@ -75,7 +75,7 @@ export function startBareMember({ identity, license, authority, cluster }: BareM
     remoteOf: (link) => wire.remoteOf(link),
     stop: () => wire.stop(),
   };
-  /** By call. Undefined for one that was lost with its link. */
+  /** The answers by call id. The value is undefined if the call failed because its link was lost. */
   const answers = new Map<string, string | undefined>();
   const outcomeByAddress = new Map<string, "joined" | "join_failed">();
   const onNotice = (notice: Notice) => {
@@ -116,12 +116,12 @@ export function startBareMember({ identity, license, authority, cluster }: BareM
   };
 }
 
-/** A member whose disk was copied. */
+/** An attacker that impersonates a member with a copy of the member's disk. */
 export type Thief = Awaited<ReturnType<typeof stealMember>>;
 
 /**
- * Makes a thief push records, followed by a record of its own. When that one reaches the witness, a third member,
- * the receiver has validated all of them.
+ * Makes the thief push `records`, followed by an update of its own peer record. Waits until that update reaches the
+ * witness, a third member. By then the receiver has validated all the records.
  */
 export async function push(
   { identity, driver }: Thief,
@@ -142,7 +142,7 @@ export async function push(
   });
 }
 
-/** Stops a member's agent and starts a thief in its place, who copied all that was on its disk. */
+/** Stops a member's agent and replaces it with a thief that has a copy of everything on the member's disk. */
 export async function stealMember(
   { agent, made }: TestMember,
   authority: Pick<Authority, "roots">,

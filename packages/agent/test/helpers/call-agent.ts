@@ -1,6 +1,6 @@
 import { type Client, createClient } from "../../src/api/client/index.ts";
 
-/** A call of a client's method. */
+/** A call to a method of the API client. */
 export interface AgentCall {
   readonly endpoint: string;
   readonly fingerprint: string;
@@ -11,7 +11,10 @@ export interface AgentCall {
 
 export type AgentAnswer = { readonly value?: unknown } | { readonly error: string };
 
-/** Runs inside a network namespace, and calls the agent there for its parent process, which sends one call at a time. */
+/**
+ * This program runs inside a network namespace and calls the agent there on behalf of the parent process. The parent
+ * sends one call at a time.
+ */
 process.on("message", async (call: AgentCall) => {
   const answer: AgentAnswer = await answerOf(call).catch((error: unknown) => ({ error: String(error) }));
   process.send?.(answer);

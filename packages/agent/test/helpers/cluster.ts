@@ -5,26 +5,26 @@ import type { AgentConfig } from "../../src/index.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "./agents.ts";
 import { type Authority, createAuthority } from "./authority.ts";
 
-/** One member of a test's cluster, asked as the shared client of the first one. */
+/** A member of a test cluster. Its client authenticates with the first member's shared credential. */
 export interface TestMember {
   readonly agent: TestAgent;
   readonly made: Bootstrapped;
   readonly client: Client;
 }
 
-/** Agents of one cluster in this process, everyone linked with everyone. */
+/** A fully meshed cluster of agents that run in this process. */
 export interface TestCluster {
   readonly authority: Authority;
   readonly license: License;
   readonly members: readonly TestMember[];
-  /** The member at the index. Throws if there is none. */
+  /** Returns the member at the index. Throws if there is no such member. */
   at(index: number): TestMember;
   /** Waits until all members have converged. */
   settle(): Promise<void>;
   remove(): Promise<void>;
 }
 
-/** `partsOf` returns each agent's dependencies, and `configOf` its settings. */
+/** Starts a cluster. `partsOf` returns each agent's dependencies, and `configOf` returns its settings. */
 export async function startCluster(
   size: number,
   partsOf: (index: number) => AgentParts = () => ({}),

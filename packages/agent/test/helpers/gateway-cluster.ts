@@ -10,7 +10,7 @@ export interface GatewayCluster extends TestCluster {
   dataplane(index: number): ScriptedDataplane;
 }
 
-/** Real agents, each with a scripted data plane that has one of these reports. */
+/** Starts one real agent per report, each with a scripted data plane that returns that report. */
 export async function startGatewayCluster(reports: readonly GatewayReport[]): Promise<GatewayCluster> {
   const folder = mkdtempSync(join(tmpdir(), "arctic-sockets-"));
   const pathOf = (index: number) => join(folder, `${index}.sock`);

@@ -2,13 +2,13 @@ import { afterAll, beforeAll } from "vitest";
 import { startTestAgent, type TestAgent } from "./agents.ts";
 import { type Authority, createAuthority } from "./authority.ts";
 
-/** An agent that belongs to no cluster yet, and the authority whose licenses it takes. */
+/** An agent that does not belong to a cluster yet, and the authority whose licenses the agent accepts. */
 export interface LoneAgent {
   readonly authority: Authority;
   readonly agent: TestAgent;
 }
 
-/** Shared by all tests of the suite, from `beforeAll` until the last test ends. */
+/** Returns an agent that all tests of the suite share, from `beforeAll` until the last test ends. */
 export function loneAgent(): LoneAgent {
   const authority = createAuthority();
   let agent: TestAgent | undefined;

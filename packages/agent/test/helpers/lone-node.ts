@@ -6,7 +6,7 @@ import { createMemoryStore } from "./doubles/memory-store.ts";
 import { createMemoryNetwork } from "./doubles/memory-transport.ts";
 import { crypto, foundedFor, newIdentity, newOperator } from "./records.ts";
 
-/** A real node of one peer in memory, as the API sees it, and the operator who founded its cluster. */
+/** Creates a real in-memory node for a single peer, as the API sees it, and the operator who founded its cluster. */
 export function loneNode(terms: Partial<LicenseTerms> = {}) {
   const authority = createAuthority();
   const license = authority.issue(terms);

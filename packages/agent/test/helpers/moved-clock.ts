@@ -4,11 +4,11 @@ import type { Clock } from "../../src/host/clock.ts";
 export interface MovedClock extends Clock {
   /** Advances the clock and fires each timer when it is due. */
   pass(ms: number): void;
-  /** Sets the wall clock. No time passes. */
+  /** Shifts the wall clock by `byMs` without advancing the elapsed time. */
   set(byMs: number): void;
-  /** How many timers wait. */
+  /** The number of pending timers. */
   readonly waiting: number;
-  /** How many timers were set so far. */
+  /** The number of timers that have been set so far. */
   readonly timersSet: number;
 }
 

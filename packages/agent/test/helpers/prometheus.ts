@@ -8,7 +8,10 @@ export interface Sample {
 export interface Metrics {
   readonly samples: readonly Sample[];
   readonly typeByName: ReadonlyMap<string, string>;
-  /** The value under the name whose labels include the given ones; `undefined` if there is none, or more than one. */
+  /**
+   * Returns the value of the sample that has this name and at least these labels. Returns `undefined` unless exactly
+   * one sample matches.
+   */
   value(name: string, labels?: Readonly<Record<string, string>>): number | undefined;
 }
 
@@ -18,8 +21,8 @@ const SAMPLE = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? (\S+)$/;
 const LABEL = /([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\\n]|\\["\\n])*)"(?:,|$)/y;
 
 /**
- * Reads the text format of Prometheus, version 0.0.4. Throws an Error with the line if it is not valid: each metric is
- * declared once, by HELP, TYPE and its samples together, and no series comes twice.
+ * Parses the Prometheus text format, version 0.0.4. If the text is invalid, throws an Error with the offending line.
+ * Each metric must be declared once, with its HELP, TYPE and samples together, and no series may appear twice.
  */
 export function parseMetrics(text: string): Metrics {
   if (!text.endsWith("\n")) throw new Error("the last line has no newline");

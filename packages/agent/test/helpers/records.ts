@@ -28,7 +28,7 @@ export function newIdentity(): Identity {
   return createIdentity(crypto, Date.now());
 }
 
-/** The key of a new client, as its operator has it. */
+/** Returns the key of a new credential, in the form that its operator holds. */
 export function newOperator(secret = createSecret(crypto)): OperatorKey {
   return operatorKeyFrom(crypto, secret, { now: Date.now() });
 }
@@ -37,7 +37,7 @@ export function newClusterId(): ClusterId {
   return `clu_${ulidOf(newOperator().clientId)}`;
 }
 
-/** The cluster that an operator founded, and the records that make these peers its members. */
+/** Returns a cluster that the operator founded, and the records that admit the given peers as members. */
 export function foundedFor(peer: PeerId, operator: OperatorKey, customer: CustomerId, ...others: readonly PeerId[]) {
   const by = { crypto, operator, customerId: customer, now: Date.now() };
   const { clusterId, records } = foundCluster(by, peer);

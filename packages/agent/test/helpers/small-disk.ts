@@ -4,13 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "./agents.ts";
 
-/** A file system of a few megabytes in a mount namespace of its own, which ends with the test. Needs root. */
+/** A file system of a few megabytes in its own mount namespace, which is removed when the test ends. Requires root. */
 export interface SmallDisk {
-  /** The directory, as processes inside see it. */
+  /** The directory's path as seen from inside the namespace. */
   readonly path: string;
   /** The prefix that runs a command in the namespace. */
   readonly within: readonly string[];
-  /** Fills the disk, except for this many bytes. */
+  /** Fills the disk, leaving `freeBytes` free. */
   fill(freeBytes?: number): void;
   empty(): void;
   remove(): void;
@@ -47,7 +47,7 @@ async function mounted(holder: ChildProcess): Promise<void> {
   await until("the file system is there", () => output.includes("mounted"));
 }
 
-/** Writes so many bytes, or until there is no space: in big steps first, then in small ones, to the last page. */
+/** Writes `bytes` bytes or until the disk is full. Large chunks come first, then small chunks fill the last page. */
 function write(path: string, bytes: number): void {
   const descriptor = openSync(path, "a", 0o600);
   try {

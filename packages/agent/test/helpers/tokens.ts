@@ -10,7 +10,7 @@ import { crypto, newOperator } from "./records.ts";
 export interface TokenChange {
   readonly header?: Partial<JWTHeaderParameters>;
   readonly claims?: Readonly<Record<string, unknown>>;
-  /** Signs with this in place of the client's key. */
+  /** The key to sign with instead of the client's key. */
   readonly key?: Parameters<SignJWT["sign"]>[0];
 }
 type Forge = (change?: TokenChange) => Promise<string>;
@@ -20,7 +20,10 @@ export function operatorOf({ client_id, client_secret }: ClientSecret): Operator
   return operatorKeyFrom(crypto, client_secret, { clientId: client_id });
 }
 
-/** Signs tokens that are valid for an hour with a client's own key, and with whatever else a test wants. */
+/**
+ * Signs tokens. By default a token is valid for an hour and signed with the client's own key, but a test can override
+ * any part.
+ */
 export function createTokenForge(made: ClientSecret): Forge {
   const { clientId, keyId, publicKey, secretKey } = operatorOf(made);
   const ownKey = jwkOf(publicKey, secretKey);
@@ -43,7 +46,7 @@ function jwkOf(publicKey: Uint8Array, secretKey: Uint8Array) {
   return { kty: "OKP", crv: "Ed25519", x: base64urlFromBytes(publicKey), d: base64urlFromBytes(secretKey) };
 }
 
-/** The secrets that a thief reads from a host's disk. */
+/** Returns the secrets that a thief can read from a host's disk. */
 export function stolenPeerKey(stateDir: string, peerId: PeerId) {
   const secretKey = new Uint8Array(Buffer.from(readFileSync(join(stateDir, "peer.key"), "utf8").trim(), "base64url"));
   const publicKey = crypto.publicKeyOf(secretKey);
@@ -56,7 +59,7 @@ export interface Defect {
   readonly token: () => Promise<string>;
 }
 
-/** Every way in which a token may be wrong. `revoked` is a revoked client, `thief` the key of a member. */
+/** Lists the ways in which a token can be invalid. `revoked` is a revoked client, and `thief` is a member's key. */
 export function tokenDefects(
   made: Bootstrapped,
   revoked: ClientSecret,

@@ -62,7 +62,7 @@ describe.each([
     );
     const skewed = (await clients[0]?.allPeers())?.find(({ id }) => id === made[2]?.peer_id);
     expect((await clockCheck(0)).reason).toContain(`${skewed?.name} by`);
-    // Half a dozen heartbeats, and longer than any link may be silent.
+    // Wait for six heartbeats, which is longer than any link may stay silent.
     await new Promise((resolve) => setTimeout(resolve, 6_000));
     for (const agent of agents)
       expect(agent.logLines.filter((line) => line.includes("gossip.peer_unlinked"))).toEqual([]);

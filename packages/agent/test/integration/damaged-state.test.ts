@@ -19,7 +19,7 @@ describe("a copy of a running agent's state directory", () => {
     client.close();
   });
 
-  /** Copies the directory. `null` leaves a file out, and a text replaces its content. */
+  /** Copies the state directory with changes: `null` omits a file, and a string replaces the file's content. */
   function copyWith(changes: Readonly<Record<string, string | null>>): string {
     const { stateDir } = testConfig(undefined);
     onTestFinished(() => rmSync(stateDir, { recursive: true }));

@@ -15,7 +15,7 @@ describe("a cluster with a primary and a fallback", () => {
   let fallback: TestMember;
   const audited = ({ agent }: TestMember, event: string) =>
     agent.logLines.filter((line) => line.includes(`"${event}"`)).map((line) => JSON.parse(line));
-  /** The peer that makes a client where this one is asked, or another one by it. */
+  /** Requests a credential from the given member, and returns the id of the peer that actually created it. */
   const makerFor = async ({ client }: Pick<TestMember, "client">) => {
     const { client_id } = await client.createCredential({ scopes: ["peers.read"] });
     const makers = cluster.members.filter((member) =>

@@ -58,7 +58,7 @@ describe("an agent's port under attack", () => {
   };
   const many = (count: number, make: () => Promise<RawSocket>) =>
     Promise.all(Array.from({ length: count }, () => keep(make())));
-  /** An honest caller is answered. */
+  /** Checks that the agent still answers a legitimate caller. */
   const expectHealthy = async () => {
     expect((await client.getLive()).status).toBe("ok");
     expect((await client.getReady()).status).toBe("ready");
@@ -130,7 +130,7 @@ describe("an agent's port under attack", () => {
     garbage.socket.write(Buffer.concat([Buffer.from([0x16, 3, 1, 0, 100]), Buffer.alloc(100, 0xff)]));
     const halfway = await keep(openPlain(target()));
     halfway.socket.write(Buffer.from([0x16, 3, 1, 2, 0, 1]));
-    // A TLS alert or nothing, but no HTTP.
+    // The agent replies with a TLS alert or with nothing, but not with HTTP.
     for (const raw of [garbage, halfway]) {
       const text = await raw.closed();
       expect(text).not.toBeUndefined();

@@ -16,18 +16,21 @@ import {
 import { until } from "../helpers/agents.ts";
 import { createAuthority } from "../helpers/authority.ts";
 
-/** Log events that are defects under any fault. */
+/** Log events that indicate a bug, regardless of the injected fault. */
 const ALARMS = ["registry.equivocation", "identity.duplicate", "driver.input_failed", "api.failed", "storage.failed"];
-/** Statuses which promise that nothing has changed. */
+/** HTTP statuses that guarantee that nothing has changed. */
 const NOTHING_CHANGED = [400, 401, 403, 404, 409, 413, 422, 429, 503, 507];
 const ABSENT = -1;
 
 const authority = createAuthority();
 const directory = mkdtempSync(join(tmpdir(), "arctic-kills-"));
 const processes: LaunchedAgent[] = [];
-/** The bandwidth limits that each service may have: the acknowledged one, and that of a write without an answer. */
+/** The bandwidth limits that each service may have: the acknowledged limit, and the limit of any unanswered write. */
 const allowedByName = new Map<string, number[]>();
-/** Services that the neighbour has ended. It acknowledges that alone, and the victim learns of it when they meet. */
+/**
+ * Services that were deleted through the neighbour. The neighbour acknowledges a deletion on its own, and the victim
+ * learns of the deletion when the two peers reconnect.
+ */
 const endedAtNeighbour = new Set<string>();
 const signatureByVersion = new Map<string, string>();
 let acknowledged = 0;
@@ -102,7 +105,10 @@ function launch(name: string, port = 0): LaunchedAgent {
   return agent;
 }
 
-/** Creates a service, changes it twice, and may delete it. Stops at a failed write, since that may still take effect. */
+/**
+ * Creates a service, updates it twice, and may delete it. Stops after a failed write, because that write may still
+ * take effect.
+ */
 async function writeService(
   client: Client,
   source_peer_id: PeerId,
@@ -140,7 +146,7 @@ function hasChangedNothing(error: unknown): boolean {
   throw error;
 }
 
-/** Fails if a write was lost, or if a service is back after its deletion, exists twice or was never written. */
+/** Fails if a write was lost, or if a service reappears after deletion, exists twice or was never written. */
 async function expectAcknowledgedWrites(client: Client, context: string): Promise<void> {
   const services = await client.allServices();
   const limitByName = new Map(services.map(({ name, bandwidth_limit_mbps }) => [name, bandwidth_limit_mbps]));
@@ -151,7 +157,7 @@ async function expectAcknowledgedWrites(client: Client, context: string): Promis
   }
 }
 
-/** Fails if a record on either disk has a version that was seen before with another signature. */
+/** Fails if a record on either disk has a version that was seen earlier with a different signature. */
 function expectNoVersionTwice(): void {
   for (const agent of ["victim", "neighbour"]) {
     const database = new DatabaseSync(join(directory, agent, "arctic.sqlite"), { readOnly: true });

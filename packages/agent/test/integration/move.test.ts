@@ -47,12 +47,12 @@ describe("a member whose owner opens it to another cluster", () => {
     await moving.agent.restart();
     expect(await owner.getStatus()).toMatchObject({ cluster_id: otherMade.cluster_id, standing: "member" });
 
-    // The cluster that it left knows nothing of it until an operator says so.
+    // The old cluster does not know that the peer has left until an operator deletes the peer.
     await a.client.deletePeer(moving.made.peer_id, "moved");
     await until("the others agree", async () => (await b.client.getStatus()).converged);
     expect((await b.client.allServices()).map(({ name }) => name).sort()).toEqual(["between", "stays"]);
     expect((await owner.getStatus()).standing).toBe("member");
-    // It also carries no records from the old cluster into the new one.
+    // The peer does not carry any records from the old cluster into the new cluster.
     for (const client of [owner, otherClient]) expect(await client.allServices()).toEqual([]);
     expect((await otherClient.allPeers()).map(({ id }) => id).sort()).toEqual(
       [otherMade.peer_id, moving.made.peer_id].sort(),

@@ -29,7 +29,7 @@ describe("the arctic-agent process", () => {
   const start = async (options: Parameters<typeof startAgentProcess>[0]): Promise<AgentProcess> => {
     const agent = await startAgentProcess(options);
     cleanups.push(() => agent.end("SIGKILL"));
-    // This line follows the one with the port, and may arrive in a later read.
+    // This log line follows the line with the port, and may arrive in a later read.
     await until("the start is logged", () => agent.lines("agent.security_posture")[0]);
     return agent;
   };

@@ -41,7 +41,7 @@ describe("a backup and its restore", () => {
     clientId: made.client_id,
     clientSecret: made.client_secret,
   });
-  /** Three peers, linked: the first one's bootstrap and everybody's process. */
+  /** Starts three linked peers. Returns their processes and the bootstrap results of the first two. */
   const cluster = async () => {
     const license = authority.issue();
     const agents = [];
@@ -200,7 +200,7 @@ describe("a backup and its restore", () => {
     await expectFailure(command("restore", file, "a"), /already contains a peer.*mv /);
     expect(readFileSync(join(stateOf("a"), "peer.key")).equals(key)).toBe(true);
 
-    // A database without its peer was never bootstrapped: there is nothing to lose in it.
+    // A database without a peer was never bootstrapped, so overwriting it loses nothing.
     const fresh = await start("fresh");
     await fresh.end("SIGKILL");
     expect(await command("restore", file, "fresh")).toMatchObject({ code: 0 });
@@ -233,7 +233,7 @@ async function expectFailure(running: ReturnType<typeof runAgentCommand>, text: 
   expect(code).toBe(1);
 }
 
-/** The versions that a peer's database holds of an owner's records, by kind and id. */
+/** Returns the versions of an owner's records in a peer's database, by kind and id. */
 function versionsIn(path: string, owner: string): Record<string, number> {
   const database = new DatabaseSync(path, { readOnly: true });
   try {

@@ -17,7 +17,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
 });
 
-/** The agent's port, and behind it a link port that tells each caller the address that it sees. */
+/** Opens the agent's port, and behind it a link port that replies with the source address it sees for each caller. */
 async function openPort(hasDataplane = true) {
   const links = createTlsServer(
     { key: linkTls.privateKey, cert: linkTls.certificate, ALPNProtocols: [LINK] },
@@ -50,7 +50,7 @@ function dial(port: number, ALPNProtocols: string[], localAddress = "127.0.0.1")
   return tls;
 }
 
-/** The first bytes of a real client. */
+/** Returns the ClientHello of a real TLS client that offers these protocols. */
 async function helloOffering(protocols: string[]): Promise<Buffer> {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -92,7 +92,7 @@ it("a ClientHello that arrives in pieces is passed on whole", async () => {
     await turn();
     await turn();
   }
-  // The agent's own TLS would answer this protocol with an alert.
+  // The agent's own TLS server would answer this protocol with an alert.
   const [[recordType]] = (await once(socket, "data")) as [Buffer];
   expect(recordType).toBe(0x16);
 });

@@ -24,7 +24,8 @@ describe("three agents on loopback", () => {
       await bootstrapped(b, license, "b"),
       await bootstrapped(c, license, "c"),
     ];
-    // All three are asked with what A's bootstrap showed: it is the cluster's shared client once they are one cluster.
+    // All three clients use the credential from A's bootstrap, which becomes the shared credential once the agents
+    // form one cluster.
     clients = [clientOf(a, made[0]), clientOf(b, made[0]), clientOf(c, made[0])];
   });
 

@@ -21,7 +21,7 @@ type Place = "a" | "b" | "lan";
 
 interface Host {
   readonly place: Place;
-  /** Of its namespace. */
+  /** The name of the host's network namespace. */
   readonly name: string;
   readonly address: string;
   readonly stateDir: string;
@@ -116,7 +116,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
       ip(`-n ${name} link set ${link} up`);
     }
     ip(`-n ${lan} route add default via 10.233.0.1`);
-    // Host b has no way there, and says so.
+    // Host b has no route to this address, and reports the failure.
     execFileSync("ip", ["netns", "exec", lan, process.execPath, "-e", DIAL, "10.232.0.9"], { timeout: 60_000 });
     await until("both have counted it", async () => {
       const counted = await Promise.all(

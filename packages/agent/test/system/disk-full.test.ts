@@ -130,7 +130,7 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     client.close();
     client = agent.client(auth());
     await until("the peer runs", () => agent.lines("peer.started")[0]);
-    // Its neighbour is down, so all of it comes from the disk.
+    // The agent's neighbour is down, so all the records come from the disk.
     expect(await namesAt(client)).toEqual(names);
     expect(names).toContain("heard");
     other = await startAgentProcess({ environment: loopbackEnvironment(otherState, authority.rootsPath, other.port) });
@@ -174,7 +174,7 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
     ];
     await until("both know the policy", async () => (await policyAt(otherClient)).length === 3);
     disk.fill();
-    // SQLite writes over its log before it needs new space.
+    // SQLite overwrites its existing log before it needs new space.
     for (let count = 0; (await storageCheck()) === "ok"; count += 1)
       await otherClient.updatePeer(otherMade.peer_id, { description: `change ${count}` });
     disk.fill();

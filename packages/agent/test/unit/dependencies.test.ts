@@ -12,7 +12,7 @@ interface Locked {
 const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
 const { packages } = JSON.parse(read("package-lock.json")) as { packages: Readonly<Record<string, Locked>> };
 
-/** Everything that is installed with these packages of ours, by its place in the lock file. */
+/** Returns everything that is installed with the given Arctic packages, as paths in the lock file. */
 function closureOf(...names: readonly string[]): string[] {
   const found = new Set<string>();
   const open = names.map((name) => `packages/${name}`);

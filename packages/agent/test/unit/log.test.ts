@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createLog, type LogOptions } from "../../src/host/log.ts";
 
-/** Clearly fake ones, of the right form. */
+/** Secrets that are well-formed but clearly fake. */
 const SECRET = `sec_${"notARealSecret".repeat(4)}`;
 const TOKEN = `eyJ${"notARealToken".repeat(3)}.eyJ${"notARealToken".repeat(3)}.${"notASignature".repeat(4)}`;
 

@@ -4,7 +4,9 @@ import { PeerTrafficMeter } from "../../src/network/peer-traffic.ts";
 type Role = "entry" | "exit";
 type Counters = Record<string, readonly [role: Role, tcpFromClients: number, udpToClients: number]>;
 
-/** Observes the counters of the services to one peer once a second, and returns the traffic after the last observation. */
+/**
+ * Observes the counters of the services to one peer once a second, and returns the traffic after the last observation.
+ */
 function trafficAfter(observations: readonly Counters[], laterMs = 0) {
   const meter = new PeerTrafficMeter();
   for (const [second, counters] of observations.entries()) {

@@ -23,7 +23,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Saves a file as Windows PowerShell does. The internal peer comes first, so it creates the cluster. */
+/** Saves a compose file as Windows PowerShell does. The internal peer is listed first, so it creates the cluster. */
 function saveCompose(routes: number): string {
   const text = `\ufeffversion: v1
 license: ./license.json

@@ -10,7 +10,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { loadConfig } from "../../src/run.ts";
 import { samplePeer, sampleService } from "../support/samples.ts";
 
-/** The built command. `npm test` builds it first. */
+/** The built CLI. `npm test` builds it first. */
 const ARCTIC = fileURLToPath(new URL("../../bin/arctic.js", import.meta.url));
 
 let directory = "";
@@ -113,7 +113,7 @@ test("a deletion asks for confirmation on a terminal", async () => {
   expect(await onTerminal(remove, "y")).not.toContain("nothing was changed");
 });
 
-/** The output of the command on a terminal. Types the answer when it is asked. */
+/** Runs the CLI on a terminal and returns its output. Types `answer` when the CLI prompts for input. */
 async function onTerminal(line: string, answer?: string): Promise<string> {
   const environment = { PATH: process.env.PATH, HOME: directory, ARCTIC_TOKEN: "not-a-real-token" };
   const child = spawn("script", ["-qec", line, "/dev/null"], { env: environment, stdio: ["pipe", "pipe", "inherit"] });

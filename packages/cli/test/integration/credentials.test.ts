@@ -177,7 +177,7 @@ describe("completion", () => {
   });
 });
 
-/** The output of a real shell that has `arctic` on its PATH. */
+/** Returns the output of a real shell that has `arctic` on its PATH. */
 async function completed(shell: string, ...args: string[]): Promise<string[]> {
   const { stdout } = await promisify(execFile)(shell, args, {
     cwd: directory,

@@ -27,7 +27,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Runs the command and sends SIGINT when `when` resolves. Returns whether that interrupted it. */
+/** Runs the CLI and sends SIGINT once `when` resolves. Returns whether the signal interrupted the CLI. */
 async function interrupted(args: readonly string[], when: (stderr: () => string) => Promise<void>): Promise<boolean> {
   const child = spawn(launcher(directory), args, {
     env: { PATH: process.env.PATH, HOME: directory, ARCTIC_CONFIG: at("config.yaml") },

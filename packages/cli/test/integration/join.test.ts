@@ -32,7 +32,7 @@ const invite = async () => (await json("peers", "invite")).ticket as string;
 const changed = (ticket: string, change: Partial<Ticket>) => ticketText({ ...ticketFrom(ticket), ...change });
 const keyOf = (name: string) => readFileSync(at(`${name}/state/tls.pem`));
 const members = async () => (await json("cluster", "status")).totals.members as number;
-/** Runs the command with another clock. */
+/** Returns an environment in which the clock of the CLI is set to `time`. */
 const clockAt = (time: string) => {
   writeFileSync(at("clock.mjs"), `Date.now = () => ${Date.parse(time)};`);
   return { ...environment, NODE_OPTIONS: `--import=${at("clock.mjs")}` };

@@ -25,7 +25,7 @@ afterAll(async () => {
 
 test("the next run completes an interrupted upgrade", async () => {
   const upgraded = readFileSync(at("config.yaml"), "utf8");
-  // Ids of 0.1 have the same time, but are not derived from the client's secret.
+  // The 0.1 ids have the same timestamp, but are not derived from the client's secret.
   const old = upgraded.replace(/\b((?:clu|cli)_\w{10})\w{16}/g, `$1${"0".repeat(16)}`);
   writeFileSync(at("config.yaml"), old, { mode: 0o600 });
   await ok("credentials", "list");

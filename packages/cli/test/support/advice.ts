@@ -1,11 +1,13 @@
-/** Finds the texts that can recommend a command: the strings and JSX in the packages' sources, and the shipped alerts. */
+/**
+ * Finds the texts that can recommend a command: the strings and JSX in the packages' sources, and the shipped alerts.
+ */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
-/** Stands for a value that the program inserts. */
+/** A placeholder for a value that the program inserts. */
 export const INSERTED = "VALUE";
 
 export interface Text {
@@ -14,7 +16,7 @@ export interface Text {
   readonly text: string;
 }
 
-/** Returns each text that has the word `arctic`, except the examples of commands. */
+/** Returns each text that contains the word `arctic`, except for the commands' examples. */
 export function textsWithCommands(): Text[] {
   const read = (file: string) => readFileSync(join(ROOT, file), "utf8");
   const sources = globSync("packages/{core,client,agent,dataplane,cli,dashboard}/src/**/*.{ts,tsx}", { cwd: ROOT });
@@ -53,7 +55,7 @@ function isCondition(parent: ts.Node, child: ts.Node): boolean {
   return ts.isConditionalExpression(parent) && parent.condition === child;
 }
 
-/** The texts that an expression can yield, or `undefined` if it does not compose a text. */
+/** Returns the texts that an expression can yield, or `undefined` if the expression does not build a text. */
 function variantsOf(node: ts.Node): string[] | undefined {
   if (ts.isStringLiteralLike(node)) return [node.text];
   if (ts.isJsxText(node)) return [node.text.replace(/\s+/g, " ")];
@@ -73,7 +75,10 @@ function partOf(node: ts.Node): string[] {
   return variantsOf(node) ?? [INSERTED];
 }
 
-/** Each variant of each part occurs in at least one result. All combinations would be too many. */
+/**
+ * Concatenates the parts so that each variant of each part occurs in at least one result. Generating all combinations
+ * would yield too many results.
+ */
 function concatenated(parts: readonly string[][]): string[] {
   const length = Math.max(1, ...parts.map((variants) => variants.length));
   return Array.from({ length }, (_, at) => parts.map((variants) => variants[at % variants.length]).join(""));

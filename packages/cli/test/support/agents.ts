@@ -15,7 +15,7 @@ export interface RunningAgent {
   stop(signal?: "SIGKILL"): Promise<void>;
 }
 
-/** Starts a real agent on loopback, without a data plane. The port defaults to a free one. */
+/** Starts a real agent on loopback, without a data plane. By default the agent listens on a free port. */
 export async function startAgent(
   directory: string,
   rootsPath: string | undefined,
@@ -23,7 +23,7 @@ export async function startAgent(
 ): Promise<RunningAgent> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const start = async () => startOn(given ?? (await freePort()), directory, rootsPath);
-  // Another test's agent may take a free port before this one listens there.
+  // Retry once, because another test's agent may take the free port before this agent binds it.
   return given === undefined ? start().catch(start) : start();
 }
 
@@ -65,7 +65,7 @@ async function untilAlive(address: string, child: ChildProcess): Promise<void> {
   child.stderr?.on("data", collect);
   while (Date.now() < endAt) {
     if (child.exitCode !== null) throw new Error(`the agent ended with ${child.exitCode} before it answered`);
-    // Until then, an answer would be another agent's.
+    // Until this agent logs that it is listening, any answer on the port would come from another agent.
     if (!output.includes(LISTENING)) {
       await sleep(20);
       continue;

@@ -17,8 +17,8 @@ export interface Ran {
 }
 
 /**
- * Runs the command with a clean environment, in a process that keeps it loaded. That takes a tenth of the time of
- * {@link spawnArctic}. Commands run one after the other.
+ * Runs the CLI with a clean environment, in a process that keeps the CLI loaded. This takes a tenth of the time of
+ * {@link spawnArctic}. Commands run sequentially.
  */
 export function runArctic(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<Ran> {
   const ran = lastRun.then(() => runWarm(args, cleanEnvironment(environment)));
@@ -63,13 +63,13 @@ async function startWarmProcess(): Promise<ChildProcess> {
     child.once("exit", () => reject(new Error("the process of the command ended at its start")));
   });
   child.removeAllListeners();
-  // It ends with this process, and does not keep it from ending.
+  // The child exits with this process, and must not keep this process alive.
   child.unref();
   child.channel?.unref();
   return child;
 }
 
-/** Runs the command with a clean environment in a process of its own. */
+/** Runs the CLI with a clean environment in a separate process. */
 export function spawnArctic(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -109,12 +109,12 @@ export function launcher(directory: string, name: Parameters<typeof programArgum
   return path;
 }
 
-/** Runs the command in a fixed environment. */
+/** Runs the CLI in a fixed environment. */
 export interface Person {
   arctic(...args: string[]): Promise<Ran>;
   /** Returns stdout. Throws if the command fails. */
   ok(...args: string[]): Promise<string>;
-  /** The same with `--json`, parsed. */
+  /** Like `ok`, but adds `--json` and parses the output. */
   // biome-ignore lint/suspicious/noExplicitAny: the type depends on the command.
   json(...args: string[]): Promise<any>;
 }

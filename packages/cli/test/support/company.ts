@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { type RunningAgent, startAgent } from "./agents.ts";
 import { personWith } from "./arctic.ts";
 
-/** Real agents on loopback, and people who type command lines. The first host runs `init`, and `members` join it. */
+/**
+ * Starts real agents on loopback, with simulated users who type command lines. The first host runs `init`, and
+ * `members` join its cluster.
+ */
 export async function startCompany(members: readonly string[], spares: readonly string[] = []) {
   const directory = mkdtempSync(join(tmpdir(), "arctic-company-"));
   const at = (name: string) => join(directory, name);

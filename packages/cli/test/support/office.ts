@@ -13,8 +13,9 @@ import { clusterFrom } from "../../src/session/bootstrap.ts";
 import { personWith } from "./arctic.ts";
 
 /**
- * Agents in this process, and people who type command lines. `peer-0` is the gateway of the network `hq`.
- * @param gateways this many peers have a data plane that serves devices
+ * Starts agents in this process, with simulated users who type command lines. `peer-0` is the gateway of the network
+ * `hq`.
+ * @param gateways the number of peers whose data plane serves devices
  */
 export async function startOffice(size: number, gateways = 1) {
   const home = mkdtempSync(join(tmpdir(), "arctic-office-"));

@@ -4,7 +4,7 @@ import { loadConfig } from "../../src/run.ts";
 type Flag = Command.Flag.Cached;
 type Arg = Command.Arg.Cached;
 
-/** `docs/cli.md`, from what the commands declare. */
+/** Generates `docs/cli.md` from the commands' declarations. */
 export async function referenceText(): Promise<string> {
   const { commands: all, pjson } = await loadConfig();
   const commands = all.filter(({ id, hiddenAliases }) => !hiddenAliases.includes(id));

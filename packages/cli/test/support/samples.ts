@@ -1,6 +1,6 @@
 import type { Peer, Service } from "@arctic/agent/client";
 
-/** Ids for tests: `peerId("a")` is always the same one. */
+/** Returns a fixed peer id for tests. The same letter always yields the same id. */
 export function peerId(letter: string): Peer["id"] {
   return `peer_01JD${letter.toUpperCase().repeat(22)}`;
 }

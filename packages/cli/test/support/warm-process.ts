@@ -1,8 +1,8 @@
 import { pathToFileURL } from "node:url";
 
 /**
- * Runs command lines one after the other in this process, which loads the command only once. Its parent sends a
- * {@link Line} and gets a {@link Ran}.
+ * Runs command lines sequentially in this process, which loads the CLI only once. The parent process sends a
+ * {@link Line} and receives a {@link Ran}.
  */
 interface Line {
   readonly args: string[];

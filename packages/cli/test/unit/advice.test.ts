@@ -1,4 +1,4 @@
-/** Each command that Arctic shows must pass the CLI's own parsers. No command runs here. */
+/** Each command that Arctic shows must pass the CLI's own parsers. These tests do not run the commands. */
 import type { Command } from "@oclif/core/command";
 import { parse } from "@oclif/core/parser";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -20,7 +20,7 @@ const NOT_COMMANDS = /^(command|and|wrote|does|completion|candidates|inner|servi
 /** Words such as `CIDR` or `HOST:PORT`, for which the reader or the program inserts a value. */
 const isPlaceholder = (word: string): boolean => word.includes(INSERTED) || /^[A-Z][A-Z0-9_:,/]*$/.test(word);
 
-// The examples have dates, which must not expire.
+// Freeze the date so that the dates in the examples do not expire.
 beforeAll(() => void vi.useFakeTimers({ toFake: ["Date"], now: Date.parse("2026-06-03T12:00:00Z") }));
 afterAll(() => void vi.useRealTimers());
 
@@ -66,7 +66,10 @@ async function problemsOfExample(line: string): Promise<string[]> {
   return problem === undefined ? [] : [`${line}: ${problem}`];
 }
 
-/** A command must be complete if it follows a colon or "run", or has a value. Otherwise the text only mentions it. */
+/**
+ * A command must be complete if it follows a colon or "run", or has a value. Otherwise the text only mentions the
+ * command.
+ */
 async function problemsInProse(text: string): Promise<string[]> {
   const problems: string[] = [];
   for (const match of text.matchAll(/(?<![\w@/.-])arctic (?=(.*))/g)) {
@@ -81,7 +84,7 @@ async function problemsInProse(text: string): Promise<string[]> {
     }
     const { argv, hasValue, mentioned } = argumentsIn(found.command, found.rest);
     const isOrder = /(:|\b[Rr]un|\bthen)\s+["']?$/.test(text.slice(0, match.index));
-    // An inserted text can hold flags, if the command takes no argument.
+    // If the command takes no arguments, the inserted text may contain flags.
     const mayInsertFlags = Object.keys(found.command.args).length === 0 && argv[0] === INSERTED;
     const isComplete = (isOrder || hasValue) && !mentioned && !mayInsertFlags;
     const problem = await problemOf(found.command, mayInsertFlags ? argv.slice(1) : argv, isComplete);
@@ -102,7 +105,10 @@ function flagsOf(command: Command.Class): Command.Class["flags"] {
   return { ...command.baseFlags, ...command.flags };
 }
 
-/** Takes the words up to the place where the prose continues. `mentioned` is true if they end in a flag without its value. */
+/**
+ * Takes words up to the point where the prose resumes. `mentioned` is true if the last word is a flag that lacks its
+ * value.
+ */
 function argumentsIn(command: Command.Class, words: readonly string[]) {
   const argv: string[] = [];
   let hasValue = false;
@@ -166,7 +172,7 @@ function literalsOf(values: object): Values {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => !isPlaceholder(String(value))));
 }
 
-/** Calls the parsers that commands apply after oclif, because they combine several flags. */
+/** Calls the parsers that combine several flags, which commands apply after oclif has parsed the command line. */
 function readCombinedValues(id: string, flags: Values, args: Values): void {
   if (id.startsWith("access:") && id !== "access:matrix") ruleFieldsFrom(flags);
   if (id.startsWith("devices:")) deviceFieldsFrom({ ...flags, peer: undefined }, []);

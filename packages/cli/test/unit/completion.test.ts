@@ -12,7 +12,7 @@ const names: KnownNames = {
   clusters: [{ id: "clu_0A", name: "production" }],
 };
 
-/** The candidates for the last word, or `files`. */
+/** Returns the completion candidates for the last word, or `files`. */
 function after(line: string): string[] | "files" {
   const answer = completionsFor(line.split(" "), commands, names);
   return answer.type === "files" ? "files" : answer.candidates.map(({ value }) => value);

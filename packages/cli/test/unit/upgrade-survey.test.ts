@@ -2,7 +2,10 @@ import type { OldPeer } from "@arctic/agent/client";
 import { expect, test } from "vitest";
 import { surveyCluster } from "../../src/compat/upgrade-survey.ts";
 
-/** Each report lists peers by their letters; a capital marks one that has ended. A peer without a report does not answer. */
+/**
+ * Each report lists peers by letter, and a capital letter marks a revoked peer. A peer without a report does not
+ * answer.
+ */
 async function survey(configured: string, reports: Readonly<Record<string, string>>) {
   const peerOf = (letter: string): OldPeer => {
     const name = letter.toLowerCase();

@@ -8,7 +8,7 @@ import {
 } from "@arctic/core";
 import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "../../../src/store/store.ts";
 
-/** A store without a disk, for tests. Its content survives `close`. */
+/** An in-memory store for tests. Its content survives `close`. */
 export function createMemoryStore(): Store {
   const recordByKey = new Map<RecordKey, SignedRecord>();
   const entryByPeer = new Map<string, PeerBookEntry>();

@@ -2,7 +2,7 @@ import type { LinkId } from "@arctic/core";
 import type { DialRequest, TransportEvent } from "@arctic/core/host";
 import type { Transport } from "../../../src/transport/websocket-transport.ts";
 
-/** A network inside the process, for tests. Its transports reach each other by address. */
+/** An in-process network for tests. Its transports reach each other by address. */
 export interface MemoryNetwork {
   transport(address: string): Transport;
 }

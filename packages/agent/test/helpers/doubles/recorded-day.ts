@@ -10,8 +10,9 @@ import { silentLog } from "./silent-log.ts";
 const STEP_MS = 30_000;
 
 /**
- * Records a made-up day on the path to a peer in the state directory of a stopped agent. The agent is off for 90 minutes. Later a
- * download fills the uplink for two hours, and then the path is down for 40 minutes.
+ * Writes a day of synthetic link history for the path to `peer` into the state directory of a stopped agent. During
+ * that day the agent is off for 90 minutes. Later a download saturates the uplink for two hours, and then the path is
+ * down for 40 minutes.
  */
 export function recordDay(stateDir: string, peer: PeerId): void {
   const clock = createMovedClock(Date.now() - DAY_MS - HOUR_MS);

@@ -11,30 +11,30 @@ import type {
   Trace,
 } from "@arctic/dataplane";
 
-/** A control socket that answers as a data plane does, and changes no kernel. */
+/** A fake data plane that answers on a control socket but does not touch the kernel. */
 export interface ScriptedDataplane {
-  /** Without one it answers as 0.3 does. */
+  /** If the report is undefined, the fake answers like a 0.3 data plane. */
   report: GatewayReport | undefined;
   repairs: readonly PathRepair[];
-  /** Without one it serves no devices. */
+  /** If the port is undefined, the fake does not serve devices. */
   devicePort?: number;
-  /** What it has seen of its devices. */
+  /** What the fake reports about its devices. */
   deviceReport?: Partial<DeviceReport>;
-  /** Its answer to every trace. */
+  /** The answer to every trace request. */
   trace?: Trace | undefined;
-  /** Its answers to `top` and `flows`. Without them it refuses these requests, as 0.4 does. */
+  /** The answers to `top` and `flows`. If they are unset, the fake refuses these requests like a 0.4 data plane. */
   top?: TopReport;
   flows?: FlowSearch;
-  /** The last ones that the agent sent. */
+  /** The device key and the plan that the agent sent most recently. */
   deviceKey?: string;
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
-  /** Ends the agent's connection, and has this report from then on. */
+  /** Closes the agent's connection, and answers with the given report from then on. */
   restart(report: GatewayReport | undefined): void;
   close(): void;
 }
 
-/** The report of a host with these addresses on its LAN link. */
+/** Returns the report of a host that has these addresses on its LAN interface. */
 export function reportWith(addresses: readonly string[], more: Partial<GatewayReport> = {}): GatewayReport {
   return {
     links: [{ name: "lan0", is_uplink: false, addresses: [...addresses] }],

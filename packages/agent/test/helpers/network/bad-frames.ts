@@ -1,6 +1,6 @@
 import { frame } from "./raw-socket.ts";
 
-/** Sequences of WebSocket frames after which an agent closes the link, each with its description. */
+/** Sequences of WebSocket frames that make an agent close the link, each with a description. */
 export const BAD_FRAMES: readonly (readonly [description: string, frames: () => Buffer[]])[] = [
   ["a frame over 1 MiB", () => [frame(1, Buffer.alloc(1024 * 1024 + 1, 0x20))]],
   ["a frame that says it is 2^62 bytes long", () => [hugeFrame()]],

@@ -1,6 +1,6 @@
 import koffi from "koffi";
 
-/** A unix datagram socket at the path, as a service manager has one; Node has none of its own. */
+/** Binds a unix datagram socket to the path, as a service manager does. Node has no API for such sockets. */
 export function datagramReceiver(path: string): { take(): string[]; close(): void } {
   const libc = koffi.load(null);
   const socket = libc.func("int socket(int domain, int type, int protocol)");

@@ -3,7 +3,7 @@ import type { TestAgent } from "../agents.ts";
 
 export interface RawRequest {
   readonly method: string;
-  /** With its query. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly body?: string;
   readonly token?: string;
@@ -14,12 +14,12 @@ export interface RawReply {
   readonly status: number;
   readonly code: string | undefined;
   readonly body: Readonly<Record<string, unknown>>;
-  /** Empty if there is none. */
+  /** The Set-Cookie header, or an empty string if the reply has no such header. */
   readonly setCookie: string;
   readonly etag?: string | undefined;
 }
 
-/** Sends a request over TLS as it is, and trusts any certificate. */
+/** Sends the request unmodified over TLS, and trusts any certificate. */
 export function sendRaw(
   agent: Pick<TestAgent, "address">,
   { method, path, body, token, headers }: RawRequest,

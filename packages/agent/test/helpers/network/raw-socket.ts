@@ -12,7 +12,7 @@ export interface RawSocket {
   closed(): Promise<string | undefined>;
 }
 
-/** Longer than any timeout of the server, even on a host that is busy with other work. */
+/** Longer than any of the server's timeouts, even on a busy host. */
 const CLOSED_LIMIT_MS = 60_000;
 
 /** The destination, and the loopback address to connect from. */
@@ -70,7 +70,7 @@ const UPGRADE = [
   "Sec-WebSocket-Protocol: arctic.gossip.v1",
 ];
 
-/** A WebSocket upgrade request, with added or replaced headers. */
+/** Returns a WebSocket upgrade request with added or replaced headers. */
 export function upgradeRequest(path = "/v1/gossip", headers: readonly string[] = UPGRADE): string {
   const key = `Sec-WebSocket-Key: ${randomBytes(16).toString("base64")}`;
   return [`GET ${path} HTTP/1.1`, "Host: 127.0.0.1", ...headers, key, "", ""].join("\r\n");
@@ -78,7 +78,7 @@ export function upgradeRequest(path = "/v1/gossip", headers: readonly string[] =
 
 export const USUAL_UPGRADE: readonly string[] = UPGRADE;
 
-/** A link that was opened, but on which no handshake was begun. */
+/** Opens a link but does not start the peer handshake. */
 export async function openLink(target: Target): Promise<RawSocket> {
   const raw = await openTls(target);
   raw.socket.write(upgradeRequest());
@@ -87,7 +87,7 @@ export async function openLink(target: Target): Promise<RawSocket> {
   return raw;
 }
 
-/** One WebSocket frame as RFC 6455 section 5.2 draws it. */
+/** Encodes a WebSocket frame as specified in RFC 6455 section 5.2. */
 export function frame(opcode: number, payload: Buffer, options: { isLast?: boolean; isMasked?: boolean } = {}): Buffer {
   const { isLast = true, isMasked = true } = options;
   const head = Buffer.alloc(payload.length < 126 ? 2 : payload.length < 65_536 ? 4 : 10);
@@ -102,6 +102,6 @@ export function frame(opcode: number, payload: Buffer, options: { isLast?: boole
   }
   if (!isMasked) return Buffer.concat([head, payload]);
   head[1] = (head[1] ?? 0) | 0x80;
-  // A mask of zeros is a mask.
+  // An all-zero masking key is valid and leaves the payload unchanged.
   return Buffer.concat([head, Buffer.alloc(4), payload]);
 }

@@ -9,7 +9,7 @@ import type { Message } from "../../../src/notifications/message.ts";
 
 export const WEBHOOK_SECRET = "Xq7vT9wLm2Zp4RbN";
 
-/** An HTTP server on loopback that records the messages that it gets. */
+/** An HTTP server on loopback that records the messages it receives. */
 export interface Receiver {
   readonly url: string;
   readonly messages: Message[];
@@ -18,7 +18,7 @@ export interface Receiver {
   close(): void;
 }
 
-/** Starts a receiver that ends with the running test. With an identity, it serves HTTPS. */
+/** Starts a receiver that closes when the current test ends. If `identity` is given, the receiver serves HTTPS. */
 export async function startReceiver(identity?: TlsIdentity): Promise<Receiver> {
   const server = identity ? createTlsServer({ key: identity.privateKey, cert: identity.certificate }) : createServer();
   server.on("request", async (request, response) => {

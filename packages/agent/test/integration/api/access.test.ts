@@ -10,7 +10,10 @@ import { crypto, newOperator } from "../../helpers/records.ts";
 import { createTokenForge, stolenPeerKey, tokenDefects } from "../../helpers/tokens.ts";
 
 const rows = Object.entries(OPERATIONS) as [OperationName, Operation][];
-/** The upgrade is open to hosts that wait for it alone: `test/compat/upgrade.test.ts`. */
+/**
+ * The upgrade routes are open only on hosts that are waiting for the upgrade. `test/compat/upgrade.test.ts` covers
+ * those routes.
+ */
 const guarded = rows.filter(
   ([name, { access }]) => access !== "public" && !/^(surveyUpgrade|upgradeCluster)$/.test(name),
 );
@@ -19,7 +22,7 @@ const scoped = rows.flatMap(([name, operation]): [OperationName, Operation & { a
   return scope === undefined ? [] : [[name, { ...operation, access: scope }]];
 });
 
-/** Every row of the API's table is tried, so that a new route is covered as soon as it has a row. */
+/** The tests iterate over the API's route table, so a new route is covered as soon as it has a row. */
 describe("each route of the API", () => {
   let authority: Authority;
   let agent: TestAgent;
@@ -45,7 +48,7 @@ describe("each route of the API", () => {
     readonly code: string | undefined;
     readonly error: string;
   }
-  /** Over plain HTTP on loopback. A stream is left as soon as it has begun. */
+  /** Sends a request over plain HTTP on loopback. Disconnects from a stream as soon as the stream starts. */
   const send = (operation: Operation, options: { token?: string; query?: string; body?: string; type?: string } = {}) =>
     new Promise<Reply>((resolve, reject) => {
       const [host = "", port = ""] = agent.address().split(":");
@@ -81,7 +84,7 @@ describe("each route of the API", () => {
       outgoing.on("error", reject);
       outgoing.end(body);
     });
-  /** Ids of the right form that name nothing, so that nothing happens if a call is let through. */
+  /** Fills the path with well-formed ids that do not exist, so that a call has no effect if it is let through. */
   const pathOf = ({ path }: Operation) =>
     path
       .replace("{peer_id}", made.peer_id)
@@ -195,7 +198,7 @@ describe("each route of the API", () => {
 
   it("refuses an unknown field and names it", async () => {
     const token = await forge();
-    // A license allows unknown fields, but this one lacks all required fields.
+    // Skip the license route: a license may have unknown fields, but this body lacks all the required fields.
     for (const [name, operation] of withBody.filter(([name]) => name !== "putLicense")) {
       const { status, error } = await send(operation, { token, body: '{"surprise":1}' });
       expect([name, status]).toEqual([name, 400]);

@@ -16,7 +16,7 @@ beforeAll(async () => {
 afterAll(() => client?.close());
 
 const own = () => `https://${lone.agent.address()}`;
-/** As the page's own script sends it. */
+/** Returns the headers that the dashboard's own script sends. */
 const fromPage = (more: RawRequest["headers"] = {}) => ({
   "x-arctic-dashboard": "1",
   "sec-fetch-site": "same-origin",
@@ -45,7 +45,7 @@ it("the session counts only for requests that the page itself sends", async () =
     sendRaw(lone.agent, { method: "GET", path: "/v1/peers", headers }).then(({ status }) => status);
   expect(await get(fromPage())).toBe(200);
   expect(await get(fromPage({ origin: own() }))).toBe(200);
-  // A form or an image on another page sends the cookie at most, and a script cannot send the header.
+  // A form or an image on another page can send at most the cookie, and a script there cannot send the header.
   expect(await get({ cookie })).toBe(401);
   expect(await get({ cookie, origin: "https://evil.example" })).toBe(403);
   expect(await get(fromPage({ origin: "https://evil.example" }))).toBe(403);

@@ -7,13 +7,13 @@ import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from ".
 import { createAuthority } from "../../helpers/authority.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 
-/** As the host's, but what happens every 15 s happens every 200 ms. */
+/** The system clock, except that 15 s intervals fire every 200 ms. */
 const hastyClock: Clock = {
   ...systemClock,
   every: (intervalMs, callback) => systemClock.every(intervalMs === 15_000 ? 200 : intervalMs, callback),
 };
 
-/** Collects a client's events until it is stopped. */
+/** Collects a client's events until the listener is stopped. */
 function listen(client: Client) {
   const events: ClusterEvent[] = [];
   const abort = new AbortController();
@@ -25,7 +25,7 @@ function listen(client: Client) {
     events,
     ended,
     stop: () => abort.abort(),
-    /** The first event that matches, as soon as it has come. */
+    /** Resolves with the first matching event as soon as it arrives. */
     heard: (expected: object) =>
       until(`the event ${JSON.stringify(expected)} among ${events.map(({ type }) => type)}`, () =>
         events.find((event) => {

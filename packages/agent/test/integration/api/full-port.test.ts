@@ -34,7 +34,7 @@ afterEach(async () => {
   await server.stop(0);
 });
 
-/** Whether a connection is served once more. It stays open afterwards. */
+/** Returns whether the server answers another request on the connection. The connection stays open. */
 async function isServed(raw: RawSocket, headers = ""): Promise<boolean> {
   const before = raw.received().length;
   raw.socket.write(`GET / HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`);
@@ -49,7 +49,10 @@ async function open(from: string): Promise<RawSocket> {
   return raw;
 }
 
-/** Strangers take every slot. Each sends a request, so that the server does not time out their connections. */
+/**
+ * Fills every connection slot with unauthenticated callers. Each caller sends a request so that the server does not
+ * time out its connection.
+ */
 async function fillPort(addressOf: (index: number) => string, meanwhile?: () => Promise<unknown>): Promise<void> {
   for (let index = 0; index < STRANGERS; index += 1) {
     await isServed(await open(addressOf(index)));

@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
 });
 
-/** The agent's port, as the agent opens it, with the addresses that it is to take for its own host. */
+/** Opens the API port the way the agent does, and returns the port number. */
 async function openPort() {
   const transport = new WebSocketTransport({ clock: systemClock, allowLoopback: true, createLinkId: () => "link" });
   transport.start(() => undefined);
@@ -33,7 +33,7 @@ async function openPort() {
   return server.port;
 }
 
-/** A connection whose own half stays open whatever the other side does. */
+/** Opens a connection that keeps its own half open regardless of what the other side does. */
 function stubborn(port: number): Socket {
   const socket = connect({ host: "127.0.0.1", port, localAddress: "127.0.0.66", allowHalfOpen: true });
   socket.on("error", () => undefined);

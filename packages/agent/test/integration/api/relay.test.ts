@@ -114,7 +114,7 @@ describe("a write that is repeated with its Idempotency-Key", () => {
     const [first, second] = await Promise.all([named.createService(body), named.createService(body)]);
     expect(second).toEqual(first);
     expect(await named.createService(body)).toEqual(first);
-    // By another way to the same owner it is the same request of the same caller.
+    // A request that reaches the same owner through another peer counts as the same request from the same caller.
     const viaOther = b.client.withIdempotencyKey(key).createService(body);
     if (source === 1) expect((await viaOther).id).toBe(first.id);
     else expect(await viaOther).toMatchObject({ id: first.id });

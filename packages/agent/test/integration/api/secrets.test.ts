@@ -76,7 +76,7 @@ describe("secrets", () => {
       outgoing.end(body);
     });
 
-  /** Secrets where they do not belong: a caller's mistakes must not end in a log or come back. */
+  /** Sends secrets in places where they do not belong. The agent must not log or echo a secret sent by mistake. */
   async function abuse(): Promise<void> {
     const mistake = (what: string) => {
       const secret = `sec_planted${Buffer.from(what).toString("base64url")}0000000000`.slice(0, 47);
@@ -113,7 +113,7 @@ describe("secrets", () => {
     await ask("POST", "/v1/services", json, `{"name":"x","target_peer_id":"${mistake("a secret for a target")}"}`);
   }
 
-  /** Ordinary valid requests, including the recovery token and a relayed write. */
+  /** Sends ordinary valid requests, including a request with the recovery token and a relayed write. */
   async function use(otherMade: Bootstrapped): Promise<void> {
     await ask("GET", "/v1/peers", { "x-arctic-recovery": planted.get("the recovery token of one") ?? "" });
     await client.updatePeer(otherMade.peer_id, { description: "by a relayed write" });

@@ -28,7 +28,7 @@ describe("a request that its operator signed", () => {
   });
 
   const newId = () => base64urlFromBytes(crypto.randomBytes(16));
-  /** The request with a token for it alone. */
+  /** Returns the request with a token that is valid only for that request. */
   const signed = (
     request: RawRequest,
     terms: Partial<TokenTerms> = {},
@@ -157,7 +157,7 @@ describe("a member that relays a request", () => {
     await cluster?.remove();
   });
 
-  /** A request as its operator gave it to the member, to be sent on. */
+  /** Builds a request as an operator would hand it to a member for relaying. */
   const given = (method: string, path: string, body?: object, peer?: PeerId) => {
     const text = body === undefined ? undefined : JSON.stringify(body);
     const id = base64urlFromBytes(crypto.randomBytes(16));
@@ -247,7 +247,7 @@ describe("an honest member that is given a token for an hour", () => {
       expect(await sendRaw(a.agent, { method: "GET", path: "/v1/peers", token, headers: viaB })).toMatchObject(
         signature,
       );
-      // Decisions are signed by the agent that the secret was shown to, and by no other.
+      // Only the agent that received the secret can sign decisions.
       const create = { method: "POST", path: "/v1/credentials", token };
       expect(await sendRaw(a.agent, create)).toMatchObject({ status: 201, body: { created_by: a.made.client_id } });
       expect(await sendRaw(b.agent, create)).toMatchObject(signature);

@@ -10,7 +10,7 @@ import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 
-/** More than the buffers of both sockets and the stream's own queue hold together. */
+/** More events than both sockets' buffers and the stream's own queue can hold together. */
 const MAX_EVENTS = 20_000;
 
 it("a reader that leaves events unread is cut off, and the others go on", async () => {

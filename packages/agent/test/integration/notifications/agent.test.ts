@@ -12,10 +12,12 @@ import { startCluster } from "../../helpers/cluster.ts";
 import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 
-/** A real agent on a clock that the test moves. It has no data plane, which is its problem. */
+/**
+ * Starts a real agent on a clock that the test advances. The agent has no data plane, and reports that as a problem.
+ */
 async function startSite(webhookUrl: string) {
   const authority = createAuthority();
-  // The client signs its requests by the real clock, so this one must not get far ahead.
+  // The client signs its requests with the real time, so the agent's clock must not get far ahead.
   const clock = createMovedClock(Date.now() - 120_000);
   const changedKinds: string[] = [];
   const onNotice = (notice: Notice): void => {
@@ -58,7 +60,7 @@ it("repeats a message after a restart if its answer had not arrived", async () =
   receiver.answer = () => undefined;
   clock.pass(75_000);
   await until("the message has arrived", () => receiver.messages.length === 1);
-  // After kill -9, the file is as it was during the post.
+  // Simulate kill -9, which leaves the file as it was during the post.
   const path = notificationsPath(test.config.stateDir);
   const duringPost = readFileSync(path);
   receiver.answer = (response) => response.end();

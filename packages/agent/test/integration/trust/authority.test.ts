@@ -94,7 +94,7 @@ describe("an outsider without a license", () => {
 });
 
 describe("a member", () => {
-  /** A cluster whose last member's key was stolen, with a service between the two others. */
+  /** Starts a cluster whose last member's key was stolen, with a service between the other two members. */
   async function betrayed() {
     const cluster = await clusterOf(3);
     const a = cluster.at(0);
@@ -183,7 +183,7 @@ describe("a member", () => {
     );
     expect(a.agent.logLines.join("")).toContain("gossip.refused");
     for (const { client } of [a, b]) expect((await client.getStatus()).totals.members).toBe(3);
-    // One of them comes itself, with the license that its friend knows.
+    // One of the Sybil peers connects directly, using the license that the thief knows.
     const [identity = newIdentity()] = sybils;
     const { license, authority } = cluster;
     const records = [

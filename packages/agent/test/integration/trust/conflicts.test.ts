@@ -144,7 +144,7 @@ it("a client that signs as 0.4 does uses a deleted name again, but not a revoked
     });
   };
   await hq.putDevice("phone", device(6));
-  // With this token the agent signs, as it does for the dashboard.
+  // With this token the agent signs on the caller's behalf, as it does for the dashboard.
   expect(await sendRaw(agent, { method: "DELETE", path, token })).toMatchObject({ status: 204 });
   expect(await putWithoutBasis(device(6))).toMatchObject({ code: "KEY_REVOKED" });
   expect(await putWithoutBasis(device(7))).toMatchObject({ status: 200, body: device(7) });

@@ -6,7 +6,10 @@ import { clientOf, type TestAgent, until } from "../../helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { newOperator } from "../../helpers/records.ts";
 
-/** The host's clock without the heartbeats of event streams, which would end a stream whose token is no longer valid. */
+/**
+ * The system clock, but without the heartbeats of event streams. A heartbeat would close a stream whose token is no
+ * longer valid.
+ */
 const withoutHeartbeats: Clock = {
   ...systemClock,
   every: (intervalMs, callback) => (intervalMs === 15_000 ? () => undefined : systemClock.every(intervalMs, callback)),
@@ -144,7 +147,7 @@ describe("credentials in a cluster of three", () => {
     const heirOfLeft = await as(agent, left).createCredential({ scopes: ["peers.read"] });
     const heirOfStolen = await as(agent, stolen).createCredential({ scopes: ["peers.read"] });
     await client.deleteCredential(left.client_id);
-    // At first nobody knew how old the theft was.
+    // At the first revocation, the operator does not yet know how long ago the secret was stolen.
     await client.deleteCredential(stolen.client_id);
     await client.deleteCredential(stolen.client_id, { decisions_until: "1970-01-01T00:00:00Z" });
     expect(await as(agent, heirOfLeft).allPeers()).toHaveLength(3);

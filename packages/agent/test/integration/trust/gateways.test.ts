@@ -16,7 +16,7 @@ const accessAt = (index: number) => cluster.dataplane(index).plan?.access;
 const report = (index: number, more: Partial<GatewayReport> = {}) => {
   cluster.dataplane(index).report = reportWith(ADDRESSES[index] ?? [], more);
 };
-/** A peer that is no end of the connection answers. */
+/** Polls for the verdict of a peer that is neither the entry nor the exit of the connection. */
 const verdict = (destination: string, port = "tcp/443", source = "10.2.0.7") =>
   expect.poll(async () => (await cluster.at(IDLE).client.checkAccess({ source, destination, port })).reason);
 const problemOf = (name: string) =>

@@ -88,7 +88,7 @@ describe("a host that is open to a cluster", () => {
     const client = clientOf(founder, made);
     const guestClient = clientOf(guest, guestMade);
     try {
-      // For the agents and their operator alike.
+      // Advance the clocks of both the agents and the operator.
       for (const clock of [systemClock, clientClock])
         vi.spyOn(clock, "now").mockImplementation(() => Date.now() + 2 * 3_600_000);
       for (const agent of [founder, guest]) await agent.restart();

@@ -10,7 +10,7 @@ import { loneAgent } from "../../helpers/lone-agent.ts";
 import { crypto, newOperator } from "../../helpers/records.ts";
 
 const DAY_MS = 86_400_000;
-// Leaving would end the others' test, and the bootstrap is over.
+// Skip `removeSelf`, which would break the tests of the other routes, and `bootstrap`, which has already run.
 const rows = (Object.entries(OPERATIONS) as [OperationName, Operation][]).filter(
   ([name]) => name !== "removeSelf" && name !== "bootstrap",
 );
@@ -22,7 +22,10 @@ describe("an expired license", () => {
     made = await bootstrapped(lone.agent, lone.authority.issue(), "late");
   });
 
-  /** As after months of running: what is stored says so, signed by the same root. */
+  /**
+   * Restarts the agent as if it had run for months: stores the given license state and an expired license that is
+   * signed by the same root.
+   */
   const restartIn = async (state: LicenseState, daysAgo: number) => {
     await lone.agent.agent.stop();
     const license = lone.authority.issue({

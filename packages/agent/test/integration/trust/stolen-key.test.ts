@@ -12,8 +12,8 @@ import { createTokenForge, operatorOf } from "../../helpers/tokens.ts";
 const ATTACK_MS = 6_000;
 
 /**
- * The recovery that SECURITY.md names for a member whose key was stolen: one deletion on one honest host. Before it, the
- * thief does all that was ever found to do harm.
+ * Tests the recovery that SECURITY.md describes for a member whose key was stolen: a single deletion on one honest
+ * host. Before the deletion, the thief tries every attack that was ever found to do harm.
  */
 describe("a member's key that was stolen", () => {
   let cluster: TestCluster;
@@ -52,14 +52,16 @@ describe("a member's key that was stolen", () => {
 
   const servicesAt = async (client: Client) =>
     (await client.allServices()).filter(({ name }) => name.startsWith("from "));
-  /** The thief's attacks close its links, so it reconnects each time. */
+  /** The thief's attacks cause its links to close, so the thief reconnects each time. */
   const linkAll = async () => {
     for (const member of honest) sayTo.set(member, await thief.linkTo(member.agent.address(), member.made.peer_id));
   };
   const recordBy = (kind: string, id: string, body: object, at = Date.now()) =>
     recordOf(thief.identity, kind, id, body as never, at * 1024, cluster.license.customer_id);
 
-  /** Decisions that it has no right to, in its own name and in those of operators that it made up. */
+  /**
+   * Decisions that the thief is not authorised to make, signed in its own name and in the names of invented operators.
+   */
   const forgedDecisions = () => {
     const operator = newOperator();
     const by = { crypto, operator, customerId: cluster.license.customer_id, now: Date.now() };
@@ -128,7 +130,7 @@ describe("a member's key that was stolen", () => {
       }
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
-    // A friend with the license from the stolen disk invites each host into a cluster of its own.
+    // An accomplice uses the license from the stolen disk to invite each host into the accomplice's own cluster.
     const friend = newIdentity();
     const operator = newOperator();
     const { license, authority } = cluster;
@@ -144,7 +146,7 @@ describe("a member's key that was stolen", () => {
   it("does no lasting harm after the peer is deleted on one host", async () => {
     const { made: founder } = cluster.at(0);
     await attack();
-    // The following checks mean something only if all attacks arrived.
+    // The following checks are meaningful only if all the attacks arrived.
     for (const { agent, client } of honest) {
       const { checks } = await client.getReady();
       expect(checks).toContainEqual(expect.objectContaining({ name: "identity", status: "warning" }));
@@ -178,7 +180,7 @@ describe("a member's key that was stolen", () => {
   it("is useless afterwards, and all operators keep their rights", async () => {
     const a = cluster.at(0);
     const b = cluster.at(1);
-    // From the stolen disk again, which knows nothing of the deletion.
+    // Restart the thief from the stolen disk, which has no record of the deletion.
     thief.stop();
     const { license, authority } = cluster;
     const disk = { clusterId: a.made.cluster_id, records: stolen };
@@ -212,7 +214,7 @@ describe("a member's key that was stolen", () => {
     );
   });
 
-  /** As an operator gave it to the thief before it was known, to be sent on. */
+  /** Builds a request that an operator gave to the thief for relaying, before the theft was discovered. */
   const signedRequest = (path: string, value: object) => {
     const method = "POST";
     const id = "0123456789abcdef";

@@ -8,7 +8,7 @@ let cluster: TestCluster;
 const idOf = (index: number) => cluster.at(index).made.peer_id;
 const HEIR = "peer-1";
 
-/** Returns the successor of a revoked peer, as a member sees it that did not take the request. */
+/** Returns the successor of a revoked peer, as seen by a member that did not handle the request. */
 async function successorAfterGossip(index: number): Promise<string> {
   const { client } = cluster.at(1);
   await expect.poll(async () => (await client.getPeer(idOf(index))).state).toBe("revoked");

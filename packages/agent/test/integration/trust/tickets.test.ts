@@ -8,7 +8,9 @@ import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "../../he
 import { createAuthority } from "../../helpers/authority.ts";
 import { crypto } from "../../helpers/records.ts";
 
-/** Tickets as the inviting agent sees them: it has one half of a newcomer's key, and never the other. */
+/**
+ * Tests tickets from the inviting agent's side. That agent has one half of a newcomer's key, but never the other half.
+ */
 const authority = createAuthority();
 let offsetMs = 0;
 let alpha: TestAgent;

@@ -28,7 +28,7 @@ describe("outcomes by request id", () => {
       done += 1;
       return answerOf(`${done}`);
     };
-    /** Writes something, as most requests do. */
+    /** Writes to the store, as most requests do. */
     const write = async () => {
       store.commit({ flags: {} });
       return work();

@@ -47,7 +47,7 @@ describe("the access table", () => {
   });
 
   it("lets nothing be written with a read scope", () => {
-    // A link to the dashboard has the rights of its caller, who needs none of their own to look.
+    // A dashboard link has the same rights as the caller who requests it, so the caller needs no particular scope.
     const isOpen = (access: Operation["access"]) => access === "own_rule" || access === "any_token";
     for (const name of names.filter(
       (candidate) => OPERATIONS[candidate].method !== "GET" && !isOpen(OPERATIONS[candidate].access),

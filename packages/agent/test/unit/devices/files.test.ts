@@ -19,10 +19,13 @@ const HQ = "peer_hq" as PeerId;
 const BRANCH = "peer_branch" as PeerId;
 const LAPTOP: Device = { name: "laptop", peer_id: HQ, public_key: "key", address: "10.213.0.7", groups: ["staff"] };
 
-/** A cluster, by what differs from one with the network `hq` and a rule from the laptop to it. */
+/**
+ * Describes a cluster by its differences from the default, which has the network `hq` and a rule from the laptop to
+ * `hq`.
+ */
 interface Scene {
   readonly networks?: Readonly<Record<string, string | Partial<Network>>>;
-  /** What the laptop may reach. */
+  /** The destinations that the laptop may reach. */
   readonly to?: readonly string[];
   readonly rules?: readonly Rule[];
   readonly defaults?: DeviceSettings;
@@ -92,7 +95,7 @@ describe("the routes of a file", () => {
   test("never capture the endpoint, and still reach its neighbours", () => {
     fc.assert(
       fc.property(networks, fc.integer({ min: 8, max: 32 }), addresses, (network, near, host) => {
-        // The endpoint shares its first bits with the network.
+        // The endpoint's address shares its leading bits with the network.
         const mask = (1n << BigInt(32 - near)) - 1n;
         const endpoint = {
           ...network,

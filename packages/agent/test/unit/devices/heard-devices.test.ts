@@ -3,7 +3,7 @@ import { HeardDevices } from "../../../src/failover/heard-devices.ts";
 
 const KEY = "A".repeat(43);
 
-/** The seconds since the device's handshake, if it has had one, and the bytes from it. */
+/** The seconds since the device's handshake, if there was one, and the bytes received from the device. */
 type Reading = readonly [handshakeAgeS: number | undefined, bytesIn: number];
 
 test.each<[string, boolean, readonly Reading[]]>([

@@ -44,7 +44,7 @@ function createGateway() {
         record(reading);
       }
     },
-    /** Replaces the recorder. A killed one writes nothing more. */
+    /** Replaces the recorder. A killed recorder does not write its pending data. */
     restart(how: "stopped" | "killed", between?: () => void) {
       if (how === "stopped") recorder.stop();
       store.close();
@@ -75,7 +75,7 @@ describe("the link history", () => {
     const property = fc.property(fc.array(phase, { minLength: 1, maxLength: 10 }), (phases) => {
       const gateway = createGateway();
       let ticks: { start: number; isDown: boolean; rttMs: number; bytes: number; isWritten: boolean }[] = [];
-      // Each reset restarts the counter from 0, and it never regains its value.
+      // Each reset lowers the counter, which never climbs back to its earlier value.
       let counter = 1e15;
       let isAfterBreak = true;
       for (const [index, { before, isDown, rttMs, bytes, ticks: count }] of phases.entries()) {

@@ -26,7 +26,7 @@ export function cluster(changes: Record<string, Partial<Peer>> = {}, more: Parti
 
 /** Runs the state machine on virtual time, with a receiver that answers at once. */
 export class VirtualSite {
-  /** The receiver's answer. It accepts messages while this is `undefined`. */
+  /** The failure that the receiver answers with. The receiver accepts messages while this is `undefined`. */
   failure: Failure | undefined;
   seconds = 0;
   wallOffsetMs = Date.parse("2027-01-05T10:00:00Z");
@@ -51,7 +51,7 @@ export class VirtualSite {
     return this;
   }
 
-  /** Loses everything except the saved state. */
+  /** Simulates a restart, which loses everything except the saved state. */
   restart(): this {
     const saved = JSON.parse(JSON.stringify(savedPart(this.state)));
     this.state = initialState(saved, { elapsedMs: this.seconds * 1000, wallMs: 0 });

@@ -28,7 +28,7 @@ describe("a fault from 0.4", () => {
     /^(network|device|rule|service_(inactive|degraded))/.test(code),
   );
   const ofAgent = ["dataplane_down", "plan_refused", "uplink_down", "webhook_failed", "port_filtered", "reported"];
-  // These two sentences have no facts, and 0.4 has the same wording.
+  // The messages of these two faults contain no facts, and their wording is the same in 0.4.
   const ofDataplane = FAULT_CODES.filter((code) => code !== "no_bbr" && code !== "clock_not_kept");
 
   it.each([...ofPolicy, ...ofAgent, ...ofDataplane])("with the code %s shows its detail", (code) => {

@@ -9,7 +9,7 @@ import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { metadataOf, newIdentity, recordOf } from "../../helpers/records.ts";
 
-/** A disk with space for a given number of changes. The reserve takes one of them and can be released. */
+/** A disk with space for `room` changes. The reserve takes the space of one change and can be released. */
 function smallDisk(room: number) {
   const memory = createMemoryStore();
   let free = room;

@@ -14,7 +14,7 @@ const license = authority.issue();
 authority.remove();
 const network = createMemoryNetwork();
 
-/** A peer that records in order which descriptions of itself it stores and sends. */
+/** A peer that records the order in which it stores and sends its own descriptions. */
 function peerAt(address: string, told: string[]) {
   const identity = newIdentity();
   const operator = newOperator();
@@ -88,7 +88,7 @@ it("a peer stores its own records before it sends them, and received records soo
     await until("the one writes", () => one.write("word 0").rejection === undefined);
     for (let count = 1; count <= 5; count += 1) {
       one.write(`word ${count}`);
-      // A record that is written again before it was sent is sent once.
+      // Wait for each send, because a record that is rewritten before it is sent goes out only once.
       await until("it was sent", () => near.includes(`sent word ${count}`));
     }
     await until("the other has it", () => far.includes("stored word 5"));

@@ -9,7 +9,10 @@ import { newIdentity, recordOf } from "../../helpers/records.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** A driver whose node asks to be woken when the test says, and a second after each waking; it has just been woken. */
+/**
+ * Creates a driver whose node has just been woken. The node requests a wake-up one second after each wake-up, or at
+ * the time that the test chooses.
+ */
 function sleeper() {
   const clock = createMovedClock();
   const identity = newIdentity();
@@ -49,7 +52,7 @@ function sleeper() {
     clock,
     driver,
     wokenAt,
-    /** An input after which the node asks to be woken so much later. */
+    /** Feeds an input that makes the node request a wake-up in `inMs` milliseconds. */
     ask(inMs: number) {
       wakeAt = clock.elapsedMs() + inMs;
       driver.feed({ type: "sync" });

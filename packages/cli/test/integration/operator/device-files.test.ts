@@ -1,4 +1,7 @@
-/** The files of devices through the real CLI and agent: defaults, records, and what commands say about them. */
+/**
+ * Tests device files through the real CLI and agent: their defaults, their records, and what commands print about
+ * them.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
@@ -8,7 +11,7 @@ let office: Office;
 
 vi.setConfig({ testTimeout: 120_000 });
 
-/** Returns all that a successful command prints. */
+/** Returns everything that a successful command prints. */
 async function said(line: string): Promise<string> {
   const { code, stdout, stderr } = await office.founder.run(line);
   expect(code, stderr).toBe(0);

@@ -38,7 +38,7 @@ const command = fc.oneof(
   line("networks delete ", name, " --yes"),
 );
 
-/** What a cluster has, without ids and times. */
+/** Returns a cluster's configuration without ids and timestamps. */
 async function configurationOf({ admin }: Company): Promise<Record<string, unknown>[]> {
   const { peers } = await admin.json("peers list");
   const lists = await Promise.all(["networks", "access", "services"].map((topic) => admin.json(`${topic} list`)));
@@ -76,7 +76,7 @@ test("an export, applied to other hosts, gives the same configuration, except fo
   expect(rules).toBeGreaterThan(2);
 });
 
-/** A file cannot hold two services of one name, and the export fails for them. */
+/** A compose file cannot hold two services with the same name, so the export fails if a name is repeated. */
 async function isRepeated(words: string): Promise<boolean> {
   const [, service] = /^services create --name (\w+)/.exec(words) ?? [];
   return service !== undefined && (await source.admin.run(`services get ${service}`)).code === 0;

@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => office.remove());
 
-/** Runs the command through a proxy that drops the reply to the signed write. Returns stderr. */
+/** Runs the CLI through a proxy that drops the reply to the signed write. Returns stderr. */
 async function runWithLostReply(line: string): Promise<string> {
   const proxy = createServer((incoming, outgoing) => {
     const { method, headers, url } = incoming;

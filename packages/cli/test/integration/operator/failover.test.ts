@@ -7,7 +7,8 @@ import { until } from "../../../../agent/test/helpers/agents.ts";
 import type { ScriptedDataplane } from "../../../../agent/test/helpers/doubles/scripted-dataplane.ts";
 import { type Office, startOffice } from "../../support/office.ts";
 
-// The tests build on each other. peer-0 has the key, peer-1 gets it, and peer-2 is a bystander until it replaces peer-1.
+// The tests build on each other. peer-0 has the key, peer-1 receives it, and peer-2 is a bystander until it replaces
+// peer-1.
 let office: Office;
 let founder: Office["founder"];
 let laptop: { public_key: string; address: string };
@@ -18,7 +19,7 @@ const idOf = (index: number) => office.cluster.at(index).made.peer_id;
 const admitted = (index: number) => dataplane(index).plan?.access?.devices?.peers;
 const PATIENT = { timeout: 90_000 };
 
-/** Runs a command that must succeed, and returns both its streams. */
+/** Runs a command that must succeed, and returns both stdout and stderr. */
 async function said(line: string): Promise<string> {
   const { code, stdout, stderr } = await founder.run(line);
   expect(code, stderr).toBe(0);
@@ -31,7 +32,7 @@ function via(index: number): string {
   return `--url https://${agent.address()} --tls-fingerprint ${agent.agent.status().tlsFingerprint}`;
 }
 
-/** Lets the laptop's packets arrive at a gateway until that gateway carries them. */
+/** Simulates the laptop's packets arriving at a gateway, until that gateway carries them. */
 async function connectTo(index: number): Promise<void> {
   const { public_key, address } = laptop;
   await until("the gateway carries the laptop", () => {

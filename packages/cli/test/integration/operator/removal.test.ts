@@ -1,4 +1,7 @@
-/** Removing access is possible in a partition and under every license state. The agent's disk-full.test.ts covers a full disk. */
+/**
+ * An operator can remove access during a partition and in every license state. The agent's disk-full.test.ts covers a
+ * full disk.
+ */
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -8,7 +11,7 @@ import { type Office, startOffice } from "../../support/office.ts";
 const HOUR_MS = 3_600_000;
 const daysAgo = (days: number) => new Date(Date.now() - days * 24 * HOUR_MS).toISOString();
 
-/** Grants access in every way. `owner` is the index of the peer that owns the service and issues the ticket. */
+/** Grants every kind of access. `owner` is the index of the peer that owns the service and issues the ticket. */
 async function officeWithAccess(owner: number): Promise<Office> {
   const office = await startOffice(2);
   onTestFinished(office.remove);

@@ -20,13 +20,13 @@ beforeAll(async () => {
 });
 afterAll(() => office.remove());
 
-/** The same agent, as if it lacked the routes of 0.5. */
+/** Wraps the client so that its agent appears to lack the routes added in 0.5. */
 function asOldAgent(client: Client): Client {
   const notFound = () => Promise.reject(new ApiError("", 404, "NOT_FOUND", "there is no such route"));
   return { ...client, getOverview: notFound, getAccessMatrix: notFound };
 }
 
-/** Compares two answers as JSON, without round trips, which change all the time. */
+/** Compares two answers as JSON, ignoring round-trip times because they change constantly. */
 async function expectSame(read: (client: Client) => Promise<object>): Promise<void> {
   const plain = (value: object) =>
     JSON.parse(JSON.stringify(value, (key, one) => (key === "rtt_ms" ? undefined : one)));
