@@ -161,7 +161,7 @@ test("requests may arrive in parts or together", async () => {
   expect(lines.map((line) => JSON.parse(line).id).sort()).toEqual([1, 2, 3]);
 });
 
-/** Writes and resolves with the first line that comes back, or with nothing when the connection ends. */
+/** Writes the text. Resolves with the first line of the reply, or with an empty string if the connection ends. */
 function raw(text: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(path);

@@ -297,7 +297,7 @@ describe("links", () => {
 
   test("close the oldest idle connections of a source when more than 64 are open, and still open for a peer", async () => {
     const { port } = await serve(() => [identities.dialler.tlsFingerprint]);
-    // The first connection is the oldest, but another source has more. It must stay open.
+    // The first connection is the oldest, but it must stay open because another source has more connections.
     const sources = ["127.0.0.8", ...Array.from({ length: 80 }, () => "127.0.0.9")];
     const closed: number[] = [];
     for (const [at, localAddress] of sources.entries()) {

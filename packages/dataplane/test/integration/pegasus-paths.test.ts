@@ -42,8 +42,8 @@ interface Host {
 }
 
 /**
- * Starts the links of a host on loopback. It echoes what arrives in its flows. A host with a predecessor has the same key
- * and port as that one.
+ * Starts a host's links on loopback. The host echoes the data of its flows. If the host has a predecessor, it reuses
+ * the predecessor's key and port.
  */
 async function startHost(letter: string, count = 1, predecessor?: Host): Promise<Host> {
   const identity = predecessor?.identity ?? createTlsIdentity();
@@ -118,7 +118,7 @@ const linksTo = ({ workers }: Host, { peer }: Host, worker = 0) => workers[worke
 const muxTo = (from: Host, to: Host, waitMs = 20_000, worker = 0): Promise<Mux | undefined> =>
   new Promise((resolve) => linksTo(from, to, worker)?.whenUp(waitMs, resolve));
 
-/** Opens a flow. `ask` sends bytes and resolves with as many that came back. */
+/** Opens a flow. `ask` sends bytes and resolves with the reply, once the same number of bytes has come back. */
 function openFlow(mux: Mux | undefined) {
   const flow = mux?.open(REQUEST);
   if (flow === undefined) throw new Error("there is no link");
@@ -147,7 +147,7 @@ function openFlow(mux: Mux | undefined) {
   };
 }
 
-/** Two hosts that know no address of each other, and relays that both know. */
+/** Two hosts that do not know each other's addresses, and relays that both hosts know. */
 async function startHidden(relays: readonly Host[], workers = 1) {
   const entry = await startHost("A", workers);
   const exit = await startHost("B");

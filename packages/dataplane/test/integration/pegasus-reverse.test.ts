@@ -35,7 +35,7 @@ async function serve(identity: TlsIdentity, events: Events) {
 
 test("an exit that cannot be dialled opens the links itself, and again after it has lost them", async () => {
   const common = { memory: new MemoryBudget(), worker: 0 };
-  // The entry knows no address of the exit.
+  // The entry has no address for the exit.
   const links = new PeerLinks(peerOf(exit, 1, []), { ...common, network: systemNetwork(entry) });
   cleanUps.push(() => links.close("the test is over"));
   let offered = 0;
@@ -55,7 +55,7 @@ test("an exit that cannot be dialled opens the links itself, and again after it 
   const { mux } = links;
   const offeredBefore = offered;
   for (const link of atExit.server.links) link.close("cut by the test");
-  // Both may be back before the test sees them closed.
+  // Both links may reconnect before the test sees that they were closed.
   await expect.poll(() => offered, { timeout: 30_000 }).toBeGreaterThanOrEqual(offeredBefore + 2);
   await expect.poll(() => links.openCount, { timeout: 30_000 }).toBe(2);
   // The session and its flows have survived.

@@ -180,7 +180,7 @@ describe("a splice", () => {
     await once(server, "data");
     const pieces: Buffer[] = [];
     const end = endOf(client.on("data", (piece) => pieces.push(piece)));
-    // Both happen in one turn of the event loop, so the splice finds both at once.
+    // The write and the reset happen in one turn of the event loop, so the splice sees both at once.
     server.write("a part");
     server.resetAndDestroy();
     const first = await Promise.race([end, once(client, "end").then(() => "the end of the stream", String)]);

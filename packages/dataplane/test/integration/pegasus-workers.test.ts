@@ -10,7 +10,7 @@ import { WorkerPool, type WorkerPoolOptions } from "../../src/pegasus/workers/wo
 const folder = mkdtempSync(join(tmpdir(), "arctic-workers-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** A worker that cannot listen while the file `fault` exists, and takes no other plan than its first. */
+/** A worker that cannot listen while the file `fault` exists, and that rejects any plan other than its first. */
 const worker = `import { existsSync } from "node:fs";
 const isFaulty = () => existsSync(new URL("fault", import.meta.url));
 const answers = {

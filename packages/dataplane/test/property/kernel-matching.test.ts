@@ -12,7 +12,7 @@ type MarkedService = RoutedService & { readonly mark: number };
 
 const mapsOf = (all: readonly MarkedService[]) => matchMaps(rankRoutes(all), new Map(all.map((one) => [one, one])));
 
-/** Few bits, so that networks overlap all the time. */
+/** Only a few bits vary, so that the generated networks often overlap. */
 const ipv4 = fc
   .integer({ min: 0, max: 15 })
   .map((low): IpAddress => ({ family: 4, value: 0x0a000000n + ((BigInt(low) << 24n) >> 4n) }));

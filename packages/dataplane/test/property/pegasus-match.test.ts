@@ -5,7 +5,7 @@ import { type Packet, type RoutedService, rankRoutes } from "../../src/contract/
 import type { PlanRoute } from "../../src/contract/plan.ts";
 import { matchRoute } from "../support/routes.ts";
 
-/** Few bits vary, so that many networks contain each other or are equal. */
+/** Only a few bits vary, so that many networks are nested or equal. */
 const address = (family: 4 | 6): fc.Arbitrary<IpAddress> =>
   fc
     .integer({ min: 0, max: 255 })

@@ -6,11 +6,14 @@ export interface Recorded {
 }
 
 export interface MemoryRunner extends Runner {
-  /** All that was run, in order. */
+  /** Every command that was run, in order. */
   readonly recorded: readonly Recorded[];
 }
 
-/** Programs that are functions: undefined is a program that is not there. Records what was run. */
+/**
+ * Creates a runner that calls `program` instead of starting a process, and records each command. `program` returns
+ * undefined to simulate a program that is not installed.
+ */
 export function createMemoryRunner(
   program: (argv: readonly string[], stdin: string) => Partial<RunResult> | undefined,
 ): MemoryRunner {

@@ -1,6 +1,6 @@
 import type { Sysctls } from "../../src/linux/sysctl.ts";
 
-/** Settings in an object. Only its keys exist. */
+/** Sysctls that are stored in an object. A sysctl exists only if the object has its key. */
 export function memorySysctls(values: Record<string, string>): Sysctls & { readonly values: Record<string, string> } {
   return {
     values,

@@ -12,13 +12,13 @@ const ROUTES: PlanService["routes"] = [
   { route_id: 2, priority: 0, dest_cidr: "fd71:3::/64" },
 ];
 
-/** Speaks first, and says how many connections it has had. */
+/** A server that speaks first: it sends the number of connections that it has accepted. */
 const GREETER = `
   let count = 0;
   const server = require("net").createServer((socket) => socket.on("error", () => {}).end("connection " + (count += 1)));
   server.listen({ port: 22, host: "::" }, () => console.log("listening"));
 `;
-/** Prints what the server says, or the error. */
+/** Prints the server's message, or the error. */
 const CONNECT = `
   const [host, port] = process.argv.slice(1);
   const socket = require("net").connect({ host, port: Number(port) });
@@ -27,7 +27,7 @@ const CONNECT = `
   socket.on("connect", () => (said = "connected, ")).on("data", (bytes) => (said += bytes));
   socket.on("error", (error) => (said += error.code ?? error.message)).on("close", () => process.stdout.write(said));
 `;
-/** Begins many connections, and waits. */
+/** Starts many connection attempts, and waits. */
 const SCAN = `
 import socket, time
 sockets = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(400)]

@@ -13,18 +13,18 @@ const CLIENT = fileURLToPath(new URL("./support/lan-client.ts", import.meta.url)
 const SERVER = fileURLToPath(new URL("./support/lan-server.ts", import.meta.url));
 
 const serviceId = (number: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${number}`;
-/** From LANs with the same addresses to the server's LAN. */
+/** Routes from two LANs that use the same addresses to the server's LAN. */
 const TO_SERVER: PlanService["routes"] = [
   { route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" },
   { route_id: 2, priority: 0, source_cidr: "fd71:1::/64", dest_cidr: "fd71:3::/64" },
 ];
-/** From one address of the server to the network of both LANs. */
+/** Routes from one of the server's addresses to the network that both LANs use. */
 const fromServer = (number: number): PlanService["routes"] => [
   { route_id: 1, priority: 0, source_cidr: `10.71.3.${number}/32`, dest_cidr: "10.71.1.0/24" },
   { route_id: 2, priority: 0, source_cidr: `fd71:3::${number}/128`, dest_cidr: "fd71:1::/64" },
 ];
 
-/** Interfaces of services on a host with several links: the network of each says on which. */
+/** Service interfaces on a host with several interfaces. Each service interface's network determines its parent. */
 const ON_LINKS = [
   { id: serviceId(5), link: "svc-EVGEMMVR5", address: "10.71.3.60", parent: "lan0" },
   { id: serviceId(6), link: "svc-EVGEMMVR6", address: "10.71.4.60", parent: "wan1" },
@@ -47,7 +47,7 @@ describeUnlessMissing(missing, "three hosts, two of them with the same LAN addre
   beforeAll(async () => {
     world = await makeCrossedWorld();
     await world.inside("server", "ip", "addr", "add", "10.71.3.4/24", "dev", "s0");
-    // Replies for the other address must not have this one.
+    // Deprecate this address, so that replies for the other address do not use it as their source.
     const deprecated = ["nodad", "preferred_lft", "0"];
     await world.inside("server", "ip", "addr", "add", "fd71:3::4/64", "dev", "s0", ...deprecated);
     await world.start("server", process.execPath, SERVER).waitFor(/listening/);

@@ -26,7 +26,7 @@ describeUnlessMissing(missing, "a data plane protects its host", () => {
     const { world } = pair;
     expect((await world.inside("a", "cat", "/proc/sys/net/ipv4/conf/lan0/forwarding")).trim()).toBe("1");
     expect((await world.inside("a", "cat", "/proc/sys/net/ipv4/conf/all/forwarding")).trim()).toBe("0");
-    // b knows the way back, so an echo that a forwarded would be answered.
+    // Host b has a return route, so it would answer an echo request if host a forwarded it.
     await world.inside("b", "ip", "route", "add", "10.71.1.0/24", "via", "10.71.2.1");
     await world.inside("b", "ip", "-6", "route", "add", "fd71:1::/64", "via", "fd71:2::1");
     try {

@@ -22,7 +22,7 @@ const missing = await missingForWorld();
 
 const UNREACHABLE = /Destination (Host|Net) Unreachable/;
 
-/** Connects and waits for the outcome, because a relay accepts before it knows. */
+/** Connects and waits for the outcome, because the proxy accepts before it knows whether the destination will. */
 const DIAL = `
   const socket = require("net").connect(process.argv[2], process.argv[1]);
   socket.on("error", () => {}).on("close", () => process.exit(0)).resume();
@@ -31,7 +31,7 @@ const DIAL = `
 
 const SERVICE_OTHER = "svc_01CX5ZZKBKACTAV9WEVGEMMVR3";
 
-/** Asks the tests' server for so many bytes and takes seconds to read them. */
+/** Requests the given number of bytes from the test server, and takes several seconds to read them. */
 const SLOW_READER = `
   const [address, bytes] = process.argv.slice(1);
   const socket = require("net").connect(9000, address, () => socket.write(bytes + "\\n"));
@@ -316,14 +316,15 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     await pair.active("a");
     await pair.process("a").end("SIGKILL");
     expect(await pair.ask("tcp", "10.71.3.2", 1)).toMatchObject({ outcome: "answered" });
-    // wireguard-go outlives its parent for a moment, and its device drops packets. After that they are refused.
+    // wireguard-go briefly outlives its parent, and its interface drops packets. Once it exits, packets are refused.
     let said = "";
     for (let tries = 0; tries < 5 && !UNREACHABLE.test(said); tries += 1) {
       said = await pair.ping("10.71.3.2");
       expect(said).toContain(" 0 received");
     }
     expect(said).toMatch(UNREACHABLE);
-    // The start removes what the stored plan does not need, and restores the rest before the agent connects.
+    // At startup the data plane removes what the stored plan does not need, and restores the rest before the agent
+    // connects.
     await pair.world.inside(
       "a",
       "ip",

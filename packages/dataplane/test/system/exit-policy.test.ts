@@ -18,13 +18,16 @@ const AGENT_PORT = 8080;
 const PORT = 7_000;
 const METADATA = "169.254.169.254";
 
-/** Written by a source that wants everything: from its LAN to the whole world. */
+/** The routes of a source peer that asks for everything: from its LAN to any destination. */
 const GREEDY: PlanService["routes"] = [
   { route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "0.0.0.0/0" },
   { route_id: 2, priority: 0, source_cidr: "fd71:1::/64", dest_cidr: "::/0" },
 ];
 
-/** Connects and sends data to learn whether the destination accepted it, because a relay accepts before it knows. */
+/**
+ * Connects and sends data to learn whether the destination accepted the connection, because the proxy accepts before
+ * it knows.
+ */
 const DIAL = `
   const say = (text) => process.stdout.write(text, () => process.exit(0));
   const socket = require("net").connect(process.argv[2], process.argv[1], () => socket.write("x"));
@@ -32,7 +35,7 @@ const DIAL = `
   setTimeout(() => say("connected"), 500);
 `;
 
-/** Like a TFTP server: it answers from a new port, and continues there. */
+/** Answers from a new port and continues on that port, as a TFTP server does. */
 const MOVING_SERVER = `
   const { createSocket } = require("dgram");
   const second = createSocket("udp4", (_, from) => second.send("second", from.port, from.address));
@@ -65,7 +68,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       [service(SERVICE_ROUTED, "exit", PEER_A, { routes: GREEDY })],
     );
     await pair.active("b");
-    // Clouds' metadata services, one hop behind the exit.
+    // Simulated cloud metadata services, one hop behind the exit.
     for (const [address, gateway] of [
       [`${METADATA}/32`, "10.71.3.2"],
       ["168.63.129.16/32", "10.71.3.2"],
@@ -151,7 +154,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(reached()).toBe(before);
   });
 
-  /** The frame enters the tunnel's device directly, without the rules of host a. */
+  /** Injects the frame directly into the tunnel interface, which bypasses host a's rules. */
   const datagram = async (source: string, destination: string, port: number, text: string, sourcePort = 40_000) => {
     const link = vxlanName(PEER_B);
     const argv = [
@@ -204,7 +207,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       ["2001:db8::7", "fd71:3::2", PORT],
     ];
     await Promise.all(forged.map((one, at) => datagram(...one, `forged-${at}`)));
-    // Packets that were sent later have arrived, so the earlier ones would have, too.
+    // Later packets have arrived, so the earlier packets would have arrived by now too.
     await datagram("10.71.1.2", "10.71.3.2", PORT, "after-all");
     expect(await arrives("after-all")).toBe(true);
     expect(reached()).not.toContain("udp forged");
@@ -215,7 +218,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await pair.world.inside("client", process.execPath, "-e", FOLLOWING_CLIENT)).toBe("second");
   });
 
-  /** After a request from this port, the server sends a datagram to the same port of an address. */
+  /** Sends a request from `port`, and then makes the server send a datagram to the same port at `address`. */
   const sendAfterRequest = async (address: string, port: number) => {
     await datagram("10.71.1.2", "10.71.3.2", PORT, `from-${port}`, port);
     expect(await arrives(`from-${port}`)).toBe(true);
@@ -281,7 +284,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(client.output() + onEntry.output()).not.toContain("unasked");
   });
 
-  /** Answers that host b sends, into the tunnel and by any other way. */
+  /** Counts the replies that host b sends into the tunnel, and the replies that it sends by any other route. */
   const answers = async (): Promise<{ inside: number; outside: number }> => {
     const counted = async (name: string) =>
       Number(
@@ -302,13 +305,13 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       `table inet answers {\n counter inside { }\n counter outside { }\n chain seen {\n type filter hook postrouting priority 300;\n ${rules.join("\n ")}\n }\n}\n`,
     );
     await world.behindVeth("b", "nft", "-f", seen);
-    // A way to everybody, as most hosts have one: by it the answers would leave in the clear.
+    // Add a default route, as most hosts have. Replies that took this route would leave unencrypted.
     await world.inside("b", "ip", "route", "add", "default", "via", "10.71.3.2");
     await world.inside("b", "ip", "-6", "route", "add", "default", "via", "fd71:3::2");
     expect(await pair.ping("10.71.3.1")).toMatch(/From \S+ icmp_seq=1 Packet filtered/);
     expect(await pair.ping("fd71:3::1")).toMatch(/From \S+ icmp_seq=1 .*prohibited/);
     expect((await answers()).inside).toBeGreaterThan(1);
-    // Host b reaches these addresses by other routes. An answer there would reach an uninvolved host.
+    // Host b reaches these addresses by other routes. A reply to them would reach an uninvolved host.
     for (const source of ["10.71.2.1", "10.71.3.2", "fd71:2::1", "fd71:3::2"]) {
       const host = source.includes(":") ? "fd71:3::1" : "10.71.3.1";
       await Promise.all(Array.from({ length: 10 }, (_, at) => datagram(source, host, PORT, `forged-answer-${at}`)));

@@ -19,7 +19,7 @@ const KEEPALIVED_CONF = new URL("../../../../examples/shared-gateway/keepalived.
 
 const EXIT_B = "10.71.9.1";
 const EXIT_C = "10.71.9.3";
-/** The address of the exit that the server sees, for TCP and for UDP, by client address. */
+/** Maps each client address to the exit address that the server sees, for TCP and for UDP. */
 type Seen = Record<string, readonly [tcp: string, udp: string]>;
 
 describeUnlessMissing(missing, "a network behind two exits", () => {
@@ -32,7 +32,7 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
   });
   afterAll(() => exits?.destroy());
 
-  /** Connects again and again until all of these clients use the expected exits. */
+  /** Connects repeatedly until all of these clients use the expected exits. */
   const untilSeen = async (addresses: readonly string[], isExpected: (seen: Seen) => boolean): Promise<Seen> => {
     for (const endsAt = performance.now() + 60_000; ; await sleep(50)) {
       const seen: Seen = JSON.parse(
@@ -77,7 +77,7 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
     expect(new Set(Object.values(seen).flat())).toEqual(new Set([EXIT_B, EXIT_C]));
   });
 
-  /** As examples/shared-gateway describes it. Here b and c are the two gateways of the server's network. */
+  /** Follows examples/shared-gateway. Here b and c are the two gateways of the server's network. */
   describeUnlessMissing(existsSync(KEEPALIVED) ? undefined : "keepalived is not installed", "with VRRP", () => {
     test("a network works both ways when its first gateway dies", async () => {
       const { world, on } = exits;

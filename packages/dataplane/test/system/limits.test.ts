@@ -7,14 +7,14 @@ import { PEER_A, PEER_B, routed, SERVICE_ROUTED } from "./support/plans.ts";
 import { type Child, missingForWorld } from "./support/world.ts";
 
 /**
- * Tests that a limit reaches the kernel and is shared with the workers. `limiter.test.ts` and `limit-shares.test.ts` check the rates
- * on virtual time, and `npm run bench -- limits` measures them.
+ * Tests that a limit reaches the kernel and is shared with the workers. `limiter.test.ts` and `limit-shares.test.ts`
+ * check the rates on virtual time, and `npm run bench -- limits` measures them.
  */
 
 const missing = await missingForWorld();
 const STREAM = fileURLToPath(new URL("./support/stream.ts", import.meta.url));
 const SERVER = "10.71.3.2";
-/** Low enough for a busy machine to exceed it. */
+/** The limit is low enough that even a busy machine could exceed it. */
 const MBPS = 4;
 const WAIT = { timeout: 30_000, interval: 200 };
 

@@ -8,7 +8,7 @@ import { missingForWorld } from "./support/world.ts";
 const missing = await missingForWorld();
 const THERE = "svc_01CX5ZZKBKACTAV9WEVGEMMVR1";
 const BACK = "svc_01CX5ZZKBKACTAV9WEVGEMMVR2";
-/** From everybody to everywhere. */
+/** Routes from any source to any destination. */
 const EVERYTHING: PlanService["routes"] = [
   { route_id: 1, priority: 0, dest_cidr: "0.0.0.0/0" },
   { route_id: 2, priority: 0, dest_cidr: "::/0" },
@@ -27,7 +27,7 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
     ];
     await pair.client("b").apply(planOf(PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], a)], both("b", PEER_A)));
     await pair.client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", ["10.71.2.2"], b)], both("a", PEER_B)));
-    // And each is the other's way to everybody.
+    // Each host is also the other's default gateway.
     for (const [host, other] of [
       ["a", 2],
       ["b", 1],
@@ -67,7 +67,7 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
     async (nobody) => {
       const before = await entered();
       await pair.ping(nobody);
-      // Three requests, each let out once, and led back into the tunnel at most once more: then the loop is detected.
+      // Each of the three requests leaves the tunnel once, and re-enters it at most once before the loop is detected.
       expect((await entered()) - before).toBeLessThanOrEqual(6);
     },
   );

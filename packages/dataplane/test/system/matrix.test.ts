@@ -6,7 +6,10 @@ import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, service } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
 
-/** Every kind of service with every kind of traffic, at once on one pair of hosts: table-driven, each case a packet's way. */
+/**
+ * Tests every kind of service with every kind of traffic, all at once on one pair of hosts. Each case in the table is
+ * one path that a packet can take.
+ */
 
 const missing = await missingForWorld();
 const PROTOCOLS = ["tcp", "udp", "icmp", "gre"] as const;
@@ -17,7 +20,7 @@ type Family = (typeof FAMILIES)[number];
 interface Kind {
   readonly name: string;
   readonly serviceId: string;
-  /** The last number of the server's address for this kind. */
+  /** The last part of the server's address for this kind of service. */
   readonly host: number;
   readonly isTransparent: boolean;
   readonly limit: number;
@@ -59,7 +62,10 @@ function serviceOf(kind: Kind, role: "entry" | "exit"): PlanService {
 
 const CLIENT = fileURLToPath(new URL("./support/lan-client.ts", import.meta.url));
 const ECHO_PORT = 9_003;
-/** Answers from the address that was asked. One socket for all addresses would always use the first. */
+/**
+ * Replies from the address that received the request. A single socket for all addresses would always reply from the
+ * first address.
+ */
 const ECHO = `
   const { createSocket } = require("node:dgram");
   for (const address of process.argv.slice(1)) {
@@ -95,7 +101,7 @@ function countingRules(): string {
   ].join("\n");
 }
 
-/** One packet of GRE (RFC 2784) with an arbitrary payload. */
+/** Sends one GRE packet (RFC 2784) with an arbitrary payload. */
 const GRE = `
 import socket, sys
 family = socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET

@@ -3,14 +3,14 @@ import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { makeNatWorld, type NatKind, type NatWorld, type Site } from "./support/nat-world.ts";
 import { missingForWorld } from "./support/world.ts";
 
-/** `ARCTIC_NAT=all` tries every pair of kinds and prints how soon after its creation each service carries traffic. */
+/** `ARCTIC_NAT=all` tests every pair of NAT kinds, and prints how soon each new service carries traffic. */
 const isWhole = process.env.ARCTIC_NAT === "all";
 const ALL: readonly NatKind[] = ["open", "restricted", "symmetric", "tcp_only"];
 
-/** Without a host that others can dial, only a relay connects the two. */
+/** If neither host accepts incoming connections, only a relay can connect them. */
 const isRelayed = (from: Site, to: Site): boolean => from.kind !== "open" && to.kind !== "open";
 
-/** A NAT lets UDP in if it can expect the packets: it must know the port that they come from. */
+/** A NAT admits only UDP packets that it expects, so their source port must be known in advance. */
 function isUdpDirect(from: Site, to: Site): boolean {
   const kinds = [from.kind, to.kind];
   if (kinds.includes("tcp_only")) return false;

@@ -229,7 +229,7 @@ for (const workers of [1, 2])
       });
 
       test.each(["up", "down"])("it enforces a limit %s", async (direction) => {
-        // One worker has the flow. It must get the shares of the others.
+        // Only one worker carries the flow, so it must get the other workers' shares.
         const mbps = 20;
         const total = (mbps / 8) * 4e6;
         const { tookMs } = await fetch(
@@ -239,7 +239,7 @@ for (const workers of [1, 2])
           direction === "down" ? total : 0,
         );
         const measured = (total * 8) / 1000 / tookMs;
-        // A busy machine carries less, but never more.
+        // A busy machine may carry less than the limit, but never more.
         expect(measured).toBeLessThan(mbps * 1.1);
       });
 

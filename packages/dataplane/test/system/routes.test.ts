@@ -7,7 +7,7 @@ import { type Pair, startPair } from "./support/pair.ts";
 import { PEER_A, PEER_B, service } from "./support/plans.ts";
 import { missingForWorld } from "./support/world.ts";
 
-/** Networks that lie in each other, and hosts in and beside them. */
+/** Nested networks, and hosts both inside and outside them. */
 const NETS = {
   ipv4: {
     sources: ["10.71.1.0/24", "10.71.1.0/25", "10.71.1.8/31", "10.71.1.9/32"],
@@ -23,7 +23,7 @@ const NETS = {
   },
 } as const;
 const ROUNDS = 6;
-/** The client's. */
+/** The client's interface. */
 const LINK = "c0";
 
 /** Sends one datagram between each pair of addresses, without waiting for answers. */
@@ -98,7 +98,7 @@ describeUnlessMissing(await missingForWorld(), "overlapping routes in the kernel
       led += busy.reduce((sum, packets) => sum + packets, 0);
       most = Math.max(most, busy.length);
     }
-    // Random plans that led nothing anywhere would show nothing.
+    // The test would prove nothing if the random plans routed no traffic.
     expect(led).toBeGreaterThan(ROUNDS * 5);
     expect(most).toBeGreaterThanOrEqual(3);
   });

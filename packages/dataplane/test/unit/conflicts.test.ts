@@ -5,7 +5,7 @@ import { findingsOn, HOME } from "./support/conflict-findings.ts";
 
 type Expression = Record<string, unknown>;
 
-/** As `nft -j list table` prints a table. */
+/** A table in the output format of `nft -j list table`. */
 function listing(
   family: string,
   table: string,

@@ -15,7 +15,7 @@ const addressOf = (text: string) => {
   return address;
 };
 
-/** A gateway in 10.71.1.0/24 with three services, and one that ends there. */
+/** A gateway in 10.71.1.0/24 that is the entry of three services and the exit of a fourth. */
 const OFFICE = "svc_01CX5ZZKBKACTAV9WEVGEMMVRA";
 const WIDE = "svc_01CX5ZZKBKACTAV9WEVGEMMVRB";
 const LATER = "svc_01CX5ZZKBKACTAV9WEVGEMMVRC";

@@ -68,7 +68,7 @@ describe("a limit over TCP and the tunnel", () => {
     };
     limits.setLimits([limit]);
     limits.stop();
-    /** Some tenths of a second in which both let so many bits a second through. */
+    /** Simulates `tenths` tenths of a second, during which TCP and the tunnel carry the given rates in bit/s. */
     const pass = async (tenths: number, tcp: number, tunnel: number): Promise<void> => {
       for (let at = 0; at < tenths; at += 1) {
         now += 100;

@@ -104,7 +104,7 @@ test("changes of other tables and of the data plane's own are distinguished", as
   expect(written().at(-1)).toContain("flush table inet arctic");
 });
 
-/** As the kernel answered when it was asked on Linux 6.18. */
+/** The messages follow the replies of a real Linux 6.18 kernel. */
 test("the generation of nftables and the counters of HTB classes are parsed from netlink messages", () => {
   const generation = Buffer.from("24000000100a00000000000000000000000000000800010000000102", "hex");
   generation.writeUInt32LE(generation.length, 0);

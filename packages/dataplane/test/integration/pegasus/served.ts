@@ -5,7 +5,10 @@ import { ServedLinks, type ServedLinksOptions } from "../../../src/pegasus/peers
 
 type Options = Pick<LinkServerOptions, "identity" | "port"> & Partial<LinkServerOptions & ServedLinksOptions>;
 
-/** The side that is dialled, on a real port. By default it is the only worker, knows everybody and refuses every flow. */
+/**
+ * The accepting side of a link, on a real port. By default it is the only worker, recognises every peer and refuses
+ * every flow.
+ */
 export async function serveLinks(options: Options) {
   const server = new ServedLinks({
     clock: systemClock,

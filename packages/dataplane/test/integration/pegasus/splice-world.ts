@@ -35,7 +35,7 @@ export interface SpliceWorld {
   openLinks(): number;
   /** Closes every connection between entry and exit. Returns their number. */
   cutLinks(): number;
-  /** Loses all sessions of the exit, as a restart does. */
+  /** Discards all of the exit's sessions, as a restart does. */
   forgetSessions(): void;
   close(): Promise<void>;
 }

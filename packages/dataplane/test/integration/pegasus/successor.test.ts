@@ -27,7 +27,7 @@ afterEach(() => {
   server.close();
 });
 
-/** Connects as a data plane that sends nothing. Returns a function that ends it. */
+/** Connects as a data plane that sends nothing. Returns a function that ends the connection. */
 async function connectSuccessor(): Promise<() => Promise<unknown>> {
   const socket = net.connect(port, "127.0.0.1").resume();
   const [served] = (await once(server, "connection")) as [net.Socket];

@@ -1,4 +1,4 @@
-"""Clients and servers for the tests of devices. A server answers each message with the address that it came from.
+"""Clients and servers for the device tests. A server answers each message with the message's source address.
 
     serve ADDRESS                   listens on port 7000 and 7001. UDP port 7069 answers from another port, as TFTP does.
     ask tcp|udp ADDRESS PORT        prints the answer, the name of the error, or "silence"

@@ -22,7 +22,7 @@ export const CLOUD = "10.71.5.0/24";
 const ENDS = fileURLToPath(new URL("./ends.py", import.meta.url));
 const SERVED_AT = { laptop: "0.0.0.0", router: "10.71.5.10", gateway: "10.71.3.1", server: "10.71.3.10" } as const;
 
-/** The gateway's one network. Rules lead from the laptop to it and back. */
+/** The gateway's only network. Rules allow traffic between the laptop and this network in both directions. */
 export interface Configuration {
   readonly cidr: string;
   readonly as?: string;

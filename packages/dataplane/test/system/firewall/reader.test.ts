@@ -15,7 +15,7 @@ describeUnlessMissing(await missingForWorld(), "the firewall reader beside the k
 
   beforeAll(async () => {
     world = await makeRouter();
-    // The container image has no names of protocols.
+    // The container image has no database of protocol names.
     readers = [readerOn(world), readerOn(world, "mount --bind /dev/null /etc/protocols")];
   });
   afterAll(() => world?.destroy());

@@ -3,7 +3,10 @@ import type { Probe } from "../../../src/diagnose/firewall-walk.ts";
 import type { ForeignChain } from "../../../src/diagnose/foreign-chain.ts";
 import { makeHosts, type World } from "../support/world.ts";
 
-/** client ── lan0 router arx-0 ── server. Each probe has a DSCP of its own, by which the server knows it after any NAT. */
+/**
+ * The topology is client ── lan0 router arx-0 ── server. Each probe has its own DSCP, so that the server can identify
+ * the probe after any NAT.
+ */
 
 export type Router = World<"client" | "router" | "server">;
 
@@ -19,7 +22,7 @@ export const PROBES: readonly (Probe & { readonly to: string })[] = Object.value
 
 export async function makeRouter(): Promise<Router> {
   const world = await makeHosts(["client", "router", "server"] as const);
-  // No neighbour has to be asked, so that only the probes meet the firewall.
+  // Avoid neighbour discovery, so that only the probes pass through the firewall.
   const end = (link: string, net: number, own: number, other: number) =>
     `ip link set ${link} address 02:00:00:00:0${net}:${own} up
     ip address add 10.71.${net}.${own}/24 dev ${link}; ip address add fd71:${net}::${own}/64 dev ${link} nodad
@@ -73,7 +76,7 @@ except TimeoutError:
     print(json.dumps([number in seen for number in range(1, len(probes) + 1)]))
 `;
 
-/** For each of {@link PROBES}, whether its first packet reaches the server's link. */
+/** For each of {@link PROBES}, reports whether its first packet reaches the server's interface. */
 export async function arrivals(world: Router): Promise<boolean[]> {
   const probes = JSON.stringify(PROBES.map(({ to, protocol, port }) => [to, protocol, port]));
   const script = 'sysctl -qw net.ipv4.ping_group_range="0 0"; exec /usr/bin/python3 -c "$@"';
@@ -93,7 +96,10 @@ const run = async ([program, ...args]) => {
 for await (const _ of createInterface({ input: process.stdin })) console.log(JSON.stringify(await readForeignChains({ run })));
 `;
 
-/** Runs the reader on the router, because it looks into /proc. @param before a shell command in its mount namespace. */
+/**
+ * Runs the firewall reader on the router, because the reader inspects /proc.
+ * @param before a shell command to run first, in the reader's mount namespace.
+ */
 export function readerOn(world: Router, before = "true"): () => Promise<ForeignChain[]> {
   const node = [process.execPath, "--conditions=arctic-source", "--no-warnings", "--input-type=module", "-e", READ];
   const child = world.start("router", "sh", "-c", `${before}; exec "$@"`, "sh", ...node);

@@ -1,4 +1,6 @@
-/** Random firewalls, as shell scripts. They mix what the reader knows with what it does not. */
+/**
+ * Generates random firewalls as shell scripts. They mix rules that the reader understands with rules that it does not.
+ */
 
 type Choose = <T>(values: readonly T[]) => T;
 
@@ -165,7 +167,7 @@ function iptablesTable(choose: Choose): string {
   return [`${program} -N inner`, ...rules("inner", []), ...rules(chain, ["-j inner", "-g inner"]), policy].join("\n");
 }
 
-/** The programs refuse some lines, such as those of the other family. */
+/** The firewall programs reject some lines, such as rules for the other address family. */
 export function randomFirewall(choose: Choose): string {
   const makers = [() => nftTable(choose, choose(["site", "filter", "other"])), () => iptablesTable(choose)];
   return Array.from({ length: choose([1, 1, 2]) }, () => choose(makers)()).join("\n");

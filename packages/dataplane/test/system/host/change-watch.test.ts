@@ -5,7 +5,7 @@ import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const SOURCE = fileURLToPath(new URL("../../../src/linux/netlink/change-watch.ts", import.meta.url));
 
-/** Asks before and after each command, which it runs in the namespace that it watches. */
+/** Runs each command in the watched namespace, and queries the watch before and after the command. */
 const SCRIPT = `
   const { kernelChangeWatch } = await import(${JSON.stringify(SOURCE)});
   const { execFileSync } = await import("node:child_process");

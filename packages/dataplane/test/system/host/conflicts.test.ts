@@ -9,7 +9,7 @@ import { missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 
-/** As Docker leaves it: what is forwarded and not a container's is dropped. */
+/** A firewall as Docker configures it: forwarded traffic is dropped unless it belongs to a container. */
 const DOCKER = `table ip filter {
   chain DOCKER-USER {
     counter return
@@ -25,7 +25,7 @@ const DOCKER = `table ip filter {
 }
 `;
 
-/** As firewalld leaves it: what no service of its zone names is rejected. */
+/** A firewall as firewalld configures it: traffic is rejected unless a service of the zone lists it. */
 const FIREWALLD = `table inet site {
   chain filter_INPUT {
     type filter hook input priority filter + 10; policy accept;

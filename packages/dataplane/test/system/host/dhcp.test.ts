@@ -20,7 +20,7 @@ describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", ()
   let pair: Pair;
   let server: Child;
 
-  /** Starts a server for ten addresses from `first` on. */
+  /** Starts a DHCP server with ten addresses, beginning at `first`. */
   const startServer = async (first: number, ...more: string[]): Promise<Child> => {
     const { world } = pair;
     const config = [
@@ -40,7 +40,7 @@ describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", ()
     const text = await pair.world.inside("a", "ip", "-4", "-o", "addr", "show", "dev", link);
     return /inet (\S+)/.exec(text)?.[1];
   };
-  /** Has the client of the link renew its lease now, and not after half an hour. */
+  /** Makes the interface's DHCP client renew its lease now, instead of after half an hour. */
   const renew = async (): Promise<void> => {
     const pids = await pair.world.inside("a", "ip", "netns", "pids", pair.world.name("a"));
     for (const pid of pids.split("\n").filter(Boolean)) {

@@ -7,9 +7,9 @@ import { missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 
-/** As `systemctl reload nftables` does on Debian. */
+/** Flushes the ruleset, as `systemctl reload nftables` does on Debian. */
 const FLUSH = "nft flush ruleset";
-/** As networkd does with rules and routes that it does not know. */
+/** Removes rules and routes, as networkd does with any that it does not know. */
 const FORGET_RULES = "for f in -4 -6; do ip $f rule flush protocol 97; ip $f route flush table all proto 97; done";
 
 describeUnlessMissing(missing, "kernel state that another program removes", () => {
@@ -18,7 +18,7 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
 
   beforeAll(async () => {
     pair = await startCarryingPair();
-    // The client's traffic has a way in the clear from here on, by gateways on both sides.
+    // From here on, the client's traffic has an unencrypted path through the gateways on both sides.
     probe = await startLeakProbe(pair.world);
     await pair.world.inside("a", "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1");
   });
@@ -42,7 +42,7 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     const tried = await probe.tried();
     const told = pair.process("a").output().length;
     await onA(command);
-    // Less than a second on a quiet machine; the look at the kernel that nothing hurries comes after 30 s.
+    // This takes less than a second on an idle machine. The periodic reconciliation would come only after 30 s.
     await expect.poll(() => pair.process("a").output().slice(told), { timeout: 25_000 }).toContain("kernel_restored");
     await pair.active("a");
     await expect.poll(() => probe.tried()).toBeGreaterThan(tried + 20);
@@ -57,7 +57,7 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     await sleep(1_500);
     expect(await probe.leaked()).toBe(leaked);
     expect(await hasTable()).toBe(false);
-    // Of no service: from the client to the other side of host a.
+    // This traffic belongs to no service: it goes from the client to the other side of host a.
     expect(await pair.ping("10.71.2.2")).toContain("3 received");
   });
 });

@@ -4,7 +4,10 @@ import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const source = (path: string): string => JSON.stringify(new URL(`../../../${path}`, import.meta.url).pathname);
 
-/** Applies the IPv6 settings that a plan needs on a kernel without `force_forwarding`, prints the routes, and restores them. */
+/**
+ * Applies the IPv6 settings that a plan needs on a kernel without `force_forwarding`, prints the routes, and restores
+ * them.
+ */
 const SETTINGS = `
   const { applySysctls, procSysctls } = await import(${source("src/linux/sysctl.ts")});
   const { readBaseSysctls } = await import(${source("src/reconcile/host-reading.ts")});

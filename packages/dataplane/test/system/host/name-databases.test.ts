@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { missingForWorld } from "../support/world.ts";
 
-/** A minimal Debian has no package `netbase`, so nft can look up neither protocols nor ports there. */
+/** A minimal Debian lacks the `netbase` package, so nft cannot look up protocol or port names there. */
 const WITHOUT_NAMES = `
   for file in /etc/protocols /etc/services; do [ ! -e $file ] || mount --bind /dev/null $file; done
   cat | nft --check -f -`;

@@ -10,7 +10,7 @@ import { missingForWorld } from "../support/world.ts";
 
 const rulesetFor = (...services: PlanService[]) => {
   const of = plan(services);
-  // Without an inner namespace, one table has the chains of the host and of the inner part.
+  // Without an inner namespace, one table holds both the host's chains and the inner chains.
   const { table } = desiredState(of, hostInfoFor(of), { ...CONFIG, hasInnerNamespace: false }).host;
   return table?.() ?? { sets: [], chains: [{ name: "none", rules: [] }] };
 };
@@ -24,7 +24,7 @@ const rulesets = {
 type Name = keyof typeof rulesets;
 const names = Object.keys(rulesets) as Name[];
 
-/** The kernel's ruleset after it has loaded these texts in order. Chains and sets are in the order of their names. */
+/** Returns the kernel's ruleset after loading these texts in order. Chains and sets are sorted by name. */
 function kernelAfter(...texts: string[]): string[] {
   const load = "for text; do printf '%s\\n' \"$text\" | nft -f - || exit 1; done; nft -s list table inet arctic";
   const listing = execFileSync("unshare", ["--net", "sh", "-c", load, "sh", ...texts], { encoding: "utf8" });

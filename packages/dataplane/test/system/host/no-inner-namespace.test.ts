@@ -4,7 +4,7 @@ import { type Pair, startPair } from "../support/pair.ts";
 import { routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
-/** The rights that the unit and the container of 0.2 give. */
+/** The privileges that the 0.2 systemd unit and container grant. */
 const WITHOUT_SYS_ADMIN = ["setpriv", "--bounding-set=-sys_admin"];
 
 /** Answers with the client's address. */

@@ -65,7 +65,7 @@ describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => 
       "sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1",
     ];
     await onA(toBridge.join(" && "));
-    // The kernel treats the second connection to a server in another way than the first.
+    // The kernel treats the second connection to a server differently from the first.
     const outcomes = async () =>
       [await pair.ask("tcp", "10.71.3.2", 10), await pair.ask("tcp", "10.71.3.2", 10)].map(({ outcome }) => outcome);
     await expect.poll(outcomes, { interval: 500 }).toEqual(["answered", "answered"]);

@@ -4,7 +4,7 @@ import { type Pair, startPair } from "../support/pair.ts";
 import { routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
-/** Sends the server's segment of a connection that no gateway knows, with these TCP flags. */
+/** Sends a segment with these TCP flags from the server, for a connection that no gateway knows. */
 const SEGMENT = `
 import socket, struct, sys
 ends = socket.inet_aton("10.71.3.2") + socket.inet_aton(sys.argv[1])
@@ -23,7 +23,7 @@ sock = socket.socket(type=socket.SOCK_DGRAM)
 sock.bind(("", int(sys.argv[2])))
 sock.sendto(b"private words", (sys.argv[1], 40000))
 `;
-/** The owner exempts this port from connection tracking. */
+/** The host's owner exempts this port from connection tracking. */
 const NOTRACK = "table ip site { chain raw { type filter hook prerouting priority raw; udp sport 53 notrack; }; }";
 const WATCH = `table ip watch { set seen { type ipv4_addr . inet_proto . inet_service; flags dynamic; };
   chain seen { type filter hook postrouting priority 500; oifname wan0 ip saddr 10.71.3.2 add @seen { ip daddr . meta l4proto . th sport }; }; }`;
@@ -52,7 +52,7 @@ describeUnlessMissing(await missingForWorld(), "the exit of a transparent servic
     }
     const others = ["192.0.2.9 . 17 . 5060", "192.0.2.9 . 17 . 53", "192.0.2.9 . 6 . 9000"];
     await expect.poll(seen).toEqual(others);
-    // A connection that the server opens is no reply.
+    // A connection that the server opens is not a reply.
     await send(SEGMENT, "10.71.1.2", SYN);
     await expect.poll(seen).toEqual(["10.71.1.2 . 6 . 9000", ...others]);
   });

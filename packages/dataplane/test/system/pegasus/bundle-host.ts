@@ -6,8 +6,8 @@ import { build } from "esbuild";
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 
 /**
- * Returns the path of `pegasus-host.ts`. If the tests run the built programs, it first bundles that program into `folder`, beside
- * the built worker. The tests start dozens of workers, and each would otherwise load its sources.
+ * Returns the path of `pegasus-host.ts`. If the tests run the built programs, it first bundles that program into
+ * `folder`, beside the built worker. The tests start dozens of workers, and each would otherwise load its sources.
  */
 export async function hostProgram(folder: string): Promise<string> {
   const source = pathOf("./pegasus-host.ts");

@@ -1,11 +1,11 @@
-"""Clients that take much of a gateway, and their server. Each runs until it is killed."""
+"""Clients that use much of a gateway's capacity, and their server. Each runs until it is killed."""
 import resource, selectors, socket, sys, time
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
 
 def serve(first_port, count):
-    """Returns what it receives, on each of the ports."""
+    """Echoes what it receives on each of the ports."""
     selector = selectors.DefaultSelector()
     for port in range(int(first_port), int(first_port) + int(count)):
         listener = socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
@@ -51,7 +51,7 @@ def ask(source, server, port):
 
 
 def scan(source, server):
-    """Begins connections to the ports from 20000 on, and abandons them."""
+    """Starts connections to ports 20000 and above, and abandons them."""
     while True:
         for port in range(20000, 60000):
             with socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as probe:

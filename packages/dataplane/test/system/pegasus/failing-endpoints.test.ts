@@ -10,7 +10,9 @@ const missing = await missingForWorld();
 
 const SERVER_ADDRESSES = ["10.71.3.2", "fd71:3::2"];
 
-/** One end of one connection. It sends the lines of its input, and prints what happens. Keepalive gives up after 11 s. */
+/**
+ * One end of one connection. It sends the lines of its input, and prints what happens. Keepalive gives up after 11 s.
+ */
 const END = `
   const net = require("net");
   const [role, host, port, keepalive] = process.argv.slice(1);
@@ -70,8 +72,8 @@ describeUnlessMissing(missing, "applications whose peers, paths and gateways fai
   }
 
   /**
-   * Lets only resets pass on the gateway's present links, as after a power loss. Its kernel would otherwise deliver the last frames
-   * of the stopped workers, which tell the other gateway that the connections have ended.
+   * Lets only resets pass on the gateway's current links, as after a power loss. The gateway's kernel would otherwise
+   * deliver the last frames of the stopped workers, which tell the other gateway that the connections have ended.
    */
   async function loseLinksOf(gateway: "a" | "b"): Promise<() => Promise<unknown>> {
     const sockets = await pair.world.inside(gateway, "ss", "-Htn", "state", "established");

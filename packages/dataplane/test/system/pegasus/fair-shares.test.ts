@@ -8,7 +8,7 @@ import { type Child, missingForWorld } from "../support/world.ts";
 const missing = await missingForWorld();
 
 const PROGRAM = ["python3", fileURLToPath(new URL("./busy-clients.py", import.meta.url))];
-/** A worker then has descriptors for 128 flows. */
+/** With this limit, a worker has enough file descriptors for 128 flows. */
 const FEW_DESCRIPTORS = ["prlimit", "--nofile=384"];
 const CAPACITY = 128;
 const HELD = 200;

@@ -5,15 +5,15 @@ import { routed } from "../support/plans.ts";
 import { type Child, missingForWorld } from "../support/world.ts";
 
 /**
- * A sender whose reader pauses must see a closed window, with all of its data acknowledged. A sender with unacknowledged data
- * backs off exponentially instead, and stays silent long after the pause.
+ * A sender whose reader pauses must see a closed window, with all of its data acknowledged. A sender with
+ * unacknowledged data backs off exponentially instead, and stays silent long after the pause.
  */
 
 const FLOWS = 12;
 const WAIT = { timeout: 60_000, interval: 200 };
 const MAX_BUFFER_BYTES = 416 * 1024;
 
-/** `client|server send|read PORT`. A reader pauses at first. SIGUSR2 makes it read on, or pause again. */
+/** Usage: `client|server send|read PORT`. A reader starts paused. SIGUSR2 makes it resume, or pause again. */
 const PROGRAM = `
   const net = require("node:net");
   const [host, role, port] = process.argv.slice(1);
@@ -41,7 +41,7 @@ describeUnlessMissing(await missingForWorld(), "a reader that pauses", () => {
     // BBR paces its packets and rarely fills a window.
     await pair.world.inside("client", "sh", "-c", "ip route replace default via 10.71.1.1 congctl cubic");
     await pair.world.inside("server", "sh", "-c", "ip route replace default via 10.71.3.1 congctl cubic");
-    // Large buffers at the readers would take long to fill under a limit.
+    // Large receive buffers would take a long time to fill under a bandwidth limit.
     for (const host of ["client", "server"] as const)
       await pair.world.inside(host, "sh", "-c", "echo 4096 131072 262144 > /proc/sys/net/ipv4/tcp_rmem");
   });
@@ -72,7 +72,9 @@ describeUnlessMissing(await missingForWorld(), "a reader that pauses", () => {
       return sender === "server" ? client : server;
     }
 
-    /** The timer of each sender that has been blocked for a second: `persist` probes a closed window, `on` retransmits. */
+    /**
+     * The timer of each sender that has been blocked for a second: `persist` probes a closed window, `on` retransmits.
+     */
     async function blockedSenders(): Promise<(string | undefined)[]> {
       const sockets = (await pair.world.inside(sender, ...listSockets())).split("\n");
       return sockets.filter((line) => /lastsnd:\d{4}/.test(line)).map((line) => /timer:\((\w+)/.exec(line)?.[1]);
@@ -81,7 +83,10 @@ describeUnlessMissing(await missingForWorld(), "a reader that pauses", () => {
     const expectClosedWindows = (): Promise<void> =>
       expect.poll(blockedSenders, WAIT).toEqual(Array(FLOWS).fill("persist"));
 
-    /** The median, because a busy machine can make a single sender look distant, which gives it a larger buffer. */
+    /**
+     * Uses the median, because a busy machine can make a single sender look distant, which gives that sender a larger
+     * buffer.
+     */
     async function bufferBytes(): Promise<number | undefined> {
       const sockets = await pair.world.behindVeth(gateway, ...listSockets());
       const sizes = [...sockets.matchAll(/,rb(\d+)/g)].map(([, size]) => Number(size));

@@ -3,8 +3,9 @@ import { once } from "node:events";
 import net from "node:net";
 
 /**
- * A client or a server in a namespace, controlled over IPC. A request is one line of JSON, bytes for the server, and
- * the end. The answer is one line of JSON with what the server saw, and bytes for the client.
+ * A client or a server in a namespace, controlled over IPC. A request consists of one line of JSON, the payload for
+ * the server, and the end of the stream. The reply consists of one line of JSON that says what the server saw, and the
+ * payload for the client.
  */
 
 export interface Fetch {
@@ -88,7 +89,7 @@ async function fetchOnce({ host, port, up, down }: Fetch): Promise<Fetched> {
   const reader = readerOf(socket);
   socket.write(`${JSON.stringify({ down })}\n`);
   const sent = send(socket, up);
-  // A reset rejects both promises. The one that is not awaited first must not end this process.
+  // A reset rejects both promises. The promise that is awaited second must not crash this process.
   sent.catch(() => {});
   const { digest, ...remote } = JSON.parse(await reader.line());
   const [upDigest, received] = await Promise.all([sent, reader.rest()]);
@@ -96,7 +97,7 @@ async function fetchOnce({ host, port, up, down }: Fetch): Promise<Fetched> {
   return { ...remote, localPort, isUpWhole: digest === upDigest, isDownWhole, tookMs: performance.now() - startedAt };
 }
 
-/** Opens a connection and keeps it. Resolves when the server has answered on it. */
+/** Opens a connection and keeps it open. Resolves when the server has answered on it. */
 async function hold({ key, host, port }: { key: string; host: string; port: number }): Promise<void> {
   const socket = net.connect({ host, port });
   const ended = new Promise<string>((resolve) => {
@@ -108,7 +109,7 @@ async function hold({ key, host, port }: { key: string; host: string; port: numb
   await Promise.race([once(socket, "data"), ended.then((how) => Promise.reject(new Error(how)))]);
 }
 
-/** Whether a kept connection still answers. */
+/** Checks whether the server still answers on a connection that was kept open. */
 async function speak(key: string): Promise<boolean> {
   const socket = held.get(key)?.socket;
   if (socket === undefined || socket.destroyed) return false;

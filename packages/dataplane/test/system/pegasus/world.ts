@@ -4,8 +4,8 @@ import type { PegasusCounters, PegasusPlan } from "../../../src/pegasus/contract
 import { type World as Hosts, makeWorld, missingForWorld } from "../support/world.ts";
 
 /**
- * Four network namespaces in a row, client - A - B - server, with IPv4 and IPv6. Pegasus runs on A and B. The rules are
- * written by hand: TPROXY on A, and the return path of transparent sockets on B.
+ * Four network namespaces in a row, client - A - B - server, with IPv4 and IPv6. Pegasus runs on A and B. The rules
+ * are written by hand: TPROXY on A, and the return path of transparent sockets on B.
  */
 
 export const CAPTURE_PORT = 8701;
@@ -23,7 +23,9 @@ export type Place = "client" | "a" | "b" | "server";
 
 export interface World {
   readonly namespaces: Readonly<Record<Place, string>>;
-  /** Runs a script, by its path or its name in this folder, in the namespace and connects to it over IPC. */
+  /**
+   * Runs a script in the namespace and connects to it over IPC. The script is a path, or a file name in this folder.
+   */
   spawn(place: Place, script: string, args?: readonly string[]): ChildProcess;
   remove(): Promise<void>;
 }
@@ -90,7 +92,7 @@ export async function startRemotePegasus(
   };
 }
 
-/** Calls by IPC: `{id, name, value}` out, `{id, value}` or `{id, error}` back. */
+/** Makes calls over IPC. A request is `{id, name, value}`, and the reply is `{id, value}` or `{id, error}`. */
 export function callerOf(child: ChildProcess): (name: string, value?: unknown) => Promise<unknown> {
   let lastId = 0;
   const answersById = new Map<number, { resolve(value: unknown): void; reject(error: Error): void }>();
@@ -127,7 +129,7 @@ export function callerOf(child: ChildProcess): (name: string, value?: unknown) =
 /** A has no route to the server's network, so only Pegasus can have carried data that arrives there. */
 async function configure(hosts: Hosts): Promise<void> {
   const shell = (place: Place, ...lines: string[]) => hosts.inside(place, "sh", "-ec", lines.join("\n"));
-  // The data plane sets the second one.
+  // In production, the data plane sets `tcp_migrate_req`.
   const tcp = "sysctl -qw net.ipv4.tcp_congestion_control=reno net.ipv4.tcp_migrate_req=1";
   const gateway = `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
     for family in -4 -6; do
@@ -147,7 +149,7 @@ const PROBE_RULES = `table inet probe {
   }
 }`;
 
-/** Matches packets of connections that a transparent socket already has. */
+/** Matches packets of connections that already belong to a transparent socket. */
 export const DIVERT_CHAIN = `chain divert {
     type filter hook prerouting priority mangle - 1; policy accept;
     meta l4proto tcp socket transparent 1 socket wildcard 0 meta mark set 0x1 accept

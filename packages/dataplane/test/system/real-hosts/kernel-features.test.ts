@@ -9,7 +9,7 @@ import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/exa
 import { missingForWorld } from "../support/world.ts";
 import { testNamespace } from "./namespace.ts";
 
-/** The real programs, but a word of their input names something that the kernel does not have. */
+/** Runs the real programs, but replaces `word` in their input with a name that the kernel does not support. */
 function runnerWithout(word: string): Runner {
   const runner = createRunner();
   return { run: (argv, stdin) => runner.run(argv, stdin?.replace(new RegExp(`\\b${word}\\b.*`), "absent")) };

@@ -5,13 +5,13 @@ import { makeHosts, type World } from "../support/world.ts";
 
 export interface TestNamespace {
   readonly world: World<"host">;
-  /** Runs a shell script there. */
+  /** Runs a shell script in the namespace. */
   shell(script: string): Promise<string>;
-  /** Runs code of this process there. */
+  /** Runs a function of this process in the namespace. */
   readonly within: Within;
 }
 
-/** Creates a network namespace that ends with the test. */
+/** Creates a network namespace that is removed when the test ends. */
 export async function testNamespace(): Promise<TestNamespace> {
   const world = await makeHosts(["host"]);
   const outside = openOwnNamespace();

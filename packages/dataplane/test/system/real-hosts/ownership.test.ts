@@ -12,7 +12,7 @@ const FORMER_POLICIES = [
   `src 10.1.0.0/24 dst 10.2.0.0/24 dir fwd action block priority 97 ${UNMARKED}`,
   `src ::/0 dst fd00::/64 dir fwd action block priority 98 ${UNMARKED}`,
 ];
-/** Each differs from a former policy in one respect. */
+/** Each of these policies differs in one respect from a policy that Arctic used to install. */
 const FOREIGN_POLICIES = [
   "src 10.1.0.0/24 dst 10.2.0.0/24 dir fwd action block priority 97",
   "src 10.3.0.0/24 dst 10.2.0.0/24 dir fwd action block priority 98 mark 5 mask 0xffffffff",

@@ -20,7 +20,7 @@ const tableNamed = (name: string): string => `table inet ${name} {
   }
 }`;
 
-/** Each datagram adds an element to the sets `seen`. */
+/** Each datagram adds an element to the sets named `seen`. */
 const TRAFFIC = `python3 -c '
 import socket
 sender = socket.socket(type=socket.SOCK_DGRAM)

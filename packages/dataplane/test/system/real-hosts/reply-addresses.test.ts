@@ -23,7 +23,7 @@ async function clientAt(address: string, { shell, within }: TestNamespace) {
   const isIpv6 = address.includes(":");
   const socket = createSocket({
     type: isIpv6 ? "udp6" : "udp4",
-    // Node creates the socket when this has answered.
+    // Node creates the socket when this lookup completes.
     lookup: (name, _options, done) => process.nextTick(() => within(() => done(null, name, isIpv6 ? 6 : 4))),
   });
   onTestFinished(() => void socket.close());
@@ -55,7 +55,7 @@ describeUnlessMissing(await missingForWorld(), "a socket on the wildcard address
       probes.ask({ to: { address: client, port: socket.address().port }, peerId: PEER_A, isCounted: true }, () => {});
       return receive();
     };
-    // This probe names the host's own peer id, so the client can send it back as its own.
+    // This probe carries the host's own peer id, so the client can send it back as the client's own probe.
     const first = await probeClient();
     expect(first.source).toBe(client);
     socket.send(first.bytes, LINE_PROBE_PORT, dialled);

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
 /**
- * Replaces programs by bash scripts until the test ends. In a script, `$REAL` is the real program and `$FOLDER` a folder for notes.
+ * Replaces programs with bash scripts until the test ends. In a script, `$REAL` is the real program and `$FOLDER` is a
+ * scratch folder.
  * @returns that folder, and a command that runs its arguments with the replacements.
  */
 export function standIns(scripts: Readonly<Record<string, string>>): { folder: string; wrapper: string[] } {
@@ -18,7 +19,10 @@ export function standIns(scripts: Readonly<Record<string, string>>): { folder: s
   return { folder, wrapper: ["env", `PATH=${folder}:${process.env.PATH}`] };
 }
 
-/** Lines for a stand-in of `ip`. If the kernel has no WireGuard, wireguard-go takes its place behind the real `wg`. */
+/**
+ * Script lines for a stand-in for `ip`. If the kernel lacks WireGuard, wireguard-go takes its place behind the real
+ * `wg`.
+ */
 export const KERNEL_WIREGUARD = `if [[ $* == "link add name "*" type wireguard" ]]; then
   $REAL "$@" 2>/dev/null && exit
   wireguard-go "$4" >/dev/null 2>&1 </dev/null || exit

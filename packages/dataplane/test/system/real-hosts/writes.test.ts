@@ -7,7 +7,7 @@ import { onLan, routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 import { KERNEL_WIREGUARD, standIns } from "./stand-ins.ts";
 
-/** Notes each command as one line, with its input. */
+/** Logs each command and its input on one line. */
 const NOTE = `if [[ $* == *" -" ]]; then
   input=$(cat); echo "\${0##*/} $* < \${input//$'\\n'/, }" >>$FOLDER/commands; exec $REAL "$@" <<<"$input"
 fi
@@ -44,10 +44,10 @@ describeUnlessMissing(await missingForWorld(), "a reconcile that finds no differ
       await expect.poll(reconciles, { timeout: 60_000 }).toBeGreaterThanOrEqual(8);
       return commands().filter((line) => !READS.some((pattern) => pattern.test(line)));
     };
-    // At first the tunnel may still search for its endpoint and its MTU.
+    // At first the tunnel may still be searching for its endpoint and its MTU.
     await expect.poll(writesOfOneRound, { timeout: 120_000 }).toEqual([]);
 
-    // The same reconcile does repair a difference.
+    // Check that the same reconciliation does repair a real difference.
     await pair.world.behindVeth(
       "a",
       "nsenter",

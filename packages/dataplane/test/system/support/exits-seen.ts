@@ -1,7 +1,10 @@
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 
-/** `DESTINATION CLIENT…`: asks the tests' server by TCP and UDP from each client address. Prints, as JSON, which caller it saw. */
+/**
+ * Usage: `DESTINATION CLIENT…`. Queries the test server over TCP and UDP from each client address, and prints as JSON
+ * the source address that the server saw.
+ */
 
 const [destination = "", ...clients] = process.argv.slice(2);
 const LIMIT_MS = 2_000;

@@ -1,4 +1,7 @@
-"""Puts one forged UDP datagram on a link: LINK DESTINATION_MAC SOURCE DESTINATION PORT TEXT SOURCE_PORT. It passes no firewall rule."""
+"""Sends one forged UDP datagram on an interface, bypassing the firewall rules.
+
+Arguments: LINK DESTINATION_MAC SOURCE DESTINATION PORT TEXT SOURCE_PORT
+"""
 
 import ipaddress
 import socket

@@ -7,8 +7,9 @@ import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
 import { openLinkIdentity } from "../../../src/pegasus/workers/identity-store.ts";
 
 /**
- * A compromised host: with the keys of its data plane (FOLDER) it connects to ADDRESS, whose certificate is FINGERPRINT, and
- * opens arbitrary flows. It reads one JSON line for each flow from standard input, and prints the outcome.
+ * Simulates a compromised host. It uses its data plane's keys (in FOLDER) to connect to ADDRESS, whose certificate has
+ * FINGERPRINT, and opens arbitrary flows. It reads one JSON line for each flow from standard input, and prints the
+ * outcome.
  */
 
 export interface Forgery {

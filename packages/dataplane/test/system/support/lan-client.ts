@@ -3,8 +3,9 @@ import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 
 /**
- * `tcp ADDRESS BYTES` or `udp ADDRESS COUNT [PORT]`, to the tests' server. Prints one JSON line; its `outcome` is `answered` or
- * an error code. `steady ADDRESS` sends datagrams and prints a line for each answer. On SIGTERM it prints how many were lost.
+ * A client for the test server. `tcp ADDRESS BYTES` and `udp ADDRESS COUNT [PORT]` print one JSON line, whose
+ * `outcome` is `answered` or an error code. `steady ADDRESS` sends datagrams and prints a line for each answer. On
+ * SIGTERM it prints how many datagrams were lost.
  */
 
 const [protocol, address = "", count = "0", port = "9001"] = process.argv.slice(2);

@@ -3,9 +3,9 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
 /**
- * The server in the tests, for IPv4 and IPv6. TCP 9000 sends a line with the caller's address, then the number of bytes that
- * the caller's line requests, then their SHA-256. UDP 9001 answers each datagram with the caller's address and
- * the datagram.
+ * The server in the tests, for IPv4 and IPv6. TCP 9000 sends a line with the caller's address, then the number of
+ * bytes that the caller's line requests, then their SHA-256. UDP 9001 answers each datagram with the caller's address
+ * and the datagram.
  */
 
 const server = createServer({ allowHalfOpen: true }, (socket) => {

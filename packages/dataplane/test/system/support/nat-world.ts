@@ -7,16 +7,19 @@ import { planOf, planPeer, service } from "./plans.ts";
 import { type Child, makeHosts, type World } from "./world.ts";
 
 /**
- * Sites behind routers of different kinds, and a relay on the internet between them. Each site has a host with a data plane
- * and a LAN behind it: LAN - host - router - internet.
+ * Sites behind routers of different kinds, and a relay on the internet between them. Each site has a host with a data
+ * plane and a LAN behind it: LAN - host - router - internet.
  */
 
 const CLIENT = fileURLToPath(new URL("./lan-client.ts", import.meta.url));
 const SERVER = fileURLToPath(new URL("./lan-server.ts", import.meta.url));
 
 /**
- * `open`: everybody can dial the host. `restricted`: its NAT keeps the source port, and lets in answers alone. `symmetric`:
- * the same with a random port for each connection. `tcp_only`: the same, and no UDP passes at all.
+ * The kinds of NAT in front of a host:
+ * - `open`: any peer can dial the host.
+ * - `restricted`: the NAT preserves the source port, and admits only replies.
+ * - `symmetric`: like `restricted`, but with a random port for each connection.
+ * - `tcp_only`: like `symmetric`, but all UDP is blocked.
  */
 export type NatKind = "open" | "restricted" | "symmetric" | "tcp_only";
 
@@ -36,7 +39,7 @@ export interface Site {
 export const lanOf = ({ number }: Site): string => `10.82.${number}`;
 const netOf = ({ number }: Site): string => `10.81.${number}`;
 const publicOf = ({ number }: Site): string => `198.18.0.${number + 10}`;
-/** The end of a site's line in the host `internet`. */
+/** The interface on the host `internet` at which a site's uplink ends. */
 export const uplinkOf = ({ number }: Site): string => `p${number + 10}`;
 const RELAY = "198.18.0.2";
 const peerIdOf = (number: number): string => `peer_01ARZ3NDEKTSV4RRFFQ69G5F${String(number).padStart(2, "0")}`;
@@ -47,9 +50,12 @@ export interface NatWorld {
   readonly world: World<string>;
   readonly entries: readonly Site[];
   readonly exits: readonly Site[];
-  /** Creates a service from the entry to the exit, in place of their former ones. */
+  /** Creates a service from the entry to the exit, which replaces their previous services. */
   connect(from: Site, to: Site): Promise<void>;
-  /** Asks a server behind the exit from a client behind the entry, until it answers. Returns the time since `connect`. */
+  /**
+   * Queries a server behind the exit from a client behind the entry until the server answers. Returns the time since
+   * `connect`.
+   */
   answered(protocol: "tcp" | "udp", from: Site, to: Site): Promise<number>;
   /** Sends UDP packets on one socket from a client behind the entry to a server behind the exit. */
   steadyClient(from: Site, to: Site): Child;
@@ -59,7 +65,7 @@ export interface NatWorld {
   destroy(): Promise<void>;
 }
 
-/** The programs are the sources, or the one at `built`. */
+/** Runs the data planes from source, or runs the program at `built` if that is given. */
 export async function makeNatWorld(
   entries: readonly NatKind[],
   exits: readonly NatKind[],
@@ -105,7 +111,7 @@ async function populate(world: World<string>, sites: readonly Site[], built?: st
   for (const site of sites) {
     const id = peerIdOf(site.number);
     const identity = await clientOf(site.number).identity();
-    // Nobody has told the others the public address of a site behind NAT.
+    // The other hosts have not been told the public address of a site behind NAT.
     peers.set(site, planPeer(id, `site ${site.number}`, [`${netOf(site)}.2`], identity));
   }
   const relay = { ...planPeer(peerIdOf(0), "relay", [RELAY], await clientOf(0).identity()), is_relay: true };

@@ -15,18 +15,18 @@ export interface Pair {
   readonly world: World;
   process(host: DataplaneHost): Child;
   client(host: DataplaneHost): DataplaneClient;
-  /** As the host was before its data plane started. */
+  /** The host's kernel state before its data plane started. */
   kernelBefore(host: DataplaneHost): string;
-  /** Starts a data plane that was ended; `more` flags and another `wrapper` for this run alone. */
+  /** Restarts a stopped data plane. The additional flags in `more` and the `wrapper` apply only to this run. */
   restart(host: DataplaneHost, more?: readonly string[], wrapper?: readonly string[]): Promise<void>;
-  /** Starts a data plane that was ended, and kills it after so long, wherever it is then. */
+  /** Restarts a stopped data plane, and kills it after the given time, whatever it is doing then. */
   startAndKill(host: DataplaneHost, afterMs: number): Promise<void>;
-  /** Entries on a, exits on b. */
+  /** Applies services, with the entries on host a and the exits on host b. */
   apply(entries: PlanService[], exits: PlanService[]): Promise<void>;
-  /** Observes until every service is active. */
+  /** Polls until every service is active. */
   active(host: DataplaneHost): Promise<Observation>;
   service(host: DataplaneHost, serviceId: string): Promise<Observation["services"][number]>;
-  /** Asks the server from the client. */
+  /** Sends a request from the client to the server. */
   ask(protocol: "tcp" | "udp", address: string, count: number): Promise<Record<string, unknown>>;
   /** Sends three echo requests from the client. Returns the output of `ping`. */
   ping(address: string): Promise<string>;
@@ -49,7 +49,7 @@ export async function startPair(
   }
 }
 
-/** A pair that carries the routed service, both ends of it at work. */
+/** Starts a pair that carries the routed service, with both ends of the service active. */
 export async function startCarryingPair(): Promise<Pair> {
   const pair = await startPair();
   try {

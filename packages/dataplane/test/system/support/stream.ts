@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 
 /**
- * `serve` waits. `measure HOST up|down SECONDS TCP_FLOWS UDP_MBPS` sends so many TCP flows as fast as they go and UDP at
- * that rate, all at once, and prints one JSON line: the rates at which they arrived, in Mbit/s, UDP with its headers.
+ * `serve` waits for a client. `measure HOST up|down SECONDS TCP_FLOWS UDP_MBPS` sends TCP_FLOWS flows at full speed
+ * and UDP at UDP_MBPS, all at once. It prints one JSON line with the received rates in Mbit/s. The UDP rate includes
+ * headers.
  */
 
 const PORT = 9_100;
@@ -120,7 +121,7 @@ function blast(socket: UdpSocket, port: number, address: string, mbps: number, f
   }, 5);
 }
 
-/** From the second second on, when the first burst and the first sharing are over. */
+/** Measures the rate after the first second, when the initial burst and the initial sharing of bandwidth are over. */
 class Meter {
   #firstAt: number | undefined;
   #from: number | undefined;

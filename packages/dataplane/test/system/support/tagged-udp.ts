@@ -2,8 +2,8 @@ import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
 /**
- * `serve NAME PORT` answers TCP and UDP with the name. `ask ADDRESS PORT FROM FROM_PORT TAG COUNT` sends COUNT datagrams
- * `TAG-NUMBER` from that address and port, and prints the answers as JSON.
+ * `serve NAME PORT` answers TCP and UDP with the name. `ask ADDRESS PORT FROM FROM_PORT TAG COUNT` sends COUNT
+ * datagrams `TAG-NUMBER` from that address and port, and prints the answers as JSON.
  */
 
 const [what, ...rest] = process.argv.slice(2);

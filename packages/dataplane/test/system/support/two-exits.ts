@@ -11,14 +11,14 @@ type Routing = Partial<PlanService["routes"][number]>;
 export interface TwoExits {
   readonly world: World;
   on(host: Host): DataplaneClient;
-  /** Carries the network by both exits, each with a priority or a weight of its own. */
+  /** Carries the network through both exits, each with its own priority or weight. */
   apply(toB: Routing, toC: Routing): Promise<void>;
   destroy(): Promise<void>;
 }
 
 export const LAN_SERVER = fileURLToPath(new URL("./lan-server.ts", import.meta.url));
 
-/** For `nft`: the host neither sends nor receives anything more, as if it had lost its power. */
+/** An `nft` ruleset that stops the host from sending or receiving anything, as if it had lost power. */
 export const SILENCE =
   "table inet silence { chain in { type filter hook prerouting priority -400; drop; }; chain out { type filter hook postrouting priority 400; drop; }; }";
 

@@ -17,9 +17,9 @@ export interface World<H extends string = Host> {
   inside(host: H, ...argv: string[]): Promise<string>;
   /** Runs a program in the inner namespace of a host's data plane, whose state folder has the host's name. */
   behindVeth(host: H, ...argv: string[]): Promise<string>;
-  /** Starts in a host's namespace, with a mount namespace of its own for WireGuard's sockets. */
+  /** Starts a program in a host's namespace, with its own mount namespace for WireGuard's sockets. */
   start(host: H, ...argv: string[]): Child;
-  /** Writes a file into the folder; its path. */
+  /** Writes a file into the folder and returns its path. */
   file(name: string, text: string): Promise<string>;
   /** The kernel state that a data plane must restore. */
   kernelStateOf(host: H): Promise<string>;
@@ -28,7 +28,7 @@ export interface World<H extends string = Host> {
 
 export type Host = "client" | "a" | "b" | "server" | "twin" | "c";
 
-/** Two hosts on one wire, of a network with a number: 10.71.NUMBER.0/24 and fd71:NUMBER::/64. */
+/** Two directly connected hosts on a numbered network: 10.71.NUMBER.0/24 and fd71:NUMBER::/64. */
 type Wire = readonly [left: Host, leftLink: string, right: Host, rightLink: string, net: number];
 
 const HOSTS: readonly Host[] = ["client", "a", "b", "server"];
@@ -54,7 +54,10 @@ export const makeWorld = (): Promise<World> => makeWired(HOSTS, WIRES);
 export const makeCrossedWorld = (): Promise<World> =>
   makeWired([...HOSTS, "twin", "c"], [...WIRES, ["twin", "c0", "c", "lan0", 1], ["c", "wan0", "b", "wan1", 4]]);
 
-/** The server has two gateways, b and c, which a reaches by a link each. It has one address on both: 10.71.9.2. */
+/**
+ * The server has two gateways, b and c, and host a has a separate link to each. The server has the same address behind
+ * both: 10.71.9.2.
+ */
 export async function makeTwoExitWorld(): Promise<World> {
   const world = await makeWired(
     ["client", "a", "b", "c", "server"],
@@ -83,7 +86,7 @@ async function makeWired(hosts: readonly Host[], wires: readonly Wire[]): Promis
   }
 }
 
-/** Creates a namespace for each host, without any links. */
+/** Creates a namespace for each host, without connecting the hosts. */
 export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<World<H>> {
   const suffix = randomBytes(3).toString("hex");
   const name = (host: H): string => `adp-${suffix}-${host}`;
@@ -154,11 +157,11 @@ function killIfThere(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 
-/** Why no namespaces can be had here; undefined when they can. */
+/** Returns the reason why namespaces cannot be created here, or undefined if they can. */
 export async function missingForWorld(): Promise<string | undefined> {
   if (process.getuid?.() !== 0) return "not root";
   for (const [program, ...args] of [
@@ -194,7 +197,7 @@ export async function missingForWorld(): Promise<string | undefined> {
 
 async function wire(world: World, hosts: readonly Host[], wires: readonly Wire[]): Promise<void> {
   for (const host of hosts) {
-    // Refusals are counted on here, one for each packet; the kernel would hold most of them back.
+    // The tests expect one refusal for each packet, but by default the kernel would suppress most refusals.
     await world.inside(
       host,
       "sh",

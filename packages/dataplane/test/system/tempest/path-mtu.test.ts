@@ -32,7 +32,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's MTU", () => {
 
   test("follows a path that silently drops large packets, and its recovery", async () => {
     await pair.world.inside("b", "nft", NARROW);
-    // Large probes follow large traffic.
+    // Large probes are sent only after traffic with large packets.
     await expect.poll(() => ping(1350).then(mtu), { timeout: 40_000 }).toBeLessThan(1350);
     const lowered = await mtu();
     await expect.poll(() => ping(1350)).toContain(`(mtu = ${lowered})`);

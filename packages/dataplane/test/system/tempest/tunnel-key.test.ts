@@ -79,12 +79,12 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
   });
 });
 
-/** Like the agents: each host's plan contains the other's announced identity. */
+/** Puts each host's announced identity into the other host's plan, as the agents do. */
 const announced = (): Promise<void> => pair.apply([routed("entry")], [routed("exit")]);
 
 const show = (host: "a" | "b"): Promise<string[]> => {
   const pid = pair.process(host).process.pid;
-  // The socket of wireguard-go lies in the data plane's own mount namespace.
+  // The socket of wireguard-go is in the data plane's own mount namespace.
   return promisify(execFile)("nsenter", ["-t", String(pid), "-m", "-n", "wg", "show", "tempest0", "dump"]).then(
     ({ stdout }) => stdout.trim().split("\n"),
   );

@@ -4,7 +4,7 @@ import type { Pair } from "../support/pair.ts";
 
 const PORT = 9_300;
 export const COUNT = 3_000;
-/** Runs of one size, which are merged, and sizes that end a run. */
+/** Runs of equal sizes, which GRO coalesces, and other sizes that end a run. */
 const SIZES = [1_000, 1_000, 1_000, 1_000, 1_000, 400, 1_200, 1_200, 1_200, 9] as const;
 
 /** Counts complete datagrams in order. Answers the datagram "report". */
@@ -24,7 +24,7 @@ const RECEIVER = `
   socket.bind(${PORT}, () => console.log("listening"));
 `;
 
-/** Sends in bursts of fifty, so that one follows the other closely. */
+/** Sends in bursts of fifty, so that the datagrams follow each other closely. */
 const SENDER = `
   const sizes = ${JSON.stringify(SIZES)};
   const socket = require("node:dgram").createSocket("udp4");
@@ -52,7 +52,7 @@ export async function sendBursts({ world }: Pair): Promise<Received> {
   return JSON.parse(await world.inside("client", process.execPath, "-e", SENDER));
 }
 
-/** Whether the exit's kernel holds datagrams back to merge them. */
+/** Whether the exit's kernel holds datagrams back to coalesce them (GRO). */
 export async function hasGro({ world }: Pair): Promise<boolean> {
   return Number(await world.behindVeth("b", "sh", "-c", "cat /sys/class/net/arx-*/gro_flush_timeout")) > 0;
 }

@@ -3,7 +3,7 @@ import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { missingForWorld } from "../support/world.ts";
 
-/** Sends two datagrams from each of so many ports, in small bursts. */
+/** Sends two datagrams from each of `count` ports, in small bursts. */
 const SEND = `
 import socket, sys, time
 first_port, count, server_port = map(int, sys.argv[1:])
@@ -13,7 +13,7 @@ for port in range(first_port, first_port + count):
     for _ in range(2): one.sendto(b"x", ("10.71.3.2", server_port))
   if port % 20 == 0: time.sleep(0.01)
 `;
-/** Sorts flows by the timeout that their second datagram finds. Linux's default is 30 s. */
+/** Classifies flows by the conntrack timeout in effect when their second datagram arrives. Linux's default is 30 s. */
 const WATCH = `table ip watch {
   set long { type inet_service; flags dynamic; }
   set short { type inet_service; flags dynamic; }

@@ -88,7 +88,7 @@ describeUnlessMissing(missing, "the traffic between two gateways", () => {
     const { flows } = await search("a", { traffic });
     const atExit = await search("b", { traffic });
     expect(atExit.flows.map(({ side }) => side)).toEqual(flows.map(() => "exit"));
-    // A ping's line comes after those of all earlier flows.
+    // The ping's log line comes after the lines of all earlier flows.
     await pair.ping(SERVER);
     await search("a");
     await pair.world.inside("a", "conntrack", "-D", "-p", "icmp", "-d", SERVER);

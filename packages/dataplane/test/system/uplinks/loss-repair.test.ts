@@ -5,10 +5,10 @@ import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
-/** The line from a to b loses packets, and the way back loses none. A client pings the server all the time. */
+/** The path from a to b loses packets, and the return path does not. A client pings the server continuously. */
 const SERVER = "10.71.3.2";
 const WAIT = { timeout: 60_000, interval: 200 };
-/** It spares the full-size probes, so that bad luck does not look like a policer. */
+/** This rule spares the full-size probes, so that random loss is not mistaken for a policer. */
 const RANDOM_LOSS = "meta length < 1000 numgen random mod 10 0 drop";
 
 describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
@@ -59,7 +59,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await expect.poll(table, WAIT).toContain(addressB);
     await expect.poll(async () => (await pair.ask("tcp", SERVER, 10)).outcome, WAIT).toBe("answered");
     await expect.poll(() => pair.ping(SERVER), WAIT).toContain("bytes from");
-    // The sender marks the originals, and the line drops them all.
+    // The sender marks the original packets, and the path drops all of them.
     const originals = ["meta priority 0:6 meta l4proto tcp meta length > 72", "meta l4proto udp @th,64,8 4"];
     await setChain(
       "a",
@@ -88,7 +88,8 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
       const other = family === "-4" ? "meta nfproto ipv6 drop" : "meta nfproto ipv4 drop";
       await setLine(other, RANDOM_LOSS);
       await expect.poll(table, WAIT).toContain(addressB);
-      // The host has its own rule for ports. A raw socket's packet has protocol 255 at first, and would leave by the LAN.
+      // The host has its own rule for ports. A raw socket's packet has protocol 255 at first, and would leave by the
+      // LAN.
       const ip = (command: string) => pair.world.inside("a", "ip", family, ...command.split(" "));
       const rules = [
         "pref 5000 ipproto udp dport 1-65534 lookup main",
@@ -116,7 +117,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     // A loss at a known rate shortens the wait for a clean path.
     await pair.world.inside("client", "sh", "-c", `ping -nq -c 200 -i 0.01 -W 1 ${SERVER} || true`);
     await setLine();
-    // Only probes without delay count towards a clean path, and a busy machine delays many.
+    // Only undelayed probes count towards a clean path, and a busy machine delays many probes.
     await expect.poll(isRepairing, { ...WAIT, timeout: 180_000 }).toBe(false);
     await expect.poll(table, WAIT).toBe("");
     const before = (await repairAt("a"))?.copy_bytes;

@@ -8,7 +8,8 @@ import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
 import { type Child, makeHosts, missingForWorld, type World } from "../support/world.ts";
 
 /**
- * Each line has a NAT that takes only its own network's addresses. Host a has a strict reverse path filter and no policy routes.
+ * Each uplink has a NAT that accepts only addresses from its own network. Host a has a strict reverse path filter and
+ * no policy routes.
  *
  *     client ── a ── wan0 10.70.0.2 ── nat0 198.18.0.10 ──┬── 198.18.0.2 b ── server
  *                 └─ wan1 10.70.1.2 ── nat1 198.18.0.11 ──┘
@@ -60,7 +61,9 @@ describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind N
       .outcome;
   const linkTo = async (address: string) =>
     JSON.parse(await world.inside("a", "ip", "-j", "route", "get", address))[0].dev;
-  /** Drops the packets that enter a line's NAT by this link. Without one, the line works again. */
+  /**
+   * Drops the packets that enter an uplink's NAT on the interface `link`. If `link` is omitted, restores the uplink.
+   */
   const cut = (nat: Host, link?: "site" | "out") =>
     shell(
       nat,

@@ -29,7 +29,7 @@ test("a metered peer rests without traffic, and wakes with the first packet", ()
   expect([...resting.ids]).toEqual(["branch", "hq"]);
 });
 
-/** Two lines of a busy host. The first of its peers rests. */
+/** Simulates two uplinks of a busy host. The host's first peer is resting. */
 function linesWith(peers: readonly SimulatedPeer[]) {
   const fibre: SimulatedLine = { name: "fibre", rttMs: 10 };
   const lines = new SimulatedLines(1, [fibre, { name: "lte", rttMs: 60 }], peers);

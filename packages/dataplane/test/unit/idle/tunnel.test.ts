@@ -93,7 +93,10 @@ describe("the search for an endpoint", () => {
     alternatives: [{ address: "127.0.0.1", port: 2 }],
   };
 
-  /** Only the direct endpoint answers, after a round trip. WireGuard forgets a handshake when the search moves. */
+  /**
+   * Only the direct endpoint answers, after one round trip. WireGuard forgets a handshake when the search moves to
+   * another endpoint.
+   */
   function searchFor(peer: DesiredTunnelPeer, roundTripMs: number, limitMs: number) {
     const search = new EndpointSearch();
     search.setPeers([peer], 0);

@@ -83,7 +83,7 @@ test("a setting that another program has overwritten for all links is not restor
   const { journal } = await applySysctls(sysctls, [wanted], {}, noSave);
   const base = async () => (await readBaseSysctls(sysctls, journal, [link("lan0", [])]))(LAN);
   expect(await base()).toBe("0");
-  // The kernel writes the settings of all links with this one.
+  // Writing this setting makes the kernel overwrite the setting of every interface.
   sysctls.values[ALL] = "1";
   expect(await base()).toBe("1");
   await applySysctls(sysctls, [], journal, noSave);

@@ -5,7 +5,7 @@ import { desiredState } from "../../../src/gateway/desired-state.ts";
 import type { HostConfig, HostInfo } from "../../../src/planning/host-info.ts";
 import { CONFIG, hostInfoFor, link, PEER_B, plan, route, routesOf, service } from "../support/example.ts";
 
-/** The gateway of 10.1.0.0/24, with the far network 10.2.0.0/24. */
+/** The gateway of 10.1.0.0/24, with the remote network 10.2.0.0/24. */
 export const OUT = "svc_7000000000000000000000000A";
 export const IN = "svc_7000000000000000000000000B";
 export const LINKS = [link("lan0", ["10.1.0.1/24"]), link("wan0", ["203.0.113.2/24"])];

@@ -5,7 +5,10 @@ import type { HostLink } from "../../../src/planning/host-links.ts";
 import { CONFIG, hostInfoFor, link, PEER_B, peer, plan, route, routesOf, service } from "../support/example.ts";
 import { gatewayPlan, IN, LINKS, leg, OUT } from "./example.ts";
 
-/** One gateway for each configuration that the manual recommends. Each serves 10.1.0.0/24, and the far network is 10.2.0.0/24. */
+/**
+ * One gateway for each configuration that the manual recommends. Each gateway serves 10.1.0.0/24, and the remote
+ * network is 10.2.0.0/24.
+ */
 
 export interface Gateway {
   readonly plan: NetworkPlan;
@@ -97,7 +100,10 @@ const devices = extended(
 const MAPPED = "10.201.0.0/24";
 const OLD_LAPTOP = "100.96.0.3/32";
 
-/** The second laptop has a file of 0.4. The LAN reaches the internet through the far site, and laptops of that site visit it. */
+/**
+ * The second laptop has a WireGuard file from 0.4. The LAN reaches the internet through the remote site, and that
+ * site's laptops visit this site.
+ */
 const devicesAndMapping: NetworkPlan = {
   ...gatewayPlan(
     { cidr: LAN, as: MAPPED },

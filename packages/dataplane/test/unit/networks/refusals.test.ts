@@ -50,7 +50,7 @@ function atExit(of: NetworkPlan, source: string, destination: string, options: O
 
 const byInterface = (serviceId: string): Options => ({ from: { serviceId, byInterface: true } });
 
-/** The verdict for a flow that arrives on a link of Pegasus. */
+/** The verdict for a flow that arrives on a Pegasus link. */
 function onLink(changes: Partial<OpenRequest>, fingerprint = "aa"): Verdict {
   const peers = [{ peerId: PEER_B, addresses: [], port: 61_000, tlsFingerprint: "aa" }];
   const filter = createFlowFilter({ peers, services: legsOf(GATEWAY), clusterPorts: [] }, hostFactsOf());
@@ -59,7 +59,7 @@ function onLink(changes: Partial<OpenRequest>, fingerprint = "aa"): Verdict {
   return filter({ serviceId: IN, source, destination, transparent: true, byInterface: false, ...changes }, fingerprint);
 }
 
-/** By code and cause: a flow, and the start of its verdict. */
+/** For each refusal code and cause, the verdict for a flow and the expected start of its text. */
 const CASES: Record<string, [verdict: Verdict, start: string]> = {
   families_differ: [
     atEntry(GATEWAY, "10.1.0.7", "fd00::1"),

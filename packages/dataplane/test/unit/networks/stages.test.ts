@@ -20,7 +20,7 @@ function rowsBelow(heading: string): string[][] {
   );
 }
 
-/** The chain and all that it jumps to. */
+/** The chain and every chain that it jumps to. */
 function reachedFrom(name: string, chains: readonly Chain[]): Chain[] {
   const names = new Set([name]);
   const chainNamed = (wanted: string) => chains.find((chain) => chain.name === wanted);

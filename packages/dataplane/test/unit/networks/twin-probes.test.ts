@@ -7,7 +7,7 @@ const SECOND = "10.1.0.3";
 const SERVER = "10.1.0.10";
 const PRINTER = "10.1.0.11";
 
-/** A gateway and its kernel's neighbour table. Its twin hears of its probes one round later. */
+/** A gateway and its kernel's neighbour table. The twin learns of this gateway's probes one round later. */
 function gateway(own: string, twin: string, known: readonly string[]) {
   const links = [link("lan0", [`${own}/24`])];
   const probes = new TwinProbes();
@@ -29,7 +29,7 @@ function gateway(own: string, twin: string, known: readonly string[]) {
 function site(knownToFirst = [SERVER, PRINTER], knownToSecond: string[] = []) {
   const first = gateway(FIRST, SECOND, knownToFirst);
   const second = gateway(SECOND, FIRST, knownToSecond);
-  /** Returns who has given way at any time, and who does so at the end. */
+  /** Returns the gateways that yielded at any time, and the gateways that are yielding at the end. */
   return (seconds: number, reaches: (from: string, to: string) => boolean) => {
     const ever = new Set<string>();
     const yielded = () =>

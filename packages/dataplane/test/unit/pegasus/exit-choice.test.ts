@@ -34,7 +34,7 @@ test("of several exits for the same networks, a usable one goes first, then the 
   expect(orderFor([to("a", 1), to("b", 2), to("c", 2, { roundTripMs: 5 })])).toEqual(["b", "c", "a"]);
   expect(orderFor([to("a", 1), to("b", 2, { isOut: true }), to("c", 0)])).toEqual(["a", "c", "b"]);
   expect(orderFor([to("a", 1, { roundTripMs: 80 }), to("b", 1, { roundTripMs: 9 })])).toEqual(["b", "a"]);
-  // A wider route is no alternative: it may lead to other hosts.
+  // A wider route is not an alternative, because it may lead to different hosts.
   const wide = { serviceId: "d", routes: [{ route_id: 1, priority: 9, dest_cidr: "10.0.0.0/8" }] };
   expect(orderFor([to("a", 1, { isOut: true }), wide])).toEqual(["a"]);
 });
@@ -95,7 +95,7 @@ test("an exit that stops answering counts as down at once, and is used again whe
   expect(reports).toHaveLength(2);
   pass(1500, true);
   expect(reports[2]).toMatchObject({ isAnswering: true });
-  // This process was late, not the exit.
+  // The delay was in this process, not at the exit.
   now += 3000;
   watch.tick();
   expect(reports).toHaveLength(3);

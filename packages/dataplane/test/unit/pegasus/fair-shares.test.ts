@@ -18,7 +18,7 @@ function worker() {
     divert: (address) => diverted.add(formatAddress(address)),
     now: () => clock.now,
   });
-  /** Opens connections until the client is diverted, or until it is refused. Returns their number. */
+  /** Opens connections until the client is diverted or refused. Returns the number of connections. */
   const fill = (address: IpAddress, until: "diverted" | "refused", roomAtPeer: () => number = anyRoom): number => {
     let opened = 0;
     while (shares.admitsConnection(address, roomAtPeer)) {

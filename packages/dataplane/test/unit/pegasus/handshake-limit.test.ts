@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseAddress } from "../../../src/addresses/cidr.ts";
 import { HandshakeLimit } from "../../../src/pegasus/link/handshake-limit.ts";
 
-/** Registers a handshake for each address in turn. Returns the indexes of those that were aborted. */
+/** Registers a handshake for each address in turn. Returns the indexes of the aborted handshakes. */
 function givenUp(most: number, ...addresses: string[]): number[] {
   const handshakes = new HandshakeLimit(most);
   const gone: number[] = [];

@@ -31,7 +31,10 @@ test("a bare acknowledgement gets no duplicate", () => {
   expect(duplicatesOf(tcpPacket(4, Buffer.alloc(0)), 1400)).toEqual([]);
 });
 
-/** Ten seconds of a call, and of full segments at 800 kB/s. Returns the shares that got a duplicate, and the duplicates' bytes in a millisecond. */
+/**
+ * Simulates ten seconds of a call, and of full segments at 800 kB/s. Returns the fractions of the packets that were
+ * duplicated, and the rate of duplicates in bytes per millisecond.
+ */
 function duplicated(downloadBytesPerMs: number, standingQueueMs: number) {
   const budget = new DuplicateBudget();
   const counts = { call: 0, segments: 0 };

@@ -10,7 +10,7 @@ const KINDS: readonly Bottleneck["kind"][] = ["policer", "debt policer", "queue"
 
 interface Scenario {
   readonly wan: Wan;
-  /** The small packets, which start first, and the other flows. */
+  /** The flow of small packets, which starts before the other flows. */
   readonly small: Flow;
   readonly others: readonly Flow[];
 }
@@ -51,7 +51,8 @@ function harmOf(seed: number, kind: Bottleneck["kind"]): number {
   return 100 * Math.max(...lossesWith(true).map((loss, index) => loss - (off[index] ?? 0)));
 }
 
-// The goal is one point on every path. About one path in twenty misses it, mostly if its buffer holds only a few packets.
+// The goal is at most one percentage point on every path. About one path in twenty misses the goal, mostly paths whose
+// buffer holds only a few packets.
 test.each(KINDS)(
   "behind a %s, repair adds at most a point of loss on nine paths in ten, and less than five points on the others",
   { timeout: PATHS * 10_000 },

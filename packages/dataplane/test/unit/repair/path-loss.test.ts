@@ -34,7 +34,7 @@ test.each<[string, Wan]>([
     for (const everyMs of [5_000, 1_000, 100, 10]) {
       const simulated = new SimulatedPath(1);
       const flows = [{ via, everyMs, bytes: 200 }];
-      // The first bursts are paid in advance.
+      // Skip the first probe bursts, which are sent before traffic has earned the budget for them.
       simulated.run(100, wan, flows);
       const { probeBytes, userBytes } = simulated.run(everyMs < 1_000 ? 200 : 900, wan, flows);
       expect(probeBytes / userBytes, `${via}, every ${everyMs} ms`).toBeLessThan(0.5);

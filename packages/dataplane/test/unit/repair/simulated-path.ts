@@ -1,11 +1,11 @@
 import { RepairedPath } from "../../../src/repair/repaired-path.ts";
 import { randomFrom } from "../pegasus/lines/simulated-network.ts";
 
-/** One direction of a WAN path with loss repair at its sender, on virtual time in steps of a millisecond. */
+/** Simulates one direction of a WAN path with loss repair at its sender. Virtual time advances in 1 ms steps. */
 
 /**
- * A `policer` drops a packet that needs more tokens than the bucket has. A `debt policer` drops any packet while the bucket is
- * overdrawn. A `queue` delays packets, and drops its tail. `depthMs` is the size of the bucket or the queue.
+ * A `policer` drops a packet that needs more tokens than the bucket has. A `debt policer` drops any packet while the
+ * bucket is overdrawn. A `queue` delays packets, and drops its tail. `depthMs` is the size of the bucket or the queue.
  */
 export interface Bottleneck {
   readonly kind: "policer" | "debt policer" | "queue";
@@ -15,13 +15,13 @@ export interface Bottleneck {
 
 export interface Wan {
   readonly roundTripMs: number;
-  /** The shares of packets that are lost at random, on the way to the peer and back. */
+  /** The fractions of packets that are lost at random, towards the peer and on the return path. */
   readonly loss?: number;
   readonly returnLoss?: number;
   /** The loss to the peer comes in bursts of this mean length. */
   readonly burstMs?: number;
   readonly bottleneck?: Bottleneck;
-  /** The queue that other people's traffic builds. While it is full, it drops a fifth of the packets. */
+  /** The queue that cross traffic builds. While the queue is full, it drops a fifth of the packets. */
   readonly foreignQueue?: (now: number) => { readonly ms: number; readonly isFull: boolean };
   readonly peer?: "0.3" | "on its backup" | "blocks UDP";
 }
@@ -32,18 +32,18 @@ export interface Flow {
   readonly everyMs: number;
   /** A packet's size on the wire. */
   readonly bytes: number;
-  /** The packets that are sent back to back each time. */
+  /** The number of packets that are sent back to back each time. */
   readonly packets?: number;
 }
 
 export interface Outcome {
-  /** For each flow, the share of its packets of which neither the original nor a duplicate arrived. */
+  /** For each flow, the fraction of its packets for which neither the original nor a duplicate arrived. */
   readonly losses: readonly number[];
   readonly userBytes: number;
   /** The bytes of probes and their answers. */
   readonly probeBytes: number;
   readonly duplicateBytes: number;
-  /** The share of the time in which the path needed duplicates. */
+  /** The fraction of the time during which the path needed duplicates. */
   readonly repairedShare: number;
   /** The time from the first lost packet until the path needed duplicates. */
   readonly reactionMs: number;
@@ -74,7 +74,10 @@ export class SimulatedPath {
   /** The bytes in the bottleneck's queue, or the tokens that its bucket lacks. */
   #backlogBytes = 0;
 
-  /** @param hasRepair if false, the sender sends neither probes nor duplicates. The originals meet the same random loss. */
+  /**
+   * @param hasRepair if false, the sender sends neither probes nor duplicates. The original packets suffer the same
+   * random loss either way.
+   */
   constructor(seed: number, hasRepair = true) {
     this.#seed = seed;
     this.#hasRepair = hasRepair;
@@ -202,7 +205,9 @@ export class SimulatedPath {
     this.#tasksByTime.set(at, [...(this.#tasksByTime.get(at) ?? []), task]);
   }
 
-  /** Each purpose has its own sequence, so that probes and duplicates do not change the luck of the originals. */
+  /**
+   * Each purpose has its own random sequence, so that probes and duplicates do not change which originals are lost.
+   */
   #random(purpose: string): number {
     const next =
       this.#randomByPurpose.get(purpose) ??

@@ -9,7 +9,7 @@ export const HOME = service(ROUTED, "exit", {
   routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/24" }],
 });
 
-/** The conflicts on a gateway with an entry. `input` overrides its defaults, which cause none. */
+/** Returns the conflicts on a gateway with an entry. `input` overrides the defaults, which cause no conflicts. */
 export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
   return findingsFrom({
     links: LINKS,

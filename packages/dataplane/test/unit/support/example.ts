@@ -5,7 +5,9 @@ import { allocate, NO_ALLOCATIONS } from "../../../src/planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../../../src/planning/host-info.ts";
 import { connectedNetworksOf, type HostLink } from "../../../src/planning/host-links.ts";
 
-/** A made-up host with two links, and the plan of one routed service and one with an interface of its own. */
+/**
+ * An example host with two interfaces, and a plan with one routed service and one service that has its own interface.
+ */
 
 export const PEER_A = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAV";
 export const PEER_B = "peer_01BX5ZZKBKACTAV9WEVGEMMVRZ";
@@ -74,7 +76,7 @@ export const plan = (services: PlanService[], more: Partial<NetworkPlan> = {}): 
   ...more,
 });
 
-/** Nothing forwards by itself, nothing is filtered. */
+/** Describes a host that does not forward by itself and filters nothing. */
 export function hostInfoFor(of: NetworkPlan, more: Partial<HostInfo> = {}): HostInfo {
   return {
     links: LINKS,
@@ -116,6 +118,6 @@ export const cidr = (text: string) => networkOf(text) ?? expect.fail(`${text} is
 
 export const route = (network: string, ...links: string[]): HostRoute => ({ network: cidr(network), links });
 
-/** The routes that the kernel gives to these links. */
+/** The routes that the kernel creates for these interfaces. */
 export const routesOf = (links: readonly HostLink[]): HostRoute[] =>
   connectedNetworksOf(links.filter(({ isUp }) => isUp)).map(({ link: by, network }) => ({ network, links: [by.name] }));

@@ -52,7 +52,7 @@ test("retries keep to their budget, and a fresh failure goes first", () => {
   expect(dialled.filter((one) => one !== "old")).toEqual(["fresh"]);
 });
 
-/** Each dial ends with the result. `dialled` lists their ports. */
+/** A network in which every dial ends with `result`. `dialled` lists the dialled ports. */
 function networkWith(time: Time, result: object) {
   const dialled: number[] = [];
   const network: Network = {
@@ -68,7 +68,7 @@ function networkWith(time: Time, result: object) {
   return { network, dialled };
 }
 
-/** Peers at the ports from 1 on. */
+/** Creates peers on consecutive ports, starting at 1. */
 const peersOf = (count: number) =>
   Array.from({ length: count }, (_, at) => at + 1).map((port) => ({
     peerId: `${port}`,
@@ -85,7 +85,7 @@ function dialReverse(time: Time, peers: number, result: object, isDialledBy = (_
   return dialled;
 }
 
-/** The dials for each second, while something waits for a link to each of so many absent peers. */
+/** Returns the dials per second while a caller waits for a link to each of `count` absent peers. */
 function dialsWhileWaiting(count: number, isBudgeted: boolean): number {
   const time = new Time();
   const peers = peersOf(count);

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { PathMtu } from "../../../src/tempest/path-mtu.ts";
 
-/** Runs the probes over a busy path that returns the packets which `passes` names. Returns whether it was found too narrow. */
+/**
+ * Runs the probes over a busy path that returns only the packets that `passes` accepts. Returns whether the probes
+ * found the path's MTU too small.
+ */
 function run(path: PathMtu, fromS: number, toS: number, passes: (size: number, second: number) => boolean): boolean {
   let wasNarrow = false;
   for (let second = fromS; second < toS; second += 1) {

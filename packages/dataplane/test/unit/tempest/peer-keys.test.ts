@@ -12,7 +12,7 @@ const peer = (publicKey: string): DesiredTunnelPeer => ({
   endpoint: { address: "10.71.2.2", port: 51_840 },
   overlayAddress: "fd61:7263:7469::b",
 });
-/** Handshakes by key, so many milliseconds before NOW. */
+/** Builds WireGuard's peer status from the age of each key's handshake, in milliseconds before NOW. */
 const shaken = (agesByKey: Record<string, number>): Map<string, WireguardPeerStatus> =>
   new Map(Object.entries(agesByKey).map(([key, age]) => [key, { handshakeAt: NOW - age, bytesIn: 0, bytesOut: 0 }]));
 
@@ -20,7 +20,7 @@ let keys: PeerKeys;
 const has = (announced: string, now = NOW): string[] =>
   keys.wireguardPeers([peer(announced)], now).map(({ type, publicKey }) => `${type} ${publicKey[0]}`);
 
-/** Whether a key changes. This host's own key is the lower one. */
+/** Returns whether a key changes. This host has the lower key. */
 const follow = (status: Map<string, WireguardPeerStatus>, now: number, at: number): boolean =>
   keys.follow(status, now, { publicKey: "0", at }).changed.length > 0;
 

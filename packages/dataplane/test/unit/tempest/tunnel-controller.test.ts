@@ -7,7 +7,9 @@ import { TunnelController } from "../../../src/tempest/tunnel-controller.ts";
 import type { Wireguard, WireguardConfig, WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 import { plannedEndpoints, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";
 
-/** Key rotation on virtual time, with a peer that has roamed away from its planned endpoint, as a peer behind NAT does. */
+/**
+ * Key rotation on virtual time, with a peer that has roamed away from its planned endpoint, as a peer behind NAT does.
+ */
 
 const ROAMED = "198.51.100.7:4000";
 const NO_SESSION = { handshakeAt: undefined, bytesIn: 0, bytesOut: 0 };

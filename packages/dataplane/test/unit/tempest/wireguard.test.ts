@@ -151,7 +151,7 @@ test("a new private key is set, and nothing else changes", () => {
   expect(uapiChange(uapiDeviceFrom(ANSWER), wanted, planned)).toBe(`set=1\nprivate_key=${"07".repeat(32)}\n\n`);
 });
 
-/** WireGuard prints the private key with its fixed bits. */
+/** WireGuard prints the private key after clamping it. */
 const CLAMPED_ZEROS = `${"00".repeat(31)}40`;
 const DUMP = [
   `${base64(CLAMPED_ZEROS)}\tpublic\t51840\toff`,

@@ -7,7 +7,7 @@ export interface SimulatedLine {
   readonly isBackup?: boolean;
   rttMs: number;
   jitterMs?: number;
-  /** Of a round trip. */
+  /** The loss rate of a round trip. */
   loss?: number;
   isDead?: boolean;
   blocksUdp?: boolean;
@@ -15,23 +15,23 @@ export interface SimulatedLine {
 
 export interface SimulatedPeer {
   isDead?: boolean;
-  /** It answers no UDP probes. */
+  /** Whether the peer ignores UDP probes. */
   isOld?: boolean;
-  /** It answers nothing before this time, and then all that waited. */
+  /** The peer answers nothing before this time, and then answers everything that was queued. */
   busyUntil?: number;
-  /** The only line that its NAT lets in. */
+  /** The only uplink that the peer's NAT admits. */
   onlyFrom?: string;
 }
 
-/** A selector on virtual time. Tests change the lines and the peers between runs. */
+/** A selector on virtual time. Tests change the uplinks and the peers between runs. */
 export class SimulatedLines {
   readonly selector: LineSelector;
   readonly random: Random;
   now = 0;
   isBusy = true;
-  /** Each change of the best line. */
+  /** Each change of the best uplink. */
   readonly moves: string[] = [];
-  /** By line, with the headers of Ethernet and IPv6. */
+  /** The bytes on each uplink, including Ethernet and IPv6 headers. */
   readonly bytesByLine = new Map<string, number>();
   readonly #lines: readonly SimulatedLine[];
   readonly #peers: readonly SimulatedPeer[];
@@ -53,7 +53,7 @@ export class SimulatedLines {
     return this.selector.lines.map(({ state }) => state);
   }
 
-  /** Runs for so long, or until the condition holds. Returns the time that has passed. */
+  /** Runs for `limitMs`, or until the condition holds. Returns the elapsed time. */
   run(limitMs: number, until: () => boolean = () => false): number {
     const startedAt = this.now;
     const present = new Set(this.#lines.map(({ name }) => name));

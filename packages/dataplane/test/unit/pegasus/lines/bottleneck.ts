@@ -1,4 +1,4 @@
-/** A bottleneck with a queue on virtual time, in steps of a millisecond, and the senders that share it. */
+/** Simulates a bottleneck with a queue, and the senders that share it. Virtual time advances in 1 ms steps. */
 import { DelayWindow } from "../../../../src/pegasus/link/congestion/delay-window.ts";
 import { randomFrom } from "./simulated-network.ts";
 
@@ -30,7 +30,7 @@ export abstract class Sender {
   roundTripMs = Number.POSITIVE_INFINITY;
   leastRoundTripMs = Number.POSITIVE_INFINITY;
 
-  /** In segments. */
+  /** The unit is segments. */
   abstract window(nowMs: number): number;
 
   settle(roundTripMs: number, isLost: boolean, _nowMs: number): void {
@@ -42,7 +42,9 @@ export abstract class Sender {
   }
 }
 
-/** Stands for BBR with an estimate from the path's best time: after slow start, it keeps a fixed amount in flight. */
+/**
+ * Models BBR with an estimate from when the path was at its best: after slow start, it keeps a fixed amount in flight.
+ */
 export class FixedSender extends Sender {
   readonly #segments: number;
 
@@ -80,7 +82,10 @@ export class YieldingSender extends FixedSender {
   }
 }
 
-/** A neighbour that fills the queue: it grows by a segment in each round trip, and backs off like CUBIC. */
+/**
+ * A competing sender that fills the queue: its window grows by one segment per round trip, and it backs off like
+ * CUBIC.
+ */
 export class LossBasedSender extends Sender {
   readonly #untilMs: number;
   #segments = 10;
@@ -111,7 +116,7 @@ interface Segment {
   readonly isLost: boolean;
 }
 
-/** Returns the median wait in the queue from `fromMs` on. The senders count what they have delivered. */
+/** Returns the median queueing delay from `fromMs` onwards. The senders count what they have delivered. */
 export function run(
   { roundTripMs, queueSegments, segmentsPerMs }: Bottleneck,
   senders: readonly Sender[],

@@ -1,4 +1,6 @@
-/** Each test compares a sender behind the window with the same sender without it, on the same path and on virtual time. */
+/**
+ * Each test compares a sender behind the window with the same sender without it, on the same path and on virtual time.
+ */
 import { expect, test } from "vitest";
 import { type Bottleneck, FixedSender, LossBasedSender, run, wanderingRate, YieldingSender } from "./bottleneck.ts";
 

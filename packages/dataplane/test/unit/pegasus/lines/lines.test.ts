@@ -14,7 +14,7 @@ const MB = 1024 * 1024;
 const line = (mbit: number, roundTripMs: number): Line => ({ mbit, roundTripMs, dead: [] });
 const SEEDS = Array.from({ length: Number(process.env.ARCTIC_TEST_SEEDS ?? 12) }, (_, seed) => seed);
 
-/** Simulated time, so it says nothing about this machine. */
+/** Returns the download's duration in simulated time, which does not depend on this machine's speed. */
 function msToDownload(lines: Line[], bytes: number): number {
   const { time, open } = simulate(lines);
   const startedAt = time.nowMs();
@@ -85,7 +85,8 @@ describe("over simulated lines", () => {
         up,
       ]);
     expect(entry.linksTo("exit")?.mux?.flowCount).toBe(0);
-    // One link for small requests, and one on each line that its owner can dial from. They stay, and spare dials are rare.
+    // Expect one link for small requests, and one link on each uplink that its owner can dial from. These links stay
+    // up, and extra dials are rare.
     const linkCount = version > 2 && places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
     const dialsBefore = dials[0] + dials[1];
     time.run(150_000, () => entry.counts[0]?.open !== linkCount);

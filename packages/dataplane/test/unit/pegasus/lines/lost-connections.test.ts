@@ -4,7 +4,7 @@ import type { Line } from "./simulated-network.ts";
 
 const SECOND = 1000;
 
-/** Three connections, from the ports 1 to 3. The second one has ended. Then the line dies. */
+/** Opens three connections, from ports 1 to 3. The second connection ends, and then the path fails. */
 function afterLineDied(options: Options) {
   const line: Line = { roundTripMs: 40, mbit: 100, dead: [] };
   const world = simulate([line], options);

@@ -10,7 +10,7 @@ function lossyLine(seed = 1, roundTripMs = ROUND_TRIP_MS): Line {
   return { mbit: 20, roundTripMs, dead: [], isLost: () => random(100) < 3 };
 }
 
-/** In simulated time. The first two seconds do not count. */
+/** Measures in simulated time, and ignores the first two seconds. */
 function converse(line: Line, flows: number, options: Options = {}) {
   const { time, talk, entry } = simulate([line], options);
   const talks = Array.from({ length: flows }, () => talk(100));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { RateLimit } from "../../../../src/pegasus/link/congestion/rate-limit.ts";
 
 const STARTING = 2.89;
-/** A line of 10 Mbit/s and 100 ms. */
+/** A WAN path of 10 Mbit/s and 100 ms. */
 const path = (gain: number, bytesPerMs = 1250) => ({ bytesPerMs, leastRoundTripMs: 100, gain });
 const sample = (roundTripMs: number, lostShare = 0, deliveredPerMs = 1250) => ({
   roundTripMs,

@@ -7,7 +7,9 @@ const HOUR = 3600 * SECOND;
 type Side = "client" | "server";
 type Failure = "peer" | "path";
 
-/** One idle connection. The application on `side` uses keepalive. A second application does the same behind routers. */
+/**
+ * One idle connection. The application on `side` uses keepalive. A second application does the same behind routers.
+ */
 function idleConnection(side: Side, keepalive: Keepalive, failure: Failure, version: 4 | 5 = 5) {
   const sites = simulateSites({ version });
   const sockets = sites.connect(machine(1), machine(2));
@@ -25,7 +27,7 @@ function idleConnection(side: Side, keepalive: Keepalive, failure: Failure, vers
   };
 }
 
-/** How many seconds later than behind routers the application gives up. */
+/** How many seconds later the application gives up than it would behind plain routers. */
 function secondsLate(side: Side, keepalive: Keepalive, failure: Failure, failsAfterS: number, version?: 4 | 5): number {
   const { time, setFailed, proxied, routed } = idleConnection(side, keepalive, failure, version);
   time.run(failsAfterS * SECOND);

@@ -5,7 +5,9 @@ import type { EndpointKernel, Mute, WatchedConnection } from "../../../../src/pe
 import { type Options, simulate } from "./simulated-lines.ts";
 import type { Line, Time } from "./simulated-network.ts";
 
-/** Clients and servers, the gateways' sockets to them, and TCP keepalive, on the simulated lines. */
+/**
+ * Simulates clients and servers, the gateways' sockets to them, and TCP keepalive, on top of the simulated WAN paths.
+ */
 
 export interface Machine {
   readonly address: bigint;
@@ -157,7 +159,10 @@ export function keepAlive(time: Time, { idleS, intervalS, count }: Keepalive, is
   return application;
 }
 
-/** Two gateways on one line. `connect` returns the entry's socket to the client, and the exit's socket to the server. */
+/**
+ * Two gateways joined by one WAN path. `connect` returns the entry's socket to the client, and the exit's socket to
+ * the server.
+ */
 export function simulateSites(options: Options = {}) {
   const line: Line = { roundTripMs: 40, mbit: 100, dead: [] };
   const world = simulate([line], options);

@@ -9,7 +9,7 @@ import { ReverseDialer } from "../../../../src/pegasus/peers/reverse-dialer.ts";
 import { ServedLinks } from "../../../../src/pegasus/peers/served-links.ts";
 import { connectionPair, type Line, randomFrom, Time } from "./simulated-network.ts";
 
-/** An entry and an exit, from the dial to the flows, joined by simulated lines in simulated time. */
+/** Runs an entry and an exit, from dialling to flows, over simulated WAN paths in simulated time. */
 
 const address = parseAddress("10.0.0.1") ?? { family: 4, value: 0n };
 const endpoint = { address, port: 1 };
@@ -24,7 +24,7 @@ const PERIOD = 251;
 const PATTERN = Buffer.from(Array.from({ length: 256 * 1024 + PERIOD }, (_, at) => at % PERIOD));
 const patternAt = (offset: number, length: number) => PATTERN.subarray(offset % PERIOD, (offset % PERIOD) + length);
 
-/** One end of a flow. It sends a pattern, and checks the one that it receives. */
+/** One end of a flow. It sends a pattern, and verifies the pattern that it receives. */
 export function drive(flow: Flow, bytes: number, nowMs: () => number) {
   const end = { received: 0, unread: 0, isStalled: false, outcome: "open", longestPauseMs: 0, resume };
   let sent = 0;
@@ -70,9 +70,9 @@ export interface Options {
   readonly seed?: number;
   readonly version?: 2 | 3 | 4 | 5;
   readonly memoryBytes?: number;
-  /** The host that has the lines: 0 is the entry, 1 the exit. The other has one address. */
+  /** The host that has the uplinks: 0 is the entry, 1 is the exit. The other host has a single address. */
   readonly owner?: number;
-  /** The host that takes no connections, as behind NAT. */
+  /** The host that accepts no incoming connections, as if it were behind NAT. */
   readonly hidden?: number;
   /** The entry's other peers, which do not answer. */
   readonly otherPeers?: number;
@@ -135,9 +135,9 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     },
   });
 
-  /** By the client's port. */
+  /** Indexed by the client's port. */
   const expected: ((flow: Flow) => void)[] = [];
-  /** The clients' ports of the lost connections that each side was told of. */
+  /** The client ports of the lost connections that were reported to each side. */
   const aborted = { atEntry: [] as number[], atExit: [] as number[] };
   const newEntry = () =>
     new LinksByPeer({
@@ -178,13 +178,16 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   applyPlan();
   time.run(5000);
 
-  /** Replaces the entry by one that knows nothing. Call it while the lines are dead, so that the old one says nothing. */
+  /**
+   * Replaces the entry with a new entry that has no state. Call this while the paths are down, so that no message from
+   * the old entry arrives.
+   */
   const rebootEntry = (): void => {
     entry.close("the host has lost its power");
     entry = newEntry();
     applyPlan();
   };
-  /** Opens a flow without handlers, and runs until it has reached the exit. The clients' ports count from 1. */
+  /** Opens a flow without handlers, and runs until the flow has reached the exit. Client ports start at 1. */
   const connect = (): { near: Flow; far: Flow } => {
     let near: Flow | undefined;
     let far: Flow | undefined;
@@ -200,7 +203,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     return { near, far };
   };
 
-  /** Opens a flow when a link is up. `near` is set then, and `far` when the flow has reached the exit. */
+  /** Opens a flow once a link is up, and sets `near`. Sets `far` when the flow has reached the exit. */
   const open = (upBytes: number, downBytes: number) => {
     const flow: { near?: End; far?: End } = {};
     const port = expected.push((opened) => {
@@ -212,7 +215,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     });
     return flow;
   };
-  /** Opens a flow to an echo, and sends a numbered message every 100 ms. */
+  /** Opens a flow to an echo server, and sends a numbered message every 100 ms. */
   const talk = (messages: number) => {
     const result = { waitsMs: [] as number[], outcome: "open" };
     const sentAt: number[] = [];

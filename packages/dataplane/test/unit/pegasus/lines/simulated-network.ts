@@ -4,10 +4,13 @@ import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
 import type { PeerLink, Receiver } from "../../../../src/pegasus/flows/lane.ts";
 import type { AuthenticatedSocket, LinkHandlers, LinkKind } from "../../../../src/pegasus/peers/network.ts";
 
-/** Time, randomness, and TCP connections over lines that can die. */
+/** Simulates time, randomness, and TCP connections over WAN paths that can fail. */
 
 export interface Line {
-  /** Whether the next write is lost. It then arrives a round trip later, and those behind it on its connection wait. */
+  /**
+   * Whether the next write is lost. A lost write arrives a round trip later, and delays the later writes on its
+   * connection.
+   */
   readonly isLost?: () => boolean;
   readonly roundTripMs: number;
   readonly mbit: number;
@@ -54,16 +57,19 @@ const TIMEOUT_MS = 8000;
 export interface Wire {
   readonly time: Time;
   readonly line: Line;
-  /** When each direction of the line has sent all that it was given. */
+  /** The time at which each direction of the path finishes sending its queued data. */
   readonly freeAt: number[];
   readonly count: { bytes: number };
   readonly kind: LinkKind;
   readonly version: LinkVersion;
-  /** Of the entry and of the exit. */
+  /** The entry's address and the exit's address. */
   readonly addresses: readonly [string, string];
 }
 
-/** Both ends of a connection. What a dead line swallows arrives when it is back, unless the connection has timed out. */
+/**
+ * Both ends of a connection. Data sent while the path is down arrives when the path recovers, unless the connection
+ * has timed out.
+ */
 export function connectionPair(wire: Wire) {
   const { time, line, freeAt } = wire;
   const endAt = (from: 0 | 1) => {
@@ -144,7 +150,7 @@ export function connectionPair(wire: Wire) {
 
 interface End {
   readonly connection: AuthenticatedSocket;
-  /** Runs the task when a packet that leaves now has arrived. */
+  /** Runs the task at the time when a packet sent now would arrive. */
   send(task: () => void): void;
   close(reason: string): void;
   isOpen(): boolean;

@@ -7,7 +7,7 @@ const PATH = { serviceId: "svc_office", peerId: "peer_exit" };
 const SERVER = { address: { family: 4, value: 1n }, port: 80 } as const;
 const MARK = 0x10011;
 
-/** Clients of one server, and the kernel's sets as nftables/endpoint-chains.ts keeps them. */
+/** Simulates the clients of one server, and the kernel's sets as nftables/endpoint-chains.ts maintains them. */
 function site(roundTripMs: number) {
   const time = new Time();
   const state = { isServerUp: true, isLinked: true, renewals: 0 };

@@ -1,4 +1,7 @@
-/** What the multiplexer does only in the current link protocol: START, the pool of credit, HOLD and message channels. */
+/**
+ * Tests the multiplexer features that only the current link protocol has: START, the credit pool, HOLD and message
+ * channels.
+ */
 import { describe, expect, test } from "vitest";
 import type { MuxFlow } from "../../../../src/pegasus/flows/flow.ts";
 import {
@@ -33,7 +36,7 @@ test.each([
 });
 
 describe("the pool of credit", () => {
-  /** Opens flows one by one whose readers do not read, with more data than the exit has memory for. */
+  /** Opens flows one at a time. Their readers do not read, and they send more data than the exit has memory for. */
   function stall() {
     const pair = createPair({ consume: false, memoryBytes: 8 * MB });
     const data = filled(INITIAL_WINDOW_BYTES);

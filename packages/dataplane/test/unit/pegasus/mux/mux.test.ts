@@ -198,7 +198,7 @@ async function createEnd(role: "dialler" | "dialled", version: 2 | 4) {
     },
   };
   mux.add(channel);
-  /** Runs the tasks deferred until then. Returns the bytes that they wrote. */
+  /** Runs the tasks deferred so far. Returns the bytes that they wrote. */
   const runUntil = async (until: Deferral): Promise<Buffer> => {
     const due = deferred.filter((one) => one.until === until);
     deferred.splice(0, deferred.length, ...deferred.filter((one) => one.until !== until));

@@ -17,7 +17,7 @@ export const request: OpenRequest = {
   byInterface: false,
 };
 
-/** Records the events of a flow in order. `consume`: pass on received bytes at once. */
+/** Records the events of a flow in order. If `consume` is set, passes on received bytes at once. */
 export function record(flow: Flow, consume: boolean) {
   const told: string[] = [];
   const bytes: Buffer[] = [];
@@ -45,7 +45,7 @@ export function record(flow: Flow, consume: boolean) {
 export const PATH = { nowMs: () => 0, roundTripMs: () => 100 };
 
 export interface PairOptions {
-  /** Of the link protocol. Default: the current one. */
+  /** The link protocol version. Defaults to the current version. */
   readonly version?: 2 | 4;
   readonly consume?: boolean;
   /** The first channel, and the others for bulk data. */
@@ -98,7 +98,7 @@ export function createPair(options: PairOptions = {}) {
     join(dialler, "dialled", at);
     join(dialled, "dialler", at);
   }
-  /** @param nextOf chooses the next of the waiting tasks. Default: the first. */
+  /** @param nextOf chooses which waiting task runs next. By default the first task does. */
   const run = (nextOf: (count: number) => number = () => 0) => {
     while (tasks.length > 0) tasks.splice(nextOf(tasks.length), 1)[0]?.();
   };
