@@ -86,6 +86,8 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
     if (isOnlyNat && !isMapped) return false;
     if (leg.role === "exit" && sent === original && entry.hasLabel(LABEL.masqueraded) === leg.fullyTransparent)
       return false;
+    // Only its entry keeps a diverted connection's replies away from the proxy. They follow the client's next packet.
+    if (leg.role === "exit" && verdict.isProxied) return true;
     // Move this site's packets off an unusable peer if another peer leads to the same network.
     const onward = leg.role === "entry" ? verdict : decide(table, answered, host);
     if (onward.type !== "carried" || onward.legs[0].isOut === true) return true;

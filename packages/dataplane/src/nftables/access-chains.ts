@@ -73,6 +73,9 @@ export const AS_BEGUN: Direction = {
 /** A proxy cannot carry segments with a signature: MD5 (RFC 2385) or TCP-AO (RFC 5925). */
 const SIGNED = ["tcp option 19 exists", "tcp option 29 exists"];
 
+/** Matches a segment from which connection tracking has picked up a running connection. */
+const IS_MID_STREAM = "ct state new tcp flags & (syn | ack) == ack";
+
 /** The last rule of `capture`: counts a packet as denied if the host captured it but no route matched. */
 export const denyRest = ({ access }: Ruleset): string[] =>
   access === undefined ? [] : [`iifname "${VETH.inner.name}" jump denied`];
@@ -95,9 +98,11 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
     name,
     rules: [...[...SIGNED, ...conditions].map((condition) => `${condition} ${verdict}`), ...rest],
   });
+  // If this host has forgotten an unproxied connection, the server's next segment must not go to the proxy either.
+  const resumedByServer = toClient.map((condition) => `${IS_MID_STREAM} ${condition}`);
   const tcp = [
     tcpChain("track_unproxied", [...toServer, ...toClient], "accept", ...TRACK_EXCESS),
-    tcpChain("enter_unproxied", toServer, "goto to_tunnel", ...DIVERT_EXCESS),
+    tcpChain("enter_unproxied", [...toServer, ...resumedByServer], "goto to_tunnel", ...DIVERT_EXCESS),
   ];
   if (access === undefined) return { sets: [], chains: tcp };
   const allowed = sets.conditionsOf(real, TO_SERVER);

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
 import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
-import { gatewayPlan, IN, ip, OUT, stateOf } from "./example.ts";
+import { PEER_B, PEER_C } from "../support/example.ts";
+import { gatewayPlan, IN, ip, leg, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
 const MAPPED = gatewayPlan({ cidr: "10.1.0.0/24", as: "10.201.0.0/24" });
@@ -97,6 +98,30 @@ test.each([
         .inner({ ...flow, mark }),
     ),
   ).toBe(expected);
+});
+
+test("if the client's gateway stops answering, an exit forgets only the flows whose replies find the other gateway", () => {
+  const matches = [
+    { sources: 1, destinations: 0, ports: ["tcp/22"], proxy: false as const },
+    { sources: 1, destinations: 0 },
+    { sources: 0, destinations: 1 },
+  ];
+  const plan = gatewayPlan({ cidr: "10.1.0.0/24" }, { matches });
+  const toTwin = leg(`${OUT.slice(0, -1)}C`, "entry", "10.1.0.0/24", "10.2.0.0/24", { peer_id: PEER_C });
+  const silent = { peerId: PEER_B, isAnswering: false, roundTripMs: 0, lostServiceIds: [] };
+  const state = stateOf(
+    { ...plan, services: [...plan.services, toTwin] },
+    { exitReports: new Map([[PEER_B, silent]]) },
+  );
+  const isForgotten = (protocol: number, port: number): boolean => {
+    const flow = entry("10.2.0.9 10.1.0.7", [], { mark: state.markByService.get(IN) ?? 0 }, protocol);
+    return state.outdatedFlows().inner({ ...flow, original: { ...flow.original, port } });
+  };
+  expect({ udp: isForgotten(17, 53), unproxied: isForgotten(6, 22), diverted: isForgotten(6, 443) }).toEqual({
+    udp: true,
+    unproxied: true,
+    diverted: false,
+  });
 });
 
 function withDevice(options: { as?: string; isMasqueraded?: boolean; seesMapped?: true }): NetworkPlan {
