@@ -41,7 +41,8 @@ export function oldPeersOf({ before_0_2 }: LocalMetadata): OldPeer[] {
   const ids = new Set(records.flatMap(({ id, owner }) => [id, owner]).filter((id) => isId("peer", id)));
   const byId = Map.groupBy(records, ({ id }) => id);
   return [...ids].map((peer_id) => {
-    const [own, revocation] = ["peer", "revocation"].map((kind) => byId.get(peer_id)?.find((one) => one.kind === kind));
+    const own = byId.get(peer_id)?.find(({ kind }) => kind === "peer");
+    const revocation = byId.get(peer_id)?.find(({ kind }) => kind === "revocation");
     const { name = "", addresses = [], tls_fingerprint } = (own?.body ?? {}) as Partial<PeerBody>;
     const hasLeft = own !== undefined && own.body === undefined;
     const ended = revocation === undefined ? (hasLeft ? "it left the cluster" : undefined) : reasonOf(revocation);

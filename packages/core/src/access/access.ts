@@ -128,7 +128,8 @@ export class Access {
       from.some((source) =>
         to.some(({ addresses }) => isMatch({ sources: source.addresses, destinations: addresses, ports }, traffic)),
       );
-    const [from, to] = [traffic.source, traffic.destination].map((address) => this.#networkAt(address));
+    const from = this.#networkAt(traffic.source);
+    const to = this.#networkAt(traffic.destination);
     return { from, to, rules: this.rules.filter(isAllowing).map(({ name }) => name) };
   }
 

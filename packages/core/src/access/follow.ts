@@ -139,7 +139,8 @@ const MAX_HOPS = 8;
 
 function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topology): Outcome {
   const { gateways, hopAt } = topology;
-  const [services, visited]: [string[], PeerId[]] = [[], [first]];
+  const services: string[] = [];
+  const visited = [first];
   const ended = (type: Outcome["type"], reason = ""): Outcome => ({
     type,
     entry: first,
@@ -187,7 +188,8 @@ const ADD_NETWORK = "add its LAN with arctic networks add CIDR --peer PEER";
 
 /** Explains, in terms of networks, why no gateway takes a connection. `said` is the reason that the entry gave. */
 function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
-  const [source, destination] = [traffic.source, traffic.destination].map(formatAddress);
+  const source = formatAddress(traffic.source);
+  const destination = formatAddress(traffic.destination);
   if (from === undefined)
     return `${source} is in no network of the cluster, and no service carries its traffic: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
   if (to === undefined) return `${destination} is in no network of the cluster; ${said || ADD_NETWORK}`;

@@ -48,8 +48,7 @@ export function mappingRules(side: Side, networks: readonly OwnNetwork[]): strin
 /** The expression that combines this network's prefix with the packet's host bits. */
 function withHostBits(side: Side, { family, network, prefix }: Cidr): string {
   const { ip, bits } = FAMILY[family];
-  const [hostBits, base] = [(1n << BigInt(bits - prefix)) - 1n, network].map((value) =>
-    formatAddress({ family, value }),
-  );
-  return prefix === bits ? `${base}` : `${ip} ${side} & ${hostBits} | ${base}`;
+  const hostBits = formatAddress({ family, value: (1n << BigInt(bits - prefix)) - 1n });
+  const base = formatAddress({ family, value: network });
+  return prefix === bits ? base : `${ip} ${side} & ${hostBits} | ${base}`;
 }

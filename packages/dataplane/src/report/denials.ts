@@ -29,7 +29,8 @@ export function denialCounter(setCounters: SetCounters): () => number {
 export function denialFields(bytes: Buffer): Readonly<Record<"source" | "destination" | "port", string>> | undefined {
   const isIpv4 = (bytes[0] ?? 0) >> 4 === 4;
   const [at, length, headerBytes] = isIpv4 ? [12, 4, ((bytes[0] ?? 0) & 15) * 4] : [8, 16, 40];
-  const [source, destination] = [at, at + length].map((from) => addressFromBytes(bytes.subarray(from, from + length)));
+  const source = addressFromBytes(bytes.subarray(at, at + length));
+  const destination = addressFromBytes(bytes.subarray(at + length, at + 2 * length));
   if (source === undefined || destination === undefined || bytes.length < headerBytes) return undefined;
   const number = bytes[isIpv4 ? 9 : 6] ?? 0;
   const protocol = number === ICMPV6 ? PROTOCOLS.icmp : number;

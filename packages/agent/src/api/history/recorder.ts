@@ -143,7 +143,8 @@ interface Scene {
  */
 function changeOf(key: string, subject: Subject | undefined, scene: Scene): Change | undefined {
   const [type = "", id = "", owner = ""] = key.split(" ");
-  const [before, after] = [scene.before.get(key), subject?.settings].map(settingsFrom);
+  const before = settingsFrom(scene.before.get(key));
+  const after = settingsFrom(subject?.settings);
   const action = before === undefined ? "created" : after === undefined ? "deleted" : "changed";
   const { record, revoked } = causeOf({ type, id, owner, action, record: subject?.record }, scene.peer, scene.arrived);
   const head = headOf(`${key} ${record?.signature ?? `${subject?.settings} ${scene.before.get(key)}`}`, record, scene);

@@ -114,7 +114,8 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
  */
 function withAdvice(peer: LocalPeer, { protocol, port, ...request }: TraceRequest, trace: Trace): Trace {
   const [first] = trace.hops;
-  const [source, destination] = [trace.source ?? "", request.destination].map(parseAddress);
+  const source = parseAddress(trace.source ?? "");
+  const destination = parseAddress(request.destination);
   const isUntaken = first?.status === "failing" && trace.service_id === undefined && request.service_id === undefined;
   if (!isUntaken || source === undefined || destination?.family !== source.family) return trace;
   const { from, to, is_allowed, reason } = checkTraffic(peer, {

@@ -25,5 +25,5 @@ function rowOf({ method, path, access, place, license, effect }: Operation): str
   const who = access === "any_token" ? "any token" : access === "own_rule" ? "route-specific" : access;
   const where = place === "primary" ? "by the primary" : "here";
   const until = license === "exempt" ? "always" : effect === "write" ? "until read-only" : "until suspended";
-  return `| ${method} \`${path}\` | ${access === "public" ? "public" : who} | ${where} | ${until} |`;
+  return `| ${method} \`${path}\` | ${who} | ${where} | ${until} |`;
 }

@@ -99,7 +99,8 @@ function tupleFrom(parts: ReadonlyMap<number, Buffer>): Tuple | undefined {
   const fields = valuesIn(parts.get(CTA_TUPLE.protocol));
   const protocol = fields.get(CTA_PROTO.number)?.readUInt8();
   if (source === undefined || destination === undefined || protocol === undefined) return undefined;
-  const [sourcePort, port] = [CTA_PROTO.sourcePort, CTA_PROTO.port].map((type) => fields.get(type)?.readUInt16BE());
+  const sourcePort = fields.get(CTA_PROTO.sourcePort)?.readUInt16BE();
+  const port = fields.get(CTA_PROTO.port)?.readUInt16BE();
   const echoId = (fields.get(CTA_PROTO.icmpId) ?? fields.get(CTA_PROTO.icmpv6Id))?.readUInt16BE();
   return { source, destination, protocol, sourcePort, port, echoId };
 }

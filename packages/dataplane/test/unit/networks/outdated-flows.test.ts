@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
 import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
-import { PEER_B, PEER_C } from "../support/example.ts";
+import { PEER_B } from "../support/example.ts";
 import { gatewayPlan, IN, ip, leg, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
@@ -107,7 +107,9 @@ test("if the client's gateway stops answering, an exit forgets only the flows wh
     { sources: 0, destinations: 1 },
   ];
   const plan = gatewayPlan({ cidr: "10.1.0.0/24" }, { matches });
-  const toTwin = leg(`${OUT.slice(0, -1)}C`, "entry", "10.1.0.0/24", "10.2.0.0/24", { peer_id: PEER_C });
+  const toTwin = leg(`${OUT.slice(0, -1)}C`, "entry", "10.1.0.0/24", "10.2.0.0/24", {
+    peer_id: "peer_01EX5ZZKBKACTAV9WEVGCRXSSD",
+  });
   const silent = { peerId: PEER_B, isAnswering: false, roundTripMs: 0, lostServiceIds: [] };
   const state = stateOf(
     { ...plan, services: [...plan.services, toTwin] },

@@ -96,7 +96,8 @@ const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "ex
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
   const hops = ORDER.flatMap((name) => {
-    const [near, far] = [entry, exit].map((side) => side.find((hop) => hop.name === name));
+    const near = entry.find((hop) => hop.name === name);
+    const far = exit.find((hop) => hop.name === name);
     const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
     const isUntested = far?.status === "unknown" && near?.status === "failing";
     const first = name === "exit" && !isThrough && !isUntested ? (far ?? near) : (near ?? far);
