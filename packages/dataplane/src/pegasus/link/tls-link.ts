@@ -224,7 +224,7 @@ export class TlsLink implements PeerLink {
     const isLimited = this.#bursts === undefined ? !path.isIdle : path.unsentBytes >= MIN_UNSENT_BYTES;
     const model = isLimited ? modelOf(this.#socket) : undefined;
     const isWaiting = this.#bursts === undefined && path.unsentBytes > 0;
-    if (model && isWaiting && this.#staleEstimate.needsRestart(model, path.roundTripMs, this.#adaptedAt))
+    if (model && isWaiting && this.#staleEstimate.needsRestart(model, path, this.#adaptedAt))
       // The switch to another algorithm and back restarts BBR.
       withoutPacing(this.#socket, () => {});
     const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);

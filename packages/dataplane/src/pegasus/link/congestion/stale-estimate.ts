@@ -12,19 +12,31 @@ const SUSPECT_SHARE = 0.4;
 const CALM_FACTOR = 1.5;
 /** The gain of BBR's regular probes. Its startup phase has a higher gain. */
 const PROBING_GAIN = 1.25;
+/**
+ * A restart makes BBR adopt TCP's minimum round trip, which covers five minutes, and keep it for ten seconds. BBR's
+ * window spans two such round trips, so it stalls on a path that has become longer than that.
+ */
+const WINDOW_ROUND_TRIPS = 2;
 const RESTART_EVERY = { leastMs: 1000, roundTrips: 10 } as const;
+
+/** TCP's own measurements, which survive a restart of BBR. */
+export interface RoundTrips {
+  readonly roundTripMs: number;
+  readonly leastRoundTripMs: number;
+}
 
 export class StaleEstimate {
   #bestBytesPerMs = 0;
   #restartedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Call it while data waits for the path. Returns true if BBR should restart now. */
-  needsRestart(model: PathModel, roundTripMs: number, nowMs: number): boolean {
+  needsRestart(model: PathModel, { roundTripMs, leastRoundTripMs }: RoundTrips, nowMs: number): boolean {
     this.#bestBytesPerMs = Math.max(this.#bestBytesPerMs, model.bytesPerMs);
     const isSuspect = model.gain <= PROBING_GAIN && model.bytesPerMs < SUSPECT_SHARE * this.#bestBytesPerMs;
     const isCalm = roundTripMs <= CALM_FACTOR * model.leastRoundTripMs;
+    const hasBecomeLonger = model.leastRoundTripMs > WINDOW_ROUND_TRIPS * leastRoundTripMs;
     const pauseMs = Math.max(RESTART_EVERY.leastMs, RESTART_EVERY.roundTrips * roundTripMs);
-    if (!isSuspect || !isCalm || nowMs - this.#restartedAtMs < pauseMs) return false;
+    if (!isSuspect || !isCalm || hasBecomeLonger || nowMs - this.#restartedAtMs < pauseMs) return false;
     this.#restartedAtMs = nowMs;
     // Halve the best rate, so that the restarts end after a few attempts if the path has really become slower.
     this.#bestBytesPerMs /= 2;
