@@ -98,11 +98,12 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
     name,
     rules: [...[...SIGNED, ...conditions].map((condition) => `${condition} ${verdict}`), ...rest],
   });
-  // If this host has forgotten an unproxied connection, the server's next segment must not go to the proxy either.
-  const resumedByServer = toClient.map((condition) => `${IS_MID_STREAM} ${condition}`);
+  const resuming = toClient.length === 0 ? [] : [resumingChain(toClient)];
+  const toResuming = resuming.map(({ name }) => `${IS_MID_STREAM} jump ${name}`);
   const tcp = [
+    ...resuming,
     tcpChain("track_unproxied", [...toServer, ...toClient], "accept", ...TRACK_EXCESS),
-    tcpChain("enter_unproxied", [...toServer, ...resumedByServer], "goto to_tunnel", ...DIVERT_EXCESS),
+    tcpChain("enter_unproxied", toServer, "goto to_tunnel", ...DIVERT_EXCESS, ...toResuming),
   ];
   if (access === undefined) return { sets: [], chains: tcp };
   const allowed = sets.conditionsOf(real, TO_SERVER);
@@ -164,6 +165,17 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       DENIAL_SET,
     ],
     chains,
+  };
+}
+
+/**
+ * Sends a server's segment into the tunnel if this host has forgotten its unproxied connection. The last segment of a
+ * handshake with the proxy can match the same conditions, but it has a request socket.
+ */
+function resumingChain(toClient: readonly string[]): Chain {
+  return {
+    name: "resume_unproxied",
+    rules: ["socket transparent 1 return", ...toClient.map((condition) => `${condition} goto to_tunnel`)],
   };
 }
 
