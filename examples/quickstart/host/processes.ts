@@ -21,6 +21,7 @@ export type Running = {
   /** Resolves when the process has ended, for whatever reason. */
   ended: Promise<void>;
   hasEnded(): boolean;
+  signal(name: NodeJS.Signals): void;
   stop(withinMs: number): Promise<void>;
 };
 
@@ -55,6 +56,7 @@ export function startProcess(inventory: Inventory, spec: ProcessSpec): Running {
     logPath: spec.logPath,
     ended,
     hasEnded: () => child.exitCode !== null || child.signalCode !== null,
+    signal: (name) => void child.kill(name),
     stop: async (withinMs) => {
       child.kill("SIGTERM");
       await Promise.race([ended, sleep(withinMs, undefined, { ref: false })]);

@@ -11,6 +11,9 @@ export type Copy = {
    * Returns how much has arrived. Throws if the copy has failed, or has finished with bytes that differ from the file.
    */
   progress(): Progress;
+  /** Suspends the client's program until `resume` is called. */
+  pause(): void;
+  resume(): void;
   stop(): Promise<void>;
 };
 
@@ -36,6 +39,8 @@ export function startCopy(run: Run, world: World, name: string, host: string, fi
         throw new Error(`${name} has ended with ${bytes} of ${fileBytes} bytes, and differs from the file`);
       return { bytes, elapsedMs: elapsed_ms, isComplete: sha256 !== undefined };
     },
+    pause: () => running.signal("SIGSTOP"),
+    resume: () => running.signal("SIGCONT"),
     stop: () => running.stop(1_000),
   };
 }

@@ -18,9 +18,9 @@ import { insertLine, ip } from "./line.ts";
 const fibre = { roundTripMs: 20, lossPercent: 0, rateMbit: 50, queueMs: 250 };
 const mobile = { roundTripMs: 60, lossPercent: 0, rateMbit: 30, queueMs: 250 };
 /** Large enough that both uplinks together cannot finish the download before the cable is pulled. */
-const fileBytes = 100_000_000;
+const fileBytes = 70_000_000;
 const callSeconds = { idle: 1, beside: 4, pulled: 5 };
-const pullAfterMs = 500;
+const pullAfterMs = 1_000;
 const logs = ["alpha-dataplane", "gamma-dataplane", "server"];
 
 /** Both of alpha's uplinks are working when this returns. */
@@ -30,20 +30,30 @@ export async function showTwoUplinks(run: Run, checks: Checks, world: World): Pr
     await waitUntilCarried(world, ["network server-lan"], 60_000);
     return [fibre, mobile].map(({ rateMbit, roundTripMs }) => `${rateMbit} Mbit/s at ${roundTripMs} ms`).join(", ");
   });
-  let copy: Copy | undefined;
-  try {
-    await checks.need("a call during a download", logs, async () => {
-      const idle = qualityOf(await call(run, world, callSeconds.idle));
-      copy = startCopy(run, world, "copy-uplinks", addresses.server, fileBytes);
+  await checks.need("a call during a download", logs, async () => {
+    const idle = qualityOf(await call(run, world, callSeconds.idle));
+    return withDownload(run, world, "copy-call", async (copy) => {
       const beside = qualityOf(await call(run, world, callSeconds.beside));
       const delays = `round trip ${beside.medianMs.toFixed(0)} ms (idle: ${idle.medianMs.toFixed(0)})`;
       return `${delays}, ${lossOf(beside)}; the download has ${rateOf(copy.progress())}`;
     });
-    const started = copy;
-    if (started !== undefined)
-      await checks.need("the faster uplink's cable is pulled", logs, () => pullCable(run, world, started));
+  });
+  await checks.need("the faster uplink's cable is pulled", logs, () =>
+    withDownload(run, world, "copy-uplinks", (copy) => pullCable(run, world, copy)),
+  );
+}
+
+async function withDownload(
+  run: Run,
+  world: World,
+  name: string,
+  use: (copy: Copy) => Promise<string>,
+): Promise<string> {
+  const copy = startCopy(run, world, name, addresses.server, fileBytes);
+  try {
+    return await use(copy);
   } finally {
-    await copy?.stop();
+    await copy.stop();
   }
 }
 
@@ -75,10 +85,14 @@ async function addUplinks(run: Run, world: World): Promise<void> {
  * Pulls the cable beyond the uplink's modem, so alpha's interface stays up and alpha gets no signal of the failure.
  */
 async function pullCable(run: Run, world: World, copy: Copy): Promise<string> {
+  // Pause the download while the call starts. On a slow machine, it could otherwise finish in that time.
+  await poll(60_000, async () => (copy.progress().bytes === 0 ? "the download has not begun" : undefined));
+  copy.pause();
   const pull = async () => {
     // From its first packet on, the call owns the client's only UDP socket.
     const sockets = within(world.namespaceByPlace.client, ["ss", "--udp", "--all", "--no-header"]);
     await poll(20_000, async () => ((await runCommand(sockets)) === "" ? "the call has not begun" : undefined));
+    copy.resume();
     await sleep(pullAfterMs, undefined, { signal: run.signal });
     await ip(world, "backbone", "link set fibre nomaster");
     return { at: Date.now(), copied: copy.progress() };
