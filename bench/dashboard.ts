@@ -23,7 +23,9 @@ async function measured(): Promise<Row[]> {
     await page.goto(url);
     const isWhole = () => page.getByRole("link", { name: /^100\s*peers/ }).waitFor();
     await isWhole();
-    const [paints, wholes, changes]: [number[], number[], number[]] = [[], [], []];
+    const paints: number[] = [];
+    const wholes: number[] = [];
+    const changes: number[] = [];
     for (let round = 0; round < ROUNDS; round += 1) {
       const startedAt = performance.now();
       await page.reload();

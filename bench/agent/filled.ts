@@ -83,6 +83,7 @@ function recordsOf(
   ];
 }
 
+/** Starts at 1, because a fingerprint of zeros marks a follower. */
 function fingerprintOf(index: number): string {
-  return index.toString(16).padStart(64, "0");
+  return (index + 1).toString(16).padStart(64, "0");
 }
