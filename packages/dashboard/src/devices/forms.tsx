@@ -10,7 +10,7 @@ import { useAction } from "../api/use-action.ts";
 import { GatewayField } from "../edit/gateway-field.tsx";
 import { type TypedForm, typedForm } from "../edit/typed-form.ts";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
-import { readAccess } from "../state/live.ts";
+import { change } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { inputOf } from "./device.tsx";
@@ -102,8 +102,8 @@ function SettingsForm({ title, state, target, read, children }: FormProps) {
     event.preventDefault();
     const form = typedForm(event.currentTarget as HTMLFormElement);
     run(async () => {
-      await request("PUT", target.path, { body: read(form), headers: unchangedSince(target.etag) });
-      await readAccess(state.session);
+      const body = read(form);
+      await change(() => request("PUT", target.path, { body, headers: unchangedSince(target.etag) }));
       location.hash = target.back;
     });
   };

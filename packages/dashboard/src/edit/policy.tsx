@@ -9,6 +9,7 @@ import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { Confirm, Lines } from "../parts/confirm.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
+import { change } from "../state/live.ts";
 import type { State } from "../state/store.ts";
 import { GatewayField } from "./gateway-field.tsx";
 import { type TypedForm, typedForm } from "./typed-form.ts";
@@ -69,7 +70,7 @@ function PolicyForm({ state, title, etag, read, children }: FormProps) {
     const form = typedForm(event.currentTarget as HTMLFormElement);
     run(async () => {
       if (draft === undefined) return setDraft(read(form));
-      await request("PUT", draft.path, { body: draft.body, headers: unchangedSince(etag) });
+      await change(() => request("PUT", draft.path, { body: draft.body, headers: unchangedSince(etag) }));
       location.hash = "#/access";
     });
   };

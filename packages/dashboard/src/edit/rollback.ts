@@ -13,7 +13,7 @@ import {
 } from "@arctic/agent/client/portable";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
-import type { State } from "../state/store.ts";
+import { readCurrentState } from "../state/live.ts";
 
 const PATHS: Readonly<Record<Step["type"], string>> = {
   peer: "/v1/peers",
@@ -25,7 +25,9 @@ const PATHS: Readonly<Record<Step["type"], string>> = {
 };
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
-export async function rollbackTo(entry: HistoryEntry, history: History, state: State): Promise<Question> {
+export async function rollbackTo(entry: HistoryEntry, history: History): Promise<Question> {
+  // The page reads the history separately, so its lists may not contain the history's latest change yet.
+  const state = await readCurrentState();
   // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
   const [peers, access, revokedKeys, { failovers }] = await Promise.all([
     readPages<Peer>("/v1/peers", "peers"),

@@ -1,5 +1,6 @@
 import { useRef, useState } from "preact/hooks";
 import { useAction } from "../api/use-action.ts";
+import { change } from "../state/live.ts";
 import { Refusal } from "./parts.tsx";
 
 /** A proposed change, as it was when the confirmation dialog opened. */
@@ -41,7 +42,12 @@ export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question 
             Cancel
           </button>
           {act !== undefined && (
-            <button type="button" class="danger" disabled={isRunning} onClick={() => run(() => act().then(close))}>
+            <button
+              type="button"
+              class="danger"
+              disabled={isRunning}
+              onClick={() => run(() => change(act).then(close))}
+            >
               {verb}
             </button>
           )}

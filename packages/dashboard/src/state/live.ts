@@ -14,7 +14,7 @@ import type {
 import { RequestError, readPages, request } from "../api/request.ts";
 import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";
-import { currentState, type Session, type State, update } from "./store.ts";
+import { currentState, render, type Session, type State, update } from "./store.ts";
 
 /**
  * Keeps the state up to date: reads everything once, then follows the agent's events and polls the peers for reports. A
@@ -52,6 +52,25 @@ export async function followCluster(): Promise<void> {
 export async function signOut(): Promise<void> {
   await request("DELETE", "/v1/dashboard/session").catch(showError);
   location.reload();
+}
+
+/**
+ * Sends a change, and then waits until the page shows the result. Otherwise the user's next change could start from the
+ * previous version, and the agent would refuse it as a conflict.
+ */
+export async function change<T>(send: () => Promise<T>): Promise<T> {
+  try {
+    return await send();
+  } finally {
+    await readCurrentState().catch(showError);
+  }
+}
+
+/** Reads the configuration again without waiting for an event, shows it and returns it. Throws RequestError. */
+export async function readCurrentState(): Promise<State> {
+  await readInTurn(() => readConfiguration(currentState().session));
+  render();
+  return currentState();
 }
 
 function showError(error: unknown): void {
@@ -123,7 +142,16 @@ function markStale(more: Partial<typeof stale>): void {
   if (!document.hidden) void refresh();
 }
 
-/** Reloads the stale data. Refreshes never overlap, so an older response cannot replace a newer response. */
+let lastRead: Promise<unknown> = Promise.resolve();
+
+/** Starts a read of the configuration after the previous read, so that an older response cannot replace a newer one. */
+async function readInTurn(read: () => Promise<unknown>): Promise<void> {
+  const result = lastRead.then(read);
+  lastRead = result.catch(() => undefined);
+  await result;
+}
+
+/** Reloads the stale data. Refreshes never overlap. */
 async function refresh(): Promise<void> {
   if (isRefreshing || following.signal.aborted) return;
   isRefreshing = true;
@@ -145,8 +173,8 @@ async function refresh(): Promise<void> {
 
 async function readEverything(): Promise<void> {
   const session = await request<Session>("GET", "/v1/dashboard/session");
-  const lists = [readOverview(), readPeers(), readServices(), readAccess(session), readLicense()];
-  await Promise.all([...lists, readReport(session.peer_id)]);
+  const configuration = readInTurn(() => readConfiguration(session));
+  await Promise.all([configuration, readOverview(), readLicense(), readReport(session.peer_id)]);
   if (following.signal.aborted) return;
   const isFirst = currentState().session === "loading";
   signInRefusal = undefined;
@@ -156,12 +184,17 @@ async function readEverything(): Promise<void> {
 
 async function readChanges({ records, peers, license }: typeof stale, services: readonly string[]): Promise<void> {
   if (records) update({ revision: currentState().revision + 1 });
-  await Promise.all([
-    readOverview(),
-    ...(peers ? [readPeers(), readAccess(currentState().session)] : []),
-    ...(license ? [readLicense()] : []),
-    ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
-  ]);
+  const configuration = readInTurn(() =>
+    Promise.all([
+      ...(peers ? [readPeers(), readAccess(currentState().session)] : []),
+      ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
+    ]),
+  );
+  await Promise.all([configuration, readOverview(), ...(license ? [readLicense()] : [])]);
+}
+
+async function readConfiguration(session: State["session"]): Promise<void> {
+  await Promise.all([readPeers(), readServices(), readAccess(session)]);
 }
 
 async function readOverview(): Promise<void> {
@@ -186,7 +219,7 @@ async function readServices(): Promise<void> {
   update({ services: await readList<Service>("/v1/services", "services") });
 }
 
-export async function readAccess(session: State["session"]): Promise<void> {
+async function readAccess(session: State["session"]): Promise<void> {
   if (!hasScope({ session }, "access.read")) return;
   const [networks, rules, devices, deviceDefaults, access] = await Promise.all([
     readList<Network>("/v1/networks", "networks"),
@@ -233,7 +266,7 @@ async function readReport(peer: string): Promise<void> {
 function pollReports(own: string): void {
   void repeat(OWN_REPORT_EVERY_MS, () => readReport(own));
   // Poll the networks and rules too, because no event reports a change in their faults.
-  void repeat(OTHER_REPORTS_EVERY_MS, () => readAccess(currentState().session));
+  void repeat(OTHER_REPORTS_EVERY_MS, () => readInTurn(() => readAccess(currentState().session)));
   const readOthers = async (roundMs: number) => {
     const others = currentState().peers.filter((peer) => peer.id !== own && !peer.is_down && !peer.is_follower);
     for (const { id } of others) {

@@ -72,8 +72,13 @@ export function update(change: Partial<State>): void {
   // Use a timer, because requestAnimationFrame does not fire in a background tab.
   setTimeout(() => {
     isRenderScheduled = false;
-    for (const listener of listeners) listener();
+    render();
   }, 16);
+}
+
+/** Passes the current state to the components at once. */
+export function render(): void {
+  for (const listener of listeners) listener();
 }
 
 /** Returns the current state, and re-renders the component when the state changes. */

@@ -62,7 +62,7 @@ export function HistoryPage({ state }: { readonly state: State }) {
                     {
                       head: "Undo",
                       cell: (entry: HistoryEntry) => (
-                        <Confirm verb="Roll back" ask={() => rollbackTo(entry, history, state)} />
+                        <Confirm verb="Roll back" ask={() => rollbackTo(entry, history)} />
                       ),
                     },
                   ]
