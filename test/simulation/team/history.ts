@@ -268,7 +268,8 @@ class History {
       await this.#world.call(process, () => team.presence?.put(name, { text: "works again", extra: "" }));
     let complaints: string[] = [];
     // The state must be correct twice in a row, because a late message could still change it.
-    for (let [waitedMs, times] = [0, 0]; times < 2 && waitedMs < CONVERGES_WITHIN_MS; waitedMs += 10_000) {
+    let times = 0;
+    for (let waitedMs = 0; times < 2 && waitedMs < CONVERGES_WITHIN_MS; waitedMs += 10_000) {
       await this.#world.pass(10_000);
       complaints = this.#compareWith(newcomer);
       times = complaints.length === 0 ? times + 1 : 0;

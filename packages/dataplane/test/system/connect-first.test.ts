@@ -56,7 +56,8 @@ describeUnlessMissing(missing, "a client whose connections are accepted after th
   test.each(["10.71.3.2", "fd71:3::2"])(
     "a server that speaks first at %s is heard, and sees one connection each time",
     async (to) => {
-      const [first = "", second = ""] = [await connect(to, 22), await connect(to, 22)];
+      const first = await connect(to, 22);
+      const second = await connect(to, 22);
       expect([first, second]).toEqual([
         expect.stringMatching(/^connected, connection \d+$/),
         expect.stringMatching(/^connected, connection \d+$/),

@@ -203,7 +203,8 @@ const joining = (invite: string) => `
 const overWebRtc = `
   import { openTeam } from "@arctic/team";
   import * as z from "zod";
-  const [left, right] = [new RTCPeerConnection(), new RTCPeerConnection()];
+  const left = new RTCPeerConnection();
+  const right = new RTCPeerConnection();
   const channels = [left, right].map((side) => side.createDataChannel("team", { negotiated: true, id: 0 }));
   const opened = channels.map((channel) => new Promise((resolve) => (channel.onopen = resolve)));
   for (const [from, to] of [[left, right], [right, left]]) {

@@ -3,7 +3,8 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Company, startCompany } from "../../support/company.ts";
 
-let [source, target] = [] as unknown as [Company, Company];
+let source: Company;
+let target: Company;
 beforeAll(async () => {
   [source, target] = await Promise.all([startCompany(["a", "b"]), startCompany(["a", "b"])]);
 });

@@ -38,7 +38,8 @@ describeUnlessMissing(await missingForWorld(), "the commands that Arctic advises
           .waitFor(/^followed$/m, 150_000);
         expect(passageOf(await read(), probe).type, commands).not.toBe("dropped");
       };
-      const [ssh4, web6] = [PROBES[0], PROBES[8]] as [Probe, Probe];
+      const ssh4 = PROBES[0] as Probe;
+      const web6 = PROBES[8] as Probe;
 
       await follow(ssh4, (chains) => forwardOpenings(ssh4, chains, { protocol: "tcp", port: 22 }));
       const onlyFirst = (await arrivals(world)).filter((_, at) => PROBES[at]?.protocol !== "icmp");

@@ -4,7 +4,9 @@ import { PeerKeys } from "../../../src/tempest/peer-keys.ts";
 import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 import { PEER_B } from "../support/example.ts";
 
-const [FIRST, NEXT, THIRD] = ["A".repeat(43), "B".repeat(43), "C".repeat(43)] as const;
+const FIRST = "A".repeat(43);
+const NEXT = "B".repeat(43);
+const THIRD = "C".repeat(43);
 const NOW = 1_000_000_000;
 const peer = (publicKey: string): DesiredTunnelPeer => ({
   peerId: PEER_B,

@@ -30,10 +30,8 @@ test("a handshake from before the clock was set back does not lie in the future"
 
 test.each(JUMPS_MS)("the search leaves a silent endpoint in time across a jump of %i ms", (jumpMs) => {
   const { clock, pass } = host();
-  const [endpoint, other] = [
-    { address: "192.0.2.1", port: 1 },
-    { address: "192.0.2.2", port: 1 },
-  ] as const;
+  const endpoint = { address: "192.0.2.1", port: 1 };
+  const other = { address: "192.0.2.2", port: 1 };
   const peer = { peerId: "peer", endpoint, alternatives: [other], publicKey: "key", overlayAddress: "fd00::1" };
   const search = new EndpointSearch();
   search.setPeers([peer], clock.now());
