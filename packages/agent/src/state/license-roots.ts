@@ -26,8 +26,9 @@ export function loadLicenseRoots(path: string | undefined): readonly LicenseRoot
 }
 
 /**
- * Checks the file's owner and mode. The roots decide which peers can join, so only the superuser and the agent's own
- * user may write the file.
+ * Checks the file's owner and mode. The roots decide which peers can join, so the file must belong to the superuser or
+ * the agent's user, and must not be world-writable. A group-writable file is accepted, because existing installations
+ * may have copied the file under umask 002. The file's directory is not checked.
  */
 function checkOwner(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false });
