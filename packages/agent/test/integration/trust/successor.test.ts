@@ -1,8 +1,12 @@
+import { type Decider, replacePeer, revoke } from "@arctic/core";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createClient } from "../../../src/api/client/index.ts";
 import { reasonForReplacing } from "../../../src/compat/old-revocations.ts";
 import { successorOf } from "../../../src/history/configuration.ts";
 import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
+import { sendRaw } from "../../helpers/network/raw-request.ts";
+import { crypto } from "../../helpers/records.ts";
+import { operatorOf } from "../../helpers/tokens.ts";
 
 let cluster: TestCluster;
 const idOf = (index: number) => cluster.at(index).made.peer_id;
@@ -19,6 +23,26 @@ beforeAll(async () => {
   cluster = await startCluster(7);
 });
 afterAll(() => cluster?.remove());
+
+it.each([
+  ["another successor", (by: Decider) => replacePeer(by, idOf(1), "burnt down", "peer-2")],
+  ["no successor", (by: Decider) => revoke(by, idOf(1), "burnt down")],
+])("a request that names a successor is refused if its revocation names %s", async (_, sign) => {
+  const { agent, client, made } = cluster.at(0);
+  const record = sign({ crypto, operator: operatorOf(made), customerId: made.customer_id, now: Date.now() });
+  const answer = await sendRaw(agent, {
+    method: "DELETE",
+    path: `/v1/peers/${idOf(1)}?successor_name=peer-3`,
+    token: (await client.getToken()).access_token,
+    headers: { "x-arctic-decision": Buffer.from(JSON.stringify(record)).toString("base64url") },
+  });
+  expect(answer).toMatchObject({
+    status: 400,
+    code: "INVALID_REQUEST",
+    body: { error: expect.stringContaining("its successor_name differs from query.successor_name") },
+  });
+  expect((await client.getPeer(idOf(1))).state).not.toBe("revoked");
+});
 
 it("a revocation names the successor, whatever its reason says", async () => {
   const revoked = await cluster.at(0).client.deletePeer(idOf(2), "burnt down", HEIR);
