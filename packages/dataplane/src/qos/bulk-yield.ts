@@ -6,23 +6,21 @@
 import type { LinkSample } from "../contract/loss-repair.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { Within } from "../linux/namespace.ts";
-import { vxlanName } from "../planning/names.ts";
-import { LinkReading } from "../uplinks/link-traffic.ts";
+import { type MaxAge, TunnelCounters } from "../uplinks/tunnel-counters.ts";
 import { InteractivePeers } from "./interactive-peers.ts";
 
 /** A single read returns the counters of all tunnels. Cache the counters for longer as the number of tunnels grows. */
-const CACHE_MS = { least: 150, perInterface: 5 } as const;
+const COUNTERS_MAX_AGE: MaxAge = { leastMs: 150, perInterfaceMs: 5 };
 
 export class BulkYield {
-  readonly #within: Within;
+  readonly #counters: TunnelCounters;
   readonly #yieldToward: (fingerprints: readonly string[]) => void;
   readonly #peers = new InteractivePeers((fingerprint) => this.#tunnelPacketsTo(fingerprint));
   #peerIdByFingerprint = new Map<string, string>();
-  #reading: { readonly counters: LinkReading; readonly untilMs: number } | undefined;
 
   /** @param within enters the namespace of the tunnel's interfaces. */
   constructor(within: Within, yieldToward: (fingerprints: readonly string[]) => void) {
-    this.#within = within;
+    this.#counters = new TunnelCounters(within);
     this.#yieldToward = yieldToward;
   }
 
@@ -41,11 +39,6 @@ export class BulkYield {
   #tunnelPacketsTo(fingerprint: string): number | undefined {
     const peerId = this.#peerIdByFingerprint.get(fingerprint);
     if (peerId === undefined) return undefined;
-    const nowMs = performance.now();
-    if (this.#reading === undefined || nowMs > this.#reading.untilMs) {
-      const counters = this.#within(() => new LinkReading());
-      this.#reading = { counters, untilMs: nowMs + Math.max(CACHE_MS.least, CACHE_MS.perInterface * counters.size) };
-    }
-    return this.#reading.counters.get(vxlanName(peerId))?.packetsOut;
+    return this.#counters.get(peerId, COUNTERS_MAX_AGE, performance.now())?.packetsOut;
   }
 }

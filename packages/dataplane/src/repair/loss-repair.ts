@@ -5,11 +5,12 @@ import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
 import type { Within } from "../linux/namespace.ts";
 import type { HostConfig } from "../planning/host-info.ts";
-import { REPAIR_TABLE, vxlanName } from "../planning/names.ts";
+import { REPAIR_TABLE } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
-import { type LinkCounters, LinkReading } from "../uplinks/link-traffic.ts";
+import type { LinkCounters } from "../uplinks/link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
+import { TunnelCounters } from "../uplinks/tunnel-counters.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
 import { duplicationRules } from "./duplicates.ts";
 import { type DuplicatedPath, Duplicator } from "./duplicator.ts";
@@ -47,12 +48,13 @@ const SURVEY_EVERY_MS = 500;
  * The tunnels' counters are read all at once, so they are cached for longer as the number of interfaces grows. A probe counts
  * single packets and needs fresher counters than the survey.
  */
-const CACHE_MS_PER_INTERFACE = { probe: 0.25, survey: 5 } as const;
+const COUNTERS_MAX_AGE = { probe: { perInterfaceMs: 0.25 }, survey: { perInterfaceMs: 5 } } as const;
 const FORGET_AFTER_MS = 600_000;
 
 export class LossRepair {
   readonly #options: LossRepairOptions;
   readonly #table: QuickTable;
+  readonly #counters: TunnelCounters;
   readonly #duplicator = new Duplicator({ pathOf: (source, destination) => this.#duplicatedPath(source, destination) });
   readonly #pathByAddress = new Map<string, Path>();
   readonly #duplicateBytesByPeer = new Map<string, number>();
@@ -62,12 +64,12 @@ export class LossRepair {
   #meteredPeerIds: ReadonlySet<string> = new Set();
   #duplicatedAddresses: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
-  #counters: { readonly at: number; readonly reading: LinkReading } | undefined;
   #timer: { readonly handle: NodeJS.Timeout; readonly dueAt: number } | undefined;
 
   constructor(options: LossRepairOptions) {
     this.#options = options;
     this.#table = new QuickTable(options, REPAIR_TABLE, REPAIR_HOOK);
+    this.#counters = new TunnelCounters(options.within);
     options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerIdAt(from), "probe")?.packetsIn ?? 0);
   }
 
@@ -258,15 +260,9 @@ export class LossRepair {
     return path?.to.port === port ? path.peerId : undefined;
   }
 
-  #tunnelCounters(peerId: string | undefined, use: keyof typeof CACHE_MS_PER_INTERFACE): LinkCounters | undefined {
+  #tunnelCounters(peerId: string | undefined, use: keyof typeof COUNTERS_MAX_AGE): LinkCounters | undefined {
     if (peerId === undefined) return undefined;
-    const now = performance.now();
-    if (
-      this.#counters === undefined ||
-      now - this.#counters.at > this.#counters.reading.size * CACHE_MS_PER_INTERFACE[use]
-    )
-      this.#counters = { at: now, reading: this.#options.within(() => new LinkReading()) };
-    return this.#counters.reading.get(vxlanName(peerId));
+    return this.#counters.get(peerId, COUNTERS_MAX_AGE[use], performance.now());
   }
 }
 
