@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startAgent } from "../packages/cli/test/support/agents.ts";
-import { limited, mediansOf, type Row, report } from "./support/report.ts";
+import { limited, mediansOf, type Row, report, withBaseline } from "./support/report.ts";
 
 const ARCTIC = join(import.meta.dirname, "../packages/cli/bin/arctic.js");
 const ROUNDS = 25;
@@ -24,7 +24,7 @@ async function starts(directory: string): Promise<Row[]> {
   const timeOf = (program: string, args: readonly string[]): number => {
     const startedAt = performance.now();
     const { status, stderr } = spawnSync(program, args, { env });
-    if (status !== 0) throw new Error(`${program} ${args.join(" ")} ended with ${status}: ${stderr}`);
+    if (status !== 0) throw new Error(`${program} ${args.join(" ")} exited with ${status}: ${stderr}`);
     return performance.now() - startedAt;
   };
   const run = (...args: string[]) => timeOf(ARCTIC, args);
@@ -43,9 +43,9 @@ async function starts(directory: string): Promise<Row[]> {
     mediansOf(WARM_UP_ROUNDS, ...jobs);
     const [bare = 0, peers = 0, completion = 0] = mediansOf(ROUNDS, ...jobs);
     return [
-      limited(`arctic peers list over TLS (node -e 0: ${bare.toFixed(0)} ms)`, "ms", peers, 400),
-      limited("a completion of peers' names", "ms", completion, 250),
-    ];
+      limited("`arctic peers list` over TLS", "ms", peers, 400),
+      limited("completion of peer names", "ms", completion, 250),
+    ].map((one) => withBaseline(one, "`node -e 0`", bare));
   } finally {
     await agent.stop();
   }

@@ -51,7 +51,7 @@ async function measured(): Promise<Row[]> {
     return [
       limited("first paint", "ms", median(paints), 1000),
       limited("all peers and services are on the page", "ms", median(wholes), 1000),
-      limited("a change of another client is on the page", "ms", median(changes), 1000),
+      limited("another client's change appears on the page", "ms", median(changes), 1000),
     ];
   } finally {
     await browser.close();

@@ -20,7 +20,7 @@ async function rows({ world, client }: Pair) {
     const startedAt = performance.now();
     const { services: seen } = await client("a").apply(planOf(PEER_A, peers, services));
     const tookMs = performance.now() - startedAt;
-    if (seen.length !== services.length) throw new Error("the answer does not name every service");
+    if (seen.length !== services.length) throw new Error("the response does not list every service");
     return tookMs;
   };
   const whole: number[] = [];
@@ -47,17 +47,24 @@ async function rows({ world, client }: Pair) {
   return [
     limited("1,000 services applied, read back and answered", "ms", median(whole), 1000),
     limited("one of 1,000 services changed", "ms", median(changed), 300),
-    limited("the same plan once more", "ms", median(unchanged), 300),
-    row("the same change", "ms", median(changed), "nft -f of 4,000 rules by hand", median(byHand), {
-      atLeast: 0,
-    }),
+    limited("the same plan applied again", "ms", median(unchanged), 300),
+    row(
+      "one service changed, against plain nft",
+      "ms",
+      median(changed),
+      "nft -f with 4,000 handwritten rules",
+      median(byHand),
+      {
+        atLeast: 0,
+      },
+    ),
   ];
 }
 
 async function expectInKernel(listing: Promise<string>, services: readonly PlanService[]): Promise<void> {
   const text = await listing;
   const missing = services.find(({ routes }) => !text.includes(` ${(routes[0]?.dest_cidr ?? "").replace("/24", "")}`));
-  if (missing !== undefined) throw new Error(`the kernel does not hold ${missing.service_id}`);
+  if (missing !== undefined) throw new Error(`the kernel has no rule for ${missing.service_id}`);
 }
 
 const servicesOf = (round: number): PlanService[] =>

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { routed } from "../packages/dataplane/test/system/support/plans.ts";
 import { BUILT, NODE } from "./dataplane/testbeds.ts";
-import { limited, type Row, report, row } from "./support/report.ts";
+import { figure, limited, markdownTable, type Row, report, row, tableOf } from "./support/report.ts";
 
 /**
  * Measures how closely TCP, UDP and both together follow a service's bandwidth limit over ten seconds, in each
@@ -35,7 +35,7 @@ interface Load {
 
 const TCP: Load = { name: "TCP", flows: FLOWS, udpShare: 0 };
 const UDP: Load = { name: "UDP", flows: 0, udpShare: 1.5 };
-const BOTH: Load = { name: "TCP and UDP", flows: FLOWS, udpShare: 1.5 };
+const BOTH: Load = { name: "TCP and UDP together", flows: FLOWS, udpShare: 1.5 };
 const MANY: Load = { name: "six TCP flows", flows: 6, udpShare: 0 };
 const LITTLE_UDP: Load = { name: "TCP and a little UDP", flows: FLOWS, udpShare: 0.2 };
 
@@ -51,8 +51,8 @@ async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
       const { tcp, udp } = JSON.parse(result) as { tcp: number[]; udp: number };
       const arrived = tcp.reduce((sum, one) => sum + one, 0) + udp;
       const off = Math.abs(arrived / mbps - 1) * 100;
-      const name = `${load.name} at ${mbps} Mbit/s, ${direction}: ${arrived.toFixed(mbps < 100 ? 2 : 1)} arrived, off by`;
-      process.stderr.write(`${name} ${off.toFixed(1)} %${load === BOTH ? `, UDP ${udp.toFixed(1)} of it` : ""}\n`);
+      const name = `${load.name} at ${mbps} Mbit/s, ${direction}: ${arrived.toFixed(mbps < 100 ? 2 : 1)} Mbit/s received, deviation`;
+      process.stderr.write(`${name} ${off.toFixed(1)} %${load === BOTH ? `, UDP ${udp.toFixed(1)} Mbit/s` : ""}\n`);
       rows.push(limited(name, "%", off, OFF_AT_MOST));
       const rates = load.udpShare > 0 ? [...tcp, udp] : tcp;
       if (rates.length > 1)
@@ -66,12 +66,22 @@ async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
   return rows;
 }
 
+function summaryTable(rows: readonly Row[]): string {
+  const body = [TCP, UDP, BOTH].flatMap(({ name }) => {
+    const ofLoad = rows.filter((one) => one.name.startsWith(`${name} at `));
+    if (ofLoad.length === 0) return [];
+    const largest = Math.max(...ofLoad.map(({ value }) => value));
+    return [[name, `${figure(largest)} %`, `${OFF_AT_MOST} %${ofLoad.every(({ ok }) => ok) ? "" : ", missed"}`]];
+  });
+  return markdownTable(["measurement", "largest deviation", "target"], body);
+}
+
 const pair = await startPair(["--workers", "2"], BUILT);
 try {
   await pair.world.start("server", ...NODE, STREAM, "serve").waitFor(/listening/);
   const rows: Row[] = [];
   for (const mbps of values.mbps) rows.push(...(await rowsAt(pair, Number(mbps))));
-  report(rows);
+  report(rows, `${summaryTable(rows)}\n\n${tableOf(rows)}`);
 } finally {
   await pair.destroy();
 }

@@ -58,10 +58,10 @@ try {
   const keptDays = ((oldest?.up_seconds ?? 0) + (oldest?.down_seconds ?? 0)) / 86_400;
   if (keptDays < Math.min(days, 30)) throw new Error(`the file has only ${keptDays} days`);
   report([
-    limited(`disk for ${days} days of ${peerIds.length} peers, with the log`, "MB", bytes / 1e6, 100),
-    shown("query of 24 hours, with points", "ms", queryMs(DAY_MS)),
-    shown("query of 30 days, with points", "ms", queryMs(30 * DAY_MS)),
-    limited("recording", "% of one CPU", (100 * recordingCpuMs) / RECORDED_MS, 3),
+    limited("file size, including the journal", "MB", bytes / 1e6, 100),
+    shown("a query of 24 hours", "ms", queryMs(DAY_MS)),
+    shown("a query of 30 days", "ms", queryMs(30 * DAY_MS)),
+    limited("recording", "% of a CPU", (100 * recordingCpuMs) / RECORDED_MS, 3),
     shown("filling the file", "s", fillMs / 1000),
   ]);
 } finally {

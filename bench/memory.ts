@@ -6,7 +6,7 @@ import { routed } from "../packages/dataplane/test/system/support/plans.ts";
 import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
 import { makeMemoryGroup } from "./dataplane/memory-group.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
-import { limited, type Row, report } from "./support/report.ts";
+import { figure, limited, type Row, report } from "./support/report.ts";
 
 /**
  * Measures the memory of two 512 MB hosts under many connections and stalled downloads, and that of their workers
@@ -69,13 +69,13 @@ async function measure(pair: Pair): Promise<Row[]> {
   await sleep(AFTER_MS);
   const after = workersMb();
 
-  const load = `${values.connections} connections and ${values.downloads} stalled downloads`;
+  const load = `${figure(Number(values.connections))} connections and ${values.downloads} stalled downloads`;
   return [
-    limited(`${load}: failed`, "", failed, 0.5),
+    limited(`failures among ${load}`, "", failed, 0.5),
     ...hosts.flatMap(({ role, group }, at) => [
-      limited(`the ${role}'s host: peak`, "MB", group.peakMb(), HOST_MB),
-      limited(`the ${role}'s worker: idle`, "MB", idle[at] ?? Number.NaN, IDLE_MB),
-      limited(`the ${role}'s worker: a minute after the load`, "MB", after[at] ?? Number.NaN, 2 * (idle[at] ?? 0)),
+      limited(`${role} host: peak`, "MB", group.peakMb(), HOST_MB),
+      limited(`${role} worker: idle`, "MB", idle[at] ?? Number.NaN, IDLE_MB),
+      limited(`${role} worker: a minute after the load`, "MB", after[at] ?? Number.NaN, 2 * (idle[at] ?? 0)),
     ]),
   ];
 }

@@ -57,9 +57,9 @@ async function oneHop(open: Open): Promise<Row[]> {
   const tuned = await open(haproxyOneHop(true));
   const rounds = await interleave([engine, rival, tuned].map(bulkContender), plan([engine, rival, tuned]));
   return [
-    bulkRow("one hop, engine alone, source kept", rounds, engine, rival, { atLeast: 1.2 }),
+    bulkRow("one hop, relay engine only, source address preserved", rounds, engine, rival, { atLeast: 1.2 }),
     cpuRow("one hop, relay's CPU", rounds, engine, rival),
-    bulkRow("one hop, beside HAProxy with 256 KiB buffers and splice", rounds, engine, tuned, { atLeast: 0 }),
+    bulkRow("one hop, against HAProxy with 256 KiB buffers and splice", rounds, engine, tuned, { atLeast: 0 }),
   ];
 }
 
@@ -71,7 +71,7 @@ async function bulk(open: Open): Promise<Row[]> {
   return [
     bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
-    bulkRow("two hops, beside Nebula", rounds, arctic, nebula, { atLeast: 1 }),
+    bulkRow("two hops, against Nebula", rounds, arctic, nebula, { atLeast: 1 }),
   ];
 }
 
@@ -82,7 +82,7 @@ async function connections(open: Open): Promise<Row[]> {
   const rounds = await interleave([arctic, tls, rival].map(connectionContender), plan([arctic, tls, rival]));
   return [
     connectionRow("new connections", rounds, arctic, tls, 4),
-    connectionRow("new connections, beside HAProxy, which resumes its sessions", rounds, arctic, rival, 0),
+    connectionRow("new connections, against HAProxy, which resumes its sessions", rounds, arctic, rival, 0),
   ];
 }
 
@@ -127,8 +127,8 @@ async function memory(open: Open): Promise<Row[]> {
   holder.process.stdin?.write("\n");
   const answered = Number((await holder.waitFor(/answered \d+/, 60_000)).split(" ")[1]);
   return [
-    limited("more for 1,000 idle flows", "MB", (held - idle) / (flows / 1000), 12),
-    row("of 10,000 idle flows answer", "flows", answered, "opened", flows, { atLeast: 1 }),
+    limited("additional memory per 1,000 idle flows", "MB", (held - idle) / (flows / 1000), 12),
+    row("idle flows that still answer", "flows", answered, "opened", flows, { atLeast: 1 }),
   ];
 }
 

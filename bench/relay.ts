@@ -45,7 +45,7 @@ async function main(): Promise<void> {
         const first = await rateOf(sites, from, openTo, streams);
         const second = await rateOf(sites, openFrom, to, streams);
         const relayed = await rateOf(sites, from, to, streams);
-        const name = `two lines of ${distance} ms: ${streams === "1" ? "one stream" : "ten streams"}`;
+        const name = `two uplinks of ${distance} ms: ${streams === "1" ? "one stream" : "ten streams"}`;
         rows.push(row(name, "Mbit/s", relayed, "the slower hop", Math.min(first, second), { atLeast: 0.8 }));
       }
     }

@@ -82,7 +82,7 @@ async function idle(): Promise<Row[]> {
   return [
     row(`${name}: memory`, "flows/MB", ours.flowsPerMb, "release", release.flowsPerMb, { atLeast: 0.95 }),
     cpuRow("both gateways' processes", "cpuPercent"),
-    limited(`${name}: more than the release`, "% of a CPU", ours.cpuPercent - release.cpuPercent, 2),
+    limited(`${name}: CPU use above the release`, "% of a CPU", ours.cpuPercent - release.cpuPercent, 2),
     cpuRow("the whole machine", "machineCpuPercent"),
   ];
 }

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
 import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { limited, median, type Row, report } from "./support/report.ts";
+import { figure, limited, markdownTable, median, type Row, report, row, tableOf } from "./support/report.ts";
 
 /**
  * Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and
@@ -22,9 +22,9 @@ const GROWTH_AT_MOST = 1.05;
 
 /** Memory by type of process. A page that several processes share counts once for each process. */
 const PROCESSES = {
-  "Pegasus workers": /pegasus-worker/,
+  "two Pegasus workers": /pegasus-worker/,
   "data planes": /dataplane\/dist\/main/,
-  "WireGuard processes": /^wireguard-go/,
+  "wireguard-go": /^wireguard-go/,
 } as const;
 type Process = keyof typeof PROCESSES;
 const NAMES = Object.keys(PROCESSES) as Process[];
@@ -59,7 +59,9 @@ await withTestbeds(async (open) => {
     process.stderr.write(`${JSON.stringify(samples.at(-1))}\n`);
   }
   await load;
-  report([...NAMES.map((name) => growth(name, samples)), limited("rounds that failed", "", failed, 0.5)]);
+  const growths = NAMES.map((name) => growth(name, samples));
+  const failures = limited("failed rounds", "", failed, 0.5);
+  report([...growths, failures], `${growthTable(growths)}\n\n${tableOf([failures])}`);
 });
 
 function memoryOf(world: Testbed["world"]): Record<Process, number> {
@@ -67,9 +69,9 @@ function memoryOf(world: Testbed["world"]): Record<Process, number> {
     (["a", "b"] as const).flatMap((host) => pidsOf(namespaceNamed(world.name(host)), pattern));
   const of = (name: Process): number => Math.round(residentMb(pids(PROCESSES[name])));
   return {
-    "Pegasus workers": of("Pegasus workers"),
+    "two Pegasus workers": of("two Pegasus workers"),
     "data planes": of("data planes"),
-    "WireGuard processes": of("WireGuard processes"),
+    "wireguard-go": of("wireguard-go"),
   };
 }
 
@@ -78,10 +80,16 @@ function growth(name: Process, samples: readonly Record<Process, number>[]): Row
   const middle = (from: number, to: number): number => median(samples.slice(from, to).map((one) => one[name]));
   const before = middle(third, 2 * third);
   const last = middle(2 * third, samples.length);
-  return limited(
-    `${name}: ${before} MB in the second third, ${last} MB in the last, growth`,
-    "x",
-    last / before,
-    GROWTH_AT_MOST,
-  );
+  return row(name, "MB", last, "second third", before, { atMost: GROWTH_AT_MOST });
+}
+
+function growthTable(growths: readonly Row[]): string {
+  const body = growths.map(({ name, value, rival_value, ratio, ok }) => [
+    name,
+    `${figure(value)} MB`,
+    `${figure(rival_value)} MB`,
+    ratio.toFixed(2),
+    `${GROWTH_AT_MOST}${ok ? "" : ", missed"}`,
+  ]);
+  return markdownTable(["measurement", "last third", "second third", "ratio", "target"], body);
 }

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import type { openTeam } from "@arctic/team";
 import * as z from "zod";
 import { releaseCheckout } from "../test/support/programs.ts";
-import { median, type Row, report, row } from "./support/report.ts";
+import { figure, median, type Row, report, row } from "./support/report.ts";
 import { fill, joinInChromium } from "./support/team-join.ts";
 
 /**
@@ -48,7 +48,7 @@ async function measure(checkout: string, records: number, folder: string): Promi
   const open = (name: string, options: { invite?: string } = {}) =>
     library.openTeam({ store: join(folder, name), listen: { host: "127.0.0.1" }, collections, ...options });
   const requireAll = ({ items }: typeof anna) => {
-    if (items.list().length !== records) throw new Error(`${items.list().length} of ${records} items are there`);
+    if (items.list().length !== records) throw new Error(`found ${items.list().length} of ${records} items`);
   };
   let anna = await open("anna");
   await fill(anna.items, records);
@@ -86,8 +86,8 @@ function compare(records: string): [Costs, Costs] {
 }
 
 function rowsOf(part: keyof Costs, sizes: readonly { records: number; both: [Costs, Costs] }[]): Row[] {
-  const beside = sizes.map(({ records, both: [ours, release] }) =>
-    row(`${part}, ${records} records`, "ms", ours[part].ms, "release", release[part].ms, { atMost: 1.2 }),
+  const againstRelease = sizes.map(({ records, both: [ours, release] }) =>
+    row(`${part}, ${figure(records)} records`, "ms", ours[part].ms, "release", release[part].ms, { atMost: 1.2 }),
   );
   const [first, ...larger] = sizes.map(({ records, both: [ours] }) => ({
     records,
@@ -95,11 +95,18 @@ function rowsOf(part: keyof Costs, sizes: readonly { records: number; both: [Cos
   }));
   if (first === undefined) return [];
   const growth = larger.map(({ records, microseconds }) =>
-    row(`${part}, CPU for one of ${records}`, "µs", microseconds, `of ${first.records}`, first.microseconds, {
-      atMost: 1.5,
-    }),
+    row(
+      `${part}, CPU per record at ${figure(records)}`,
+      "µs",
+      microseconds,
+      `at ${figure(first.records)}`,
+      first.microseconds,
+      {
+        atMost: 1.5,
+      },
+    ),
   );
-  return [...beside, ...growth];
+  return [...againstRelease, ...growth];
 }
 
 if (values.checkout === undefined) {

@@ -144,13 +144,18 @@ try {
   for (let round = 0; round < 5; round += 1) pages.push(await pagePauses());
   const pauses = pages.map(({ longestMs }) => longestMs);
   report([
-    limited("a newcomer joins, median", "ms", median(meetings.map(({ joined }) => joined)), 300),
-    limited("a first item arrives, median", "ms", median(meetings.map(({ received }) => received)), 100),
-    limited(`back after a day, ${CHANGES} changes each`, "ms", await reunion("dialling"), 3_000),
-    limited("the same, if the device that listens was away", "ms", await reunion("listening"), 3_000),
-    limited(`longest pause of a page that joins and gets ${CHANGES} items, median`, "ms", median(pauses), 16),
-    limited("the same, worst of five pages", "ms", Math.max(...pauses), 16),
-    limited("before that, once: the curve's tables", "ms", median(pages.map(({ tablesMs }) => tablesMs)), 16),
+    limited("a new device joins, median", "ms", median(meetings.map(({ joined }) => joined)), 300),
+    limited("the first item arrives, median", "ms", median(meetings.map(({ received }) => received)), 100),
+    limited(`sync after a day offline, with ${CHANGES} changes on each side`, "ms", await reunion("dialling"), 3_000),
+    limited("the same, if the listening device was offline", "ms", await reunion("listening"), 3_000),
+    limited(`longest pause of a page that joins and gets ${CHANGES} items, median of 5`, "ms", median(pauses), 16),
+    limited("the same, worst of 5", "ms", Math.max(...pauses), 16),
+    limited(
+      "before the join, once per page: noble precomputes its curve tables",
+      "ms",
+      median(pages.map(({ tablesMs }) => tablesMs)),
+      16,
+    ),
   ]);
 } finally {
   rmSync(folder, { recursive: true, force: true });

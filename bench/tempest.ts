@@ -43,7 +43,7 @@ async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise
   return [
     row("one stream through the tunnel", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85 }),
     row("the tunnel processes' CPU", "CPU-s/GB", ({ cpuPerGb }) => cpuPerGb, { atLeast: 0 }),
-    limited("added to an echo", "ms", Math.max(0.001, added ?? NaN), 0.1),
+    limited("latency added to an echo", "ms", Math.max(0.001, added ?? NaN), 0.1),
   ];
 }
 
@@ -96,7 +96,7 @@ async function manyPeers(open: <C extends Testbed>(testbed: Promise<C>) => Promi
   await world.inside("client", "ping", "-c", "3", "-i", "0.2", SERVER);
   return [
     limited(
-      "the tunnel's process with 100 peers",
+      "memory of the tunnel process with 100 peers",
       "MB",
       residentMb(pidsOf(namespaceNamed(world.name("a")), /^wireguard-go/)),
       30,

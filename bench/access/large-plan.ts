@@ -9,7 +9,7 @@ import { PEER_A, PEER_B, planOf, planPeer } from "../../packages/dataplane/test/
 import { namespaceNamed, pidsOf, processorSeconds, residentMb } from "../dataplane/load.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
-import { limited, median, type Row, row } from "../support/report.ts";
+import { figure, limited, median, type Row, row } from "../support/report.ts";
 
 /**
  * Compares one real host that has a plan for many sites and rules with the same host that has two sites and one rule.
@@ -67,18 +67,18 @@ export async function largePlanRows(role: "branch" | "hub", size: Size): Promise
       rates.small.push(await small.mbit(size.seconds));
       rates.large.push(await large.mbit(size.seconds));
     }
-    const what = `a ${role} among ${size.sites} sites and ${size.rules} rules`;
+    const what = `a ${role} among ${figure(size.sites)} sites, ${figure(size.rules)} rules`;
     return [
-      limited(`${what}: plan computed and applied`, "ms", appliedMs, TARGETS[role].planMs),
+      limited(`${what}: plan applied`, "ms", appliedMs, TARGETS[role].planMs),
       limited("the same: one rule changed", "ms", median(changedMs), TARGETS[role].changeMs),
-      limited("the same: more memory of the data plane", "MB", moreMb, TARGETS[role].moreMb),
-      limited("the same: processor while idle, without the agent", "% of a core", idlePercent, 5),
+      limited("the same: additional data plane memory", "MB", moreMb, TARGETS[role].moreMb),
+      limited("the same: idle CPU, without the agent", "% of a core", idlePercent, 5),
       row("the same: one stream", "Mbit/s", median(rates.large), "two sites", median(rates.small), { atLeast: 0.95 }),
       ...(tenth === undefined
         ? []
         : [
-            growthRow("memory", "kB", moreMb * 1024, (residentMb(tenth.pids()) - baseMb) * 1024, size),
-            growthRow("the plan's time", "ms", appliedMs, tenth.appliedMs, size),
+            growthRow("memory per site", "kB", moreMb * 1024, (residentMb(tenth.pids()) - baseMb) * 1024, size),
+            growthRow("time to apply the plan, per site", "ms", appliedMs, tenth.appliedMs, size),
           ]),
     ];
   } finally {
@@ -102,7 +102,7 @@ const tenthOf = (count: number): number => Math.max(3, Math.round(count / 10));
 
 function growthRow(what: string, unit: string, whole: number, tenth: number, { sites }: Size): Row {
   const few = tenthOf(sites);
-  return row(`the same: ${what} for each site`, unit, whole / sites, `${few} sites`, tenth / few, { atMost: 1 });
+  return row(`the same: ${what}`, unit, whole / sites, `${few} sites`, tenth / few, { atMost: 1 });
 }
 
 type Host = Awaited<ReturnType<typeof startHost>>;

@@ -40,7 +40,7 @@ export async function badInput(): Promise<Row[]> {
       growth.push(rssOf(child.process) - before);
     }
     return [
-      limited("memory that one kind of bad input adds, worst", "MB", Math.max(...growth), 60),
+      limited("additional memory for one kind of bad input, worst", "MB", Math.max(...growth), 60),
       limited("memory after all kinds of bad input", "MB", rssOf(child.process), 220),
     ];
   } finally {

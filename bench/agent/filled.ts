@@ -68,7 +68,7 @@ function recordsOf(
     ),
     ...Array.from({ length: services }, (_, index) => {
       const owner = owners[index % owners.length];
-      if (owner === undefined) throw new Error("services want owners");
+      if (owner === undefined) throw new Error("a service needs an owner");
       return write(owner, "service", createId("svc", crypto, now), {
         name: `service ${index}`,
         target_peer_id: made.peer_id,

@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { limited, median, type Row, report, row } from "../support/report.ts";
+import { limited, median, type Row, report, row, shown, withBaseline } from "../support/report.ts";
 import { badInput } from "./bad-input.ts";
 import { AgentCluster } from "./cluster.ts";
 import { runMemberlist } from "./memberlist.ts";
@@ -33,7 +33,7 @@ const minutes = Number(values.minutes);
 /** The time from storing a record at its owner until 99 % of all agents have stored it. */
 async function spreadOf(cluster: AgentCluster, update: number): Promise<number> {
   const target = (await cluster.client.allPeers()).find((peer) => !peer.is_local);
-  if (target === undefined) throw new Error("there are peers");
+  if (target === undefined) throw new Error("the cluster has no other peer");
   const service = {
     name: `update ${update}`,
     target_peer_id: target.id,
@@ -71,22 +71,17 @@ async function gossip(): Promise<Row[]> {
     await new Promise((resolve) => setTimeout(resolve, 3000));
     const spread: number[] = [];
     for (let update = 0; update < updates; update += 1) spread.push(await spreadOf(cluster, update));
-    const name = `${agents} agents in one process`;
     const mostMs = Math.max(...others.map(({ ms }) => ms));
     const mostCpuMs = Math.max(...others.map(({ cpuMs }) => cpuMs));
+    const later = limited(`the same, worst of ${bursts} later bursts`, "s", mostMs / 1000, 15);
+    const stored = "an update is stored by 99 % of the agents, median";
     return [
-      limited(`${name}: an update is on 99 % of the disks, worst`, "ms", Math.max(...spread), 300),
-      row("the same, median", "ms", median(spread), "memberlist, unsigned, in memory", median([...rival.t99Ms]), {
-        atMost: 1,
-      }),
-      limited(
-        `${name}: all join at once, first burst (${first.cpuMs.toFixed(0)} ms of CPU each)`,
-        "ms",
-        first.ms,
-        15_000,
-      ),
-      limited(`worst of ${bursts} bursts after it (${mostCpuMs.toFixed(0)} ms of CPU each)`, "ms", mostMs, 15_000),
-      row("the same", "ms", mostMs, "memberlist", rival.joinedMs, { atLeast: 0 }),
+      limited(`${agents} joins at once complete, first burst`, "s", first.ms / 1000, 15),
+      withBaseline(later, "memberlist", rival.joinedMs / 1000),
+      row(stored, "ms", median(spread), "memberlist, unsigned", median([...rival.t99Ms]), { atMost: 1 }),
+      limited(`the same, worst of ${updates}`, "ms", Math.max(...spread), 300),
+      shown("CPU time per agent, first burst of joins", "ms", first.cpuMs),
+      shown(`the same, worst of ${bursts} later bursts`, "ms", mostCpuMs),
     ];
   } finally {
     await cluster.stop();
@@ -104,7 +99,7 @@ const asked = values.part ?? Object.keys(PARTS).filter((name) => name !== "watch
 const unknown = asked.find((name) => !Object.hasOwn(PARTS, name));
 if (unknown !== undefined || ![agents, threads, updates, bursts, seconds, minutes].every((value) => value > 0)) {
   process.stderr.write(
-    `--part takes ${Object.keys(PARTS).join(", ")}; --agents, --threads, --updates, --bursts, --seconds and --minutes numbers above 0\n`,
+    `--part takes ${Object.keys(PARTS).join(", ")}; --agents, --threads, --updates, --bursts, --seconds and --minutes take numbers above 0\n`,
   );
   process.exitCode = 2;
 } else {

@@ -49,12 +49,11 @@ export async function merging(): Promise<Row[]> {
       told = await ask(member);
     }
     const tookMs = told.merged < RECORDS ? Number.POSITIVE_INFINITY : performance.now() - startedAt;
-    const name = "a newcomer takes up 10,000 records";
     return [
-      limited(`${name}: until it has them`, "ms", tookMs, 5000),
-      limited(`${name}: processor time of all its threads`, "ms", told.cpuMs, 5000),
-      limited(`${name}: its longest event-loop stall`, "ms", told.worstStallMs, 50),
-      limited(`${name}: the same by processor time, whatever else the host does`, "ms", told.worstTurnMs, 50),
+      limited("a new peer receives 10,000 records", "s", tookMs / 1000, 5),
+      limited("the same: CPU time of all its threads", "ms", told.cpuMs, 5000),
+      limited("the same: longest pause of its event loop", "ms", told.worstStallMs, 50),
+      limited("the same: most CPU time in one turn of its event loop", "ms", told.worstTurnMs, 50),
     ];
   } finally {
     adder.close();

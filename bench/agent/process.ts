@@ -33,13 +33,8 @@ export async function asProcess(heldForMs: number): Promise<Row[]> {
       await readsASecond(reading, CONNECTIONS, READ_MS);
       await new Promise((resolve) => setTimeout(resolve, heldForMs));
       return [
-        limited("from the start of the process to ready, 10,000 records on disk, median", "ms", median(starts), 1000),
-        limited(
-          `memory with 100 members and 1,000 services after ${heldForMs / 1000} s`,
-          "MB",
-          rssOf(child.process),
-          100,
-        ),
+        limited("start with 10,000 records", "ms", median(starts), 1000),
+        limited("memory with 100 members and 1,000 services, after many reads", "MB", rssOf(child.process), 100),
       ];
     } finally {
       client.close();

@@ -62,7 +62,7 @@ function keepAsking(socket: TLSSocket, request: string, goesOn: () => boolean): 
       if (headEnd < 0) return;
       const length = Number(/\r\ncontent-length: (\d+)/i.exec(text)?.[1]);
       if (text.length < headEnd + HEAD_END.length + length) return;
-      if (!text.startsWith("HTTP/1.1 200 ")) reject(new Error(`the answer is ${text.slice(0, 300)}`));
+      if (!text.startsWith("HTTP/1.1 200 ")) reject(new Error(`unexpected response: ${text.slice(0, 300)}`));
       text = "";
       if (goesOn()) socket.write(request);
       else resolve();

@@ -28,7 +28,7 @@ export async function watched(forMs: number): Promise<Row[]> {
       await client.addPeer({ address: neighbour.address() });
     }
     const target = (await client.allPeers()).find(({ id }) => id !== filled.made.peer_id);
-    if (target === undefined) throw new Error("there are other peers");
+    if (target === undefined) throw new Error("the cluster has no other peer");
     const { id } = await client.createService({
       name: "watched",
       target_peer_id: target.id,
@@ -46,12 +46,17 @@ export async function watched(forMs: number): Promise<Row[]> {
     }
     const sixth = Math.floor(samplesMb.length / 6);
     const [early, late] = [samplesMb.slice(sixth, 2 * sixth), samplesMb.slice(-sixth)].map((part) => median(part));
-    if (early === undefined || late === undefined) throw new Error("twelve samples were taken");
+    if (early === undefined || late === undefined) throw new Error("too few samples");
     const minutes = (forMs / 60_000).toFixed(0);
     const name = `memory with 100 members, 1,000 services, ${NEIGHBOURS} links, a heartbeat a second, after ${minutes} min`;
     return [
-      limited(`${name}: the most of the last sixth`, "MB", Math.max(...samplesMb.slice(-sixth)), 100),
-      limited("the same: the last sixth over the second, medians", "MB", Math.max(0, late - early), FLAT_MB),
+      limited(`${name}: peak in the last sixth of the run`, "MB", Math.max(...samplesMb.slice(-sixth)), 100),
+      limited(
+        "the same: growth of the median from the second sixth to the last",
+        "MB",
+        Math.max(0, late - early),
+        FLAT_MB,
+      ),
     ];
   } finally {
     client.close();

@@ -21,7 +21,7 @@ export async function nebulaPair(): Promise<Testbed> {
     await sleep(1000);
     await made.inside("client", "ping", "-c", "1", "-w", "30", "10.71.3.2");
   });
-  return testbedOf("nebula", world, [/^nebula/], async () => undefined);
+  return testbedOf("Nebula", world, [/^nebula/], async () => undefined);
 }
 
 async function startNebula(world: World, host: "a" | "b", other: "a" | "b"): Promise<void> {

@@ -51,10 +51,8 @@ const isUndisturbed = ({ foreign }: Round<unknown>): boolean => foreign <= MAX_F
 function say(tried: number, kept: readonly Round<unknown>[]): void {
   const worst = Math.max(...kept.map(({ foreign }) => foreign));
   const noise =
-    worst > MAX_FOREIGN_LOAD
-      ? `; other programs kept ${worst.toFixed(2)} of a processor busy, so trust only the ratios`
-      : "";
-  process.stderr.write(`${tried} rounds, the ${kept.length} least disturbed count${noise}\n`);
+    worst > MAX_FOREIGN_LOAD ? `; other programs kept ${worst.toFixed(2)} CPUs busy, so trust only the ratios` : "";
+  process.stderr.write(`kept the ${kept.length} least disturbed of ${tried} rounds${noise}\n`);
 }
 
 export interface MedianRow<T> {

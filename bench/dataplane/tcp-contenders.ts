@@ -18,7 +18,7 @@ export function bulkContender(testbed: Testbed): Contender<Bulk> {
     measure: async () => {
       const namespaces = new Set(namespacesOf(testbed));
       const relays = testbed.relays();
-      if (relays.length === 0 && testbed.name !== "direct") throw new Error(`no relay of ${testbed.name} runs`);
+      if (relays.length === 0 && testbed.name !== "direct") throw new Error(`${testbed.name} has no running relay`);
       const carried = await testbed.carried();
       const before = loadNow(namespaces);
       const { bytes, gbps } = await iperf(testbed);

@@ -102,7 +102,7 @@ export async function haproxyOneHop(tuned: boolean): Promise<Testbed> {
       "  server original 0.0.0.0:0",
     ]);
   });
-  return testbedOf(tuned ? "haproxy, tuned" : "haproxy", world, [/^haproxy/], async () => undefined);
+  return testbedOf(tuned ? "HAProxy, tuned" : "HAProxy", world, [/^haproxy/], async () => undefined);
 }
 
 /** Two HAProxies with mutual TLS 1.3 between them. The server sees b's address. */
@@ -136,7 +136,7 @@ export async function haproxyPair(): Promise<Testbed> {
       ],
     );
   });
-  return testbedOf("haproxy pair", world, [/^haproxy/], async () => undefined);
+  return testbedOf("HAProxy pair", world, [/^haproxy/], async () => undefined);
 }
 
 /** Node.js with a TLS connection for every TCP connection. */

@@ -9,7 +9,6 @@ import { limited, median, type Row, shown } from "../support/report.ts";
 import { addDevice, connect, FAR_SERVER, NEAR_SERVER, SETUP, type Testbed } from "./testbed.ts";
 
 interface Size {
-  readonly devices: number;
   readonly rounds: number;
   readonly seconds: number;
 }
@@ -18,7 +17,7 @@ const REST_MS = 2_000;
 const BARE = { gateway: "10.99.0.1", client: "10.99.0.2", port: 51_999 };
 
 /** The phone is added and deleted in each round, while the laptop pings the far site. */
-export async function joinRows(testbed: Testbed, { devices, rounds }: Size): Promise<Row[]> {
+export async function joinRows(testbed: Testbed, { rounds }: Size): Promise<Row[]> {
   const { sites, cluster } = testbed;
   await sleep(REST_MS);
   const ping = sites.start("laptop", "ping", "-n", "-i", "0.02", FAR_SERVER);
@@ -38,9 +37,9 @@ export async function joinRows(testbed: Testbed, { devices, rounds }: Size): Pro
   // The last ping may still be in flight.
   const lost = sent - 1 - new Set(answers.map(([, number]) => Number(number)).filter((number) => number < sent)).size;
   return [
-    limited(`from "devices add" until device ${devices} reaches the far site`, "ms", median(joinedMs), 2000),
-    limited(`of another device's ${sent} pings meanwhile, those lost`, "pings", lost, 0.5),
-    shown("its slowest answer", "ms", Math.max(...answers.map(([, , ms]) => Number(ms)))),
+    limited("from `devices add` until the device reaches the far site", "ms", median(joinedMs), 2000),
+    limited(`pings that another device loses meanwhile, out of ${sent}`, "", lost, 0.5),
+    shown("the same: that device's slowest ping", "ms", Math.max(...answers.map(([, , ms]) => Number(ms)))),
   ];
 }
 

@@ -17,7 +17,7 @@ export function commandsTo<Command>(child: Child): Ask<Command> {
   return async (command) => {
     child.process.stdin?.write(`${JSON.stringify(command)}\n`);
     const { value, done } = await answers.next();
-    if (done === true) throw new Error(`a process with branches has ended:\n${child.output().slice(-2000)}`);
+    if (done === true) throw new Error(`a branch process exited:\n${child.output().slice(-2000)}`);
     return JSON.parse(value);
   };
 }

@@ -37,9 +37,7 @@ async function reach(processes: readonly BranchProcess[], limitMs: number): Prom
   const slowest = ["TCP", "UDP"].map((protocol, at) => {
     const times = branches.map((both) => (both[at] ?? Number.POSITIVE_INFINITY) / 1000);
     const last = Math.max(...times);
-    say(
-      `${protocol} passes after ${median(times).toFixed(1)} s at half of the branches, and ${last.toFixed(1)} s at all`,
-    );
+    say(`time until a branch carries ${protocol}: median ${median(times).toFixed(1)} s, worst ${last.toFixed(1)} s`);
     return last;
   });
   return Math.max(...slowest);
@@ -59,7 +57,7 @@ function failureRows(title: (protocol: Protocol) => string, failed: readonly Out
   const byCause = Map.groupBy(TCP, ({ failure }) => failure);
   return [
     limited(title("TCP"), "requests", TCP.length, 0.5),
-    ...[...byCause].map(([cause, own]) => shown(`of these: ${cause}`, "requests", own.length)),
+    ...[...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "requests", own.length)),
     limited(title("UDP"), "requests", UDP.length, 0.5),
   ];
 }
@@ -75,12 +73,13 @@ async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, perc
 async function measure(star: Star): Promise<Row[]> {
   const processes = await star.start();
   say("the branches have joined");
-  if ((await reach(processes, 600_000)) === Number.POSITIVE_INFINITY) throw new Error("the star did not form");
-  say("all carry traffic");
+  if ((await reach(processes, 600_000)) === Number.POSITIVE_INFINITY)
+    throw new Error("some branches did not reach the hub");
+  say("all branches carry traffic");
   await sleep(seconds * 1000);
   const [, idle] = await withLoad(star, () => sleep(seconds * 1000));
   const idleMb = residentMb(star.hubPids());
-  say("requests");
+  say("sending requests");
   const [staying, leaving] = [0, 1].map((half) => processes.filter((_, at) => at % 2 === half)) as [
     BranchProcess[],
     BranchProcess[],
@@ -95,16 +94,16 @@ async function measure(star: Star): Promise<Row[]> {
   await star.killHub();
   const [restartS] = await Promise.all([reach(processes, 120_000), star.startHub()]);
   return [
-    shown(`a hub with ${sites} live sites, idle: processor, with its agent`, "% of a core", idle),
-    shown("the same: resident memory", "MB", idleMb),
-    shown("two requests a second from each site: processor", "% of a core", busy),
+    shown("idle: CPU, with its agent", "% of a core", idle),
+    shown("idle: resident memory", "MB", idleMb),
+    shown("one TCP and one UDP request a second from each site: CPU", "% of a core", busy),
     ...failureRows((protocol) => `the same: failed ${protocol} requests`, [...before.failed, ...others.failed]),
     ...failureRows((protocol) => `half of the sites vanish: failed ${protocol} requests of the others`, during.failed),
-    row("the same: their p99", "ms", during.p99, "before", before.p99, { atMost: 2 }),
-    shown("the same: processor", "% of a core", outage),
-    limited("they return: all carry TCP and UDP again", "s", returnS, 5),
-    limited("the hub restarts: all carry TCP and UDP again", "s", restartS, 15),
-    limited("the hub's most memory, with the kernel's", "MB", star.peakMb(), LIMIT_MB),
+    row("the same: p99 of those requests", "ms", during.p99, "before the sites vanish", before.p99, { atMost: 2 }),
+    shown("the same: CPU", "% of a core", outage),
+    limited("the sites return: time until all carry TCP and UDP again", "s", returnS, 5),
+    limited("the hub restarts: time until all sites carry TCP and UDP again", "s", restartS, 15),
+    limited("the hub's peak memory, as counted by its cgroup", "MB", star.peakMb(), LIMIT_MB),
   ];
 }
 

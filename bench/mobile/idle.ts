@@ -4,9 +4,9 @@ import { formCluster } from "../../test/system/networks/cluster.ts";
 import type { Setup } from "../../test/system/networks/model/layout.ts";
 import { placesOf, type Sites, wireUp } from "../../test/system/networks/sites.ts";
 import type { Open } from "../dataplane/testbeds.ts";
-import { limited } from "../support/report.ts";
+import { figure, limited } from "../support/report.ts";
 import type { Flags } from "./flags.ts";
-import { type PartResult, Runs } from "./runs.ts";
+import { captionedTable, type PartResult, Runs } from "./runs.ts";
 
 /**
  * The traffic of an idle branch with one peer, in a cluster of real agents. Gateway a is the headquarters, and b the
@@ -21,8 +21,8 @@ const SETUP: Setup = {
 const BRANCH_PC = "10.71.3.10";
 
 const BRANCHES = [
-  { name: "an idle site", agentSettings: [], maxMb: 1_000 },
-  { name: "an idle metered site", agentSettings: ["ARCTIC_METERED=on"], maxMb: 100 },
+  { name: "an idle site", title: "by default", agentSettings: [], maxMb: 1_000 },
+  { name: "an idle metered site", title: "with `ARCTIC_METERED=on`", agentSettings: ["ARCTIC_METERED=on"], maxMb: 100 },
 ] as const;
 
 /** Counting starts this long after the last traffic, or after the duration of a run if that is shorter. */
@@ -51,9 +51,15 @@ export async function startIdleSites(open: Open, flags: Flags): Promise<() => Pr
       }),
     );
     const targets = branches.map(({ name, maxMb }) =>
-      limited(`${name}: a month`, "MB", runs.median(name, "mb"), maxMb),
+      limited(`monthly traffic of ${name}`, "MB", runs.median(name, "mb"), maxMb),
     );
-    return { targets, tables: [] };
+    const body = branches.map(({ name, title, maxMb }, at) => [
+      title,
+      runs.cell(name, "mb"),
+      `${figure(maxMb)}${targets[at]?.ok ? "" : ", missed"}`,
+    ]);
+    const head = ["an idle site with one peer", "MB a month", "target"];
+    return { targets, tables: captionedTable("The traffic on the uplink, scaled to 30 days.", head, body) };
   };
 }
 
@@ -71,7 +77,7 @@ async function startCluster(open: Open, agentSettings: readonly string[]): Promi
 async function pingBranch(sites: Sites, withinS: number): Promise<void> {
   const script = `until ping -nqc 1 -W 1 ${BRANCH_PC}; do sleep 0.2; done`;
   await sites.inside("pc-a", "timeout", String(withinS), "sh", "-c", script).catch(() => {
-    throw new Error(`the branch has not answered a ping within ${withinS} s`);
+    throw new Error(`the branch did not answer a ping within ${withinS} s`);
   });
 }
 

@@ -2,23 +2,23 @@ import type { Open } from "../dataplane/testbeds.ts";
 import { download, mbitOf, upload } from "../dataplane/traffic.ts";
 import { waitsOf } from "../office/measure.ts";
 import { type OfficeTestbed, serverOf } from "../office/testbeds.ts";
-import { type Row, row } from "../support/report.ts";
+import { figure, type Row, row } from "../support/report.ts";
 import { sideBySide } from "../support/side-by-side.ts";
 import { wanTestbed } from "../wan/testbed.ts";
 import type { Flags, Load, Way } from "./flags.ts";
 import type { LatencyLine } from "./lines.ts";
-import { type PartResult, quantile, Runs } from "./runs.ts";
+import { captionedTable, type PartResult, quantile, Runs } from "./runs.ts";
 import { allEnded, drainAndRewind, openTestbed } from "./testbeds.ts";
 
 /** Measures a call and a shell during a download or an upload, through Arctic and with plain routing. */
 
 const TITLES = {
-  mbit: "transfer, Mbit/s",
+  mbit: "rate, Mbit/s",
   callMs: "call, ms",
-  callP95Ms: "call p95",
+  callP95Ms: "call p95, ms",
   callLostPercent: "call lost, %",
   shellMs: "shell, ms",
-  shellP95Ms: "shell p95",
+  shellP95Ms: "shell p95, ms",
 } as const;
 type Figure = keyof typeof TITLES;
 
@@ -47,7 +47,10 @@ export async function measureLatency(open: Open, flags: Flags): Promise<PartResu
   await sideBySide(jobs, flags.budgetMbit);
   return {
     targets: latencyLines.flatMap((line) => loads.flatMap((load) => targetsOf(runs, line, load))),
-    tables: runs.table("A call and a shell beside a transfer: the median round trip, and its 95th percentile."),
+    tables: [
+      ...comparisonTable(runs, latencyLines, loads),
+      ...runs.table("A call and a shell during a transfer: the median round trip and its 95th percentile."),
+    ],
   };
 }
 
@@ -91,8 +94,21 @@ function targetsOf(runs: Runs<Figure>, line: LatencyLine, load: Load): Row[] {
   const compare = (what: string, unit: string, name: Figure, target: Parameters<typeof row>[5]): Row =>
     row(`${line.name}, ${load}: ${what}`, unit, runs.median(arctic, name), "BBR", runs.median(bbr, name), target);
   return [
-    compare("the call", "ms", "callMs", { atMost: line.maxDelayRatio }),
-    compare("the shell", "ms", "shellMs", { atMost: line.maxDelayRatio }),
-    compare("the rate", "Mbit/s", "mbit", { atLeast: MIN_RATE_RATIO }),
+    compare("call", "ms", "callMs", { atMost: line.maxDelayRatio }),
+    compare("shell", "ms", "shellMs", { atMost: line.maxDelayRatio }),
+    compare("rate", "Mbit/s", "mbit", { atLeast: MIN_RATE_RATIO }),
   ];
+}
+
+function comparisonTable(runs: Runs<Figure>, lines: readonly LatencyLine[], loads: readonly Load[]): string[] {
+  const cellOf = ({ value, rival_value, ratio, ok }: Row): string =>
+    `${figure(value)} / ${figure(rival_value)} / ${ratio.toFixed(2)}${ok ? "" : ", missed"}`;
+  const body = lines.flatMap((line) =>
+    loads.flatMap((load) => {
+      const cells = targetsOf(runs, line, load).map(cellOf);
+      return cells.length === 0 ? [] : [[`\`${line.name}\``, load, ...cells]];
+    }),
+  );
+  const head = ["uplink", "transfer", TITLES.callMs, TITLES.shellMs, TITLES.mbit];
+  return captionedTable("Each cell gives Arctic's figure / BBR's figure / their ratio.", head, body);
 }

@@ -28,6 +28,9 @@ const results = await withTestbeds(async (open) => {
 const targets = results.flatMap((result) => result.targets);
 const sections = results.flatMap(({ tables }) => tables);
 if (targets.length > 0)
-  sections.push(`${targets.filter(({ ok }) => ok).length} of ${targets.length} targets are met.`, tableOf(targets));
+  sections.push(
+    `Arctic meets ${targets.filter(({ ok }) => ok).length} of ${targets.length} targets.`,
+    tableOf(targets),
+  );
 if (sections.length === 0) refuse("These flags leave nothing to measure.");
 report(targets, sections.join("\n\n"));

@@ -7,7 +7,7 @@ import { sideBySide } from "../support/side-by-side.ts";
 import { SERVERS, wanTestbed } from "../wan/testbed.ts";
 import type { Flags } from "./flags.ts";
 import type { NamedLine } from "./lines.ts";
-import { type PartResult, Runs } from "./runs.ts";
+import { captionedTable, type PartResult, Runs } from "./runs.ts";
 import { allEnded, openTestbed } from "./testbeds.ts";
 
 /** The loss of calls and of a video through Arctic, with loss repair on and off. */
@@ -16,9 +16,12 @@ const TITLES = {
   calls: "calls lost, %",
   video: "video lost, %",
   callMs: "calls, ms",
-  uplinkMb: "on the uplink, MB",
+  uplinkMb: "uplink traffic, MB",
 } as const;
 type Figure = keyof typeof TITLES;
+
+const FLOWS = ["calls", "video"] as const;
+type Flow = (typeof FLOWS)[number];
 
 const SETTINGS = ["on", "off"] as const;
 type Setting = (typeof SETTINGS)[number];
@@ -50,8 +53,11 @@ export async function measureRepair(open: Open, flags: Flags): Promise<PartResul
   );
   await sideBySide(jobs, flags.budgetMbit);
   return {
-    targets: repairLines.flatMap((line) => targetsOf(runs, line)),
-    tables: runs.table("Two calls and a video, with loss repair on and off. Loss counts both directions together."),
+    targets: repairLines.flatMap((line) => FLOWS.map((flow) => targetOf(runs, line, flow))),
+    tables: [
+      ...comparisonTable(runs, repairLines),
+      ...runs.table("Two calls and a video, with loss repair on and off. Loss counts both directions together."),
+    ],
   };
 }
 
@@ -72,14 +78,17 @@ async function measureTrial({ world, crossed }: OfficeTestbed, seconds: number):
   };
 }
 
-function targetsOf(runs: Runs<Figure>, line: NamedLine): Row[] {
-  return (["calls", "video"] as const).map((flow) => {
-    const limit = runs.median(trialName(line, "off"), flow) + MAX_ADDED_LOSS_POINTS;
-    return limited(
-      `${line.name}: loss of the ${flow} with repair`,
-      "%",
-      runs.median(trialName(line, "on"), flow),
-      limit,
-    );
-  });
+function targetOf(runs: Runs<Figure>, line: NamedLine, flow: Flow): Row {
+  const limit = runs.median(trialName(line, "off"), flow) + MAX_ADDED_LOSS_POINTS;
+  return limited(`${line.name}: ${flow} lost with repair`, "%", runs.median(trialName(line, "on"), flow), limit);
+}
+
+function comparisonTable(runs: Runs<Figure>, lines: readonly NamedLine[]): string[] {
+  const cellOf = (line: NamedLine, flow: Flow): string => {
+    const losses = SETTINGS.map((setting) => runs.cell(trialName(line, setting), flow));
+    return `${losses.join(" / ")}${targetOf(runs, line, flow).ok ? "" : ", missed"}`;
+  };
+  const head = ["uplink", ...FLOWS.map((flow) => `${flow} lost with / without repair, %`)];
+  const body = lines.map((line) => [`\`${line.name}\``, ...FLOWS.map((flow) => cellOf(line, flow))]);
+  return captionedTable("The packet loss of two calls and a video.", head, body);
 }

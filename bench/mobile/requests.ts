@@ -1,22 +1,22 @@
 import type { Open } from "../dataplane/testbeds.ts";
 import { measure } from "../office/measure.ts";
 import type { OfficeTestbed } from "../office/testbeds.ts";
-import { type Beside, isPlain } from "../office/trials.ts";
-import { limited, type Row, row } from "../support/report.ts";
+import { type Beside, isPlain, WAY_TITLES } from "../office/trials.ts";
+import { figure, limited, type Row, row } from "../support/report.ts";
 import { parseLine } from "../wan/lines.ts";
 import { plainTestbed, wanTestbed } from "../wan/testbed.ts";
 import type { Flags, Way } from "./flags.ts";
-import { type PartResult, quantile, Runs } from "./runs.ts";
+import { captionedTable, type PartResult, quantile, Runs } from "./runs.ts";
 import { openTestbed } from "./testbeds.ts";
 
 /** Measures 40 connections with small requests on a lossy uplink: their response times, and the gateways' CPU time. */
 
 const TITLES = {
   meanMs: "mean, ms",
-  p99Ms: "p99",
+  p99Ms: "p99, ms",
   downloadMbit: "download, Mbit/s",
-  uplinkMbit: "on the uplink, Mbit/s",
-  cpuUs: "CPU per request, µs",
+  uplinkMbit: "uplink traffic, Mbit/s",
+  cpuUs: "CPU time per request, µs",
 } as const;
 type Figure = keyof typeof TITLES;
 
@@ -52,11 +52,14 @@ export async function measureRequests(open: Open, flags: Flags): Promise<PartRes
   await Promise.all(contenders.map(({ testbed }) => testbed.destroy()));
   return {
     targets: [...besides.flatMap((beside) => waitTarget(runs, beside)), ...cpuTarget(runs)],
-    tables: runs.table("40 connections with small requests. Beside a download, the CPU time includes the download's."),
+    tables: [
+      ...comparisonTable(runs, besides),
+      ...runs.table("Each trial of the 40 connections. During a download, the CPU time includes that of the download."),
+    ],
   };
 }
 
-const situationName = (beside: Beside): string => `40 connections ${beside === "none" ? "alone" : "beside a download"}`;
+const situationName = (beside: Beside): string => `40 connections ${beside === "none" ? "alone" : "during a download"}`;
 const trialName = (beside: Beside, way: Way): string => `${situationName(beside)}, ${way}`;
 
 async function measureTrial(
@@ -84,14 +87,40 @@ function waitTarget(runs: Runs<Figure>, beside: Beside): Row[] {
   if (!runs.has(arctic) || rivals.length === 0) return [];
   const bestMs = Math.min(...rivals.map((trial) => runs.median(trial, "meanMs")));
   const limitMs = bestMs * MAX_WAIT.ratio + MAX_WAIT.addedMs;
-  return [limited(`${situationName(beside)}: the mean wait`, "ms", runs.median(arctic, "meanMs"), limitMs)];
+  return [limited(`${situationName(beside)}: mean response time`, "ms", runs.median(arctic, "meanMs"), limitMs)];
 }
 
 function cpuTarget(runs: Runs<Figure>): Row[] {
   const arctic = trialName("none", "arctic");
   const release = trialName("none", "release");
   if (!runs.has(arctic) || !runs.has(release)) return [];
-  const name = `${situationName("none")}: CPU per request`;
+  const name = `${situationName("none")}: CPU time per request`;
   const target = { atMost: MAX_CPU_RATIO };
   return [row(name, "µs", runs.median(arctic, "cpuUs"), "release", runs.median(release, "cpuUs"), target)];
+}
+
+function comparisonTable(runs: Runs<Figure>, besides: readonly Beside[]): string[] {
+  const ways = (["arctic", "cubic", "bbr", "release"] as const).filter((way) =>
+    besides.some((beside) => runs.has(trialName(beside, way))),
+  );
+  const cellsOf = (beside: Beside, ...names: Figure[]): string[] =>
+    ways.map((way) => {
+      const trial = trialName(beside, way);
+      const hasFigures = runs.has(trial) && !(isPlain(way) && names.includes("cpuUs"));
+      return hasFigures ? names.map((name) => runs.cell(trial, name)).join(" / ") : "";
+    });
+  const waitRow = (title: string, beside: Beside): string[] => [
+    `${title}: mean wait / p99, ms`,
+    ...cellsOf(beside, "meanMs", "p99Ms"),
+    ...waitTarget(runs, beside).map(({ rival_value, ok }) => `${figure(rival_value)}${ok ? "" : ", missed"}`),
+  ];
+  const cpuVerdict = cpuTarget(runs).map(({ ratio, ok }) => `half${ok ? "" : ", missed"}: ${ratio.toFixed(2)}`);
+  const body = [
+    waitRow("alone", "none"),
+    waitRow("during a download", "download"),
+    ["that download, Mbit/s", ...cellsOf("download", "downloadMbit")],
+    ["alone: CPU time for a request, µs", ...cellsOf("none", "cpuUs"), ...cpuVerdict],
+  ].filter(([, ...cells]) => cells.some((cell) => cell !== ""));
+  const head = ["40 connections", ...ways.map((way) => WAY_TITLES[way]), "target"];
+  return captionedTable("The response times of 40 interactive connections.", head, body);
 }

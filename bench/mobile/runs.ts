@@ -44,12 +44,22 @@ export class Runs<Figure extends string> {
     const trials = [...this.#runsByTrial.keys()].sort();
     const body = trials.map((trial) => [trial, ...names.map((name) => figure(this.median(trial, name)))]);
     const head = ["trial", ...names.map((name) => this.#titles[name])];
-    return body.length === 0 ? [] : [caption, markdownTable(head, body)];
+    return captionedTable(caption, head, body);
+  }
+
+  /** Formats a median, or returns an empty cell if the trial has not run. */
+  cell(trial: string, name: Figure): string {
+    return this.has(trial) ? figure(this.median(trial, name)) : "";
   }
 
   #figures(): Figure[] {
     return Object.keys(this.#titles) as Figure[];
   }
+}
+
+/** Returns the caption and the table, or nothing if the table has no rows. */
+export function captionedTable(caption: string, head: readonly string[], body: readonly string[][]): string[] {
+  return body.length === 0 ? [] : [caption, markdownTable(head, body)];
 }
 
 /** Returns the quantile `share` of the values without interpolation, or NaN if there are no values. */

@@ -37,7 +37,7 @@ export async function drainAndRewind({ world, crossed, rewind }: OfficeTestbed):
     await sleep(QUIET.forMs);
     if (total() - before < QUIET.bytes) return rewind();
   }
-  throw new Error("the uplink is still busy with the last trial");
+  throw new Error("the uplink is still busy with the previous trial");
 }
 
 /** Like `Promise.all`, but rejects only after all programs have exited, so that none disturbs the next trial. */

@@ -31,7 +31,7 @@ const rows = await withTestbeds(async (open) => {
   const bulk = await interleave([on, off].map(bulkContender), plan);
   const connections = await interleave([on, off].map(withRecording), plan);
   return [
-    bulkRow("throughput", bulk, on, off, { atLeast: TARGET }),
+    bulkRow("one stream", bulk, on, off, { atLeast: TARGET }),
     connectionRow("new connections", connections, on, off, TARGET),
     ...(await answerTimes(on, Number(values.flows))),
   ];
@@ -70,7 +70,7 @@ async function answerTimes({ world, pair }: ArcticTestbed, flowCount: number): P
   const search = await timesOf(() => gateway.flows({ destinations: [SERVER], limit: 100 }));
   const count = flowCount.toLocaleString("en-US");
   return [
-    limited(`top with ${count} flows, one second measured, slowest of 5`, "ms", Math.max(...top), 2_000),
+    limited(`\`top\` with ${count} flows, slowest of five`, "ms", Math.max(...top), 2_000),
     shown(`a search with ${count} open flows`, "ms", median(search)),
   ];
 }

@@ -51,7 +51,7 @@ const OPTIONS = {
 export function readFlags(): Flags {
   const { values } = parseArgs({ options: OPTIONS });
   const lines = [...new Set(values.line ?? DEFAULT_LINES)].map(parseLine);
-  if (lines.some(({ halves }) => halves)) refuse("--line: this benchmark has no line that halves.");
+  if (lines.some(({ halves }) => halves)) refuse('--line: this benchmark does not support "halves".');
   const works = choiceFlag("work", values.work, [...(Object.keys(WORKS) as Work[]), "smb"]);
   const besides = choiceFlag("beside", values.beside, BESIDES);
   const release = values.against === undefined ? undefined : releaseIn(values.against);

@@ -1,6 +1,6 @@
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { refuse } from "../support/flags.ts";
-import { report } from "../support/report.ts";
+import { report, summaryOf } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { type Batch, durationOf, type Stage, stagesOf } from "./batches.ts";
 import { readFlags } from "./flags.ts";
@@ -8,7 +8,7 @@ import { loadOf } from "./load.ts";
 import { measure } from "./measure.ts";
 import { Results } from "./results.ts";
 import { copyTablesOf, copyTargetsOf, prepareCopies } from "./smb.ts";
-import { progressOf, summaryOf, tablesOf } from "./tables.ts";
+import { progressOf, tablesOf } from "./tables.ts";
 import { nearTheirTarget, verdictsOf } from "./targets.ts";
 import { openerOf, TestbedPool } from "./testbeds.ts";
 import { type Case, caseName, casesOf, situationsOf, type Trial, trialsOf, worksOf } from "./trials.ts";
@@ -46,7 +46,7 @@ const copies = await withTestbeds(async (open) => {
   return copied;
 });
 const targets = [...verdicts().map(({ row }) => row), ...copyTargetsOf(copies)];
-say(`${nearTheirTarget(verdicts()).length} verdicts are within two standard errors of their limit`);
+say(`${nearTheirTarget(verdicts()).length} results are within two standard errors of their target`);
 report(targets, [...tablesOf(situations, results), ...copyTablesOf(copies), ...summaryOf(targets)].join("\n\n"));
 
 function announce(name: string, stages: readonly Stage[]): void {
@@ -57,7 +57,7 @@ function announce(name: string, stages: readonly Stage[]): void {
 }
 
 function headingOf({ trials, seconds }: Batch): string {
-  return `${trials.length} side by side for ${warmUpS} + ${seconds} s, estimated load ${loadOf(trials).toFixed(2)}`;
+  return `${trials.length} concurrent trials for ${warmUpS} + ${seconds} s, estimated CPU load ${loadOf(trials).toFixed(2)}`;
 }
 
 async function run(pool: TestbedPool, stages: readonly Stage[]): Promise<void> {

@@ -54,7 +54,7 @@ async function untilQuiet({ crossed }: OfficeTestbed): Promise<void> {
     await sleep(QUIET.forMs);
     if (crossed().down - before < QUIET.bytes) return;
   }
-  throw new Error("the line is still busy with the last trial");
+  throw new Error("the path is still busy with the previous trial");
 }
 
 /** Runs one workload. Returns its response times after the warm-up. */

@@ -7,10 +7,9 @@ import { figure, markdownTable, type Row, row } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { nameOf, type WanLine } from "../wan/lines.ts";
 import { watchLoad } from "./load.ts";
-import { TITLES } from "./tables.ts";
 import { NO_SLOWER } from "./targets.ts";
 import { type OfficeTestbed, type Opener, serverOf } from "./testbeds.ts";
-import { isPlain, type Way } from "./trials.ts";
+import { isPlain, WAY_TITLES, type Way } from "./trials.ts";
 
 /** Measures a real application: Samba's smbclient copies a folder of small files from smbd. */
 
@@ -28,7 +27,7 @@ const START_LIMIT_MS = 60_000;
 /** Starts a server for each path and contender. The returned function runs all transfers concurrently. */
 export async function prepareCopies(open: Opener, lines: readonly WanLine[], ways: readonly Way[]) {
   const prepare = async (line: WanLine, way: Way) => {
-    const name = `${nameOf(line)}: smb, ${way}`;
+    const name = `${nameOf(line)}: smb, ${WAY_TITLES[way]}`;
     const testbed = await open({ line, way });
     const config = testbed && (await attempt(name, () => serveFiles(testbed.world)));
     return async (): Promise<Copy> => {
@@ -48,18 +47,21 @@ export function copyTargetsOf(copies: readonly Copy[]): Row[] {
     const least = Math.min(...plain.map(({ seconds }) => seconds));
     const rival = plain.find(({ seconds }) => Object.is(seconds, least));
     if (ours === undefined || rival === undefined) return [];
-    return row(`${nameOf(line)}: smb`, "s", ours.seconds, rival.way, least, { atMost: NO_SLOWER.factor });
+    return row(`${nameOf(line)}: smb`, "s", ours.seconds, WAY_TITLES[rival.way], least, { atMost: NO_SLOWER.factor });
   });
 }
 
 export function copyTablesOf(copies: readonly Copy[]): string[] {
   if (copies.length === 0) return [];
-  const head = ["line", ...new Set(copies.map(({ way }) => TITLES[way]))];
+  const head = ["WAN path", ...new Set(copies.map(({ way }) => WAY_TITLES[way]))];
   const body = [...Map.groupBy(copies, ({ line }) => line)].map(([line, ofLine]) => [
     nameOf(line),
     ...ofLine.map(({ seconds }) => figure(seconds)),
   ]);
-  return [`\`smbclient\` copies ${FILES} files of ${FILE_BYTES / 1000} kB, in seconds.`, markdownTable(head, body)];
+  return [
+    `The time in which \`smbclient\` copies ${FILES} files of ${FILE_BYTES / 1000} kB, in seconds.`,
+    markdownTable(head, body),
+  ];
 }
 
 /**
@@ -123,7 +125,7 @@ async function copy(name: string, { world, crossed }: OfficeTestbed, config: str
   if (client.process.exitCode !== 0 || copied !== FILES)
     throw new Error(`smbclient copied ${copied} of ${FILES} files:\n${client.output().slice(-500)}`);
   const kb = (direction: "down" | "up") => figure((crossed()[direction] - before[direction]) / 1000);
-  const usage = `on the line ${kb("down")} kB down and ${kb("up")} up, load ${load().toFixed(2)}`;
-  process.stderr.write(`${name}: n ${FILES}, ${figure(seconds)} s, ${usage}\n`);
+  const usage = `WAN traffic ${kb("down")} kB down and ${kb("up")} kB up, CPU load ${load().toFixed(2)}`;
+  process.stderr.write(`${name}: ${FILES} files in ${figure(seconds)} s, ${usage}\n`);
   return seconds;
 }

@@ -1,6 +1,6 @@
 import { type Row, row } from "../support/report.ts";
 import type { Estimate, Figures, Results } from "./results.ts";
-import { type Case, type Situation, situationName, type Way } from "./trials.ts";
+import { type Case, type Situation, situationName, WAY_TITLES, type Way } from "./trials.ts";
 import { fitsHalf, hasFades, hasRandomLoss, shouldHideLoss } from "./works.ts";
 
 /**
@@ -57,7 +57,7 @@ function targetsOf(situation: Situation, results: Results): Target[] {
   const targets: Target[] = [{ what: "mean", figure: "meanMs", rivals, ...NO_SLOWER }];
   if (!hasFades(line)) targets.push({ what: "p90", figure: "p90Ms", rivals, ...NO_SLOWER });
   if (beside === "none" && shouldHideLoss(work, line))
-    targets.push({ what: "felt loss", figure: "meanMs", rivals: ["lossless"], factor: 1.2 });
+    targets.push({ what: "delay from loss", figure: "meanMs", rivals: ["lossless"], factor: 1.2 });
   if (work === "call" && hasRandomLoss(line))
     targets.push({ what: "lost", figure: "lostPercent", rivals: PLAIN, factor: 0.2 });
   if (beside === "download")
@@ -82,7 +82,7 @@ function judge(target: Target, situation: Situation, figures: Figures, results: 
     situation,
     what,
     row: {
-      ...row(name, UNITS[figure], ours.value, rival.way, rival.value, { atMost: factor }),
+      ...row(name, UNITS[figure], ours.value, WAY_TITLES[rival.way], rival.value, { atMost: factor }),
       target: `${isRate ? ">=" : "<="} ${factor}${plus === 0 ? "" : ` + ${plus} ms`}`,
       ok: isRate ? ours.value >= limit : ours.value <= limit,
     },

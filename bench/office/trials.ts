@@ -1,11 +1,19 @@
 import { nameOf, type WanLine } from "../wan/lines.ts";
-import { cubicMbitOf, demandOf, fitsHalf, shouldHideLoss, type Work } from "./works.ts";
+import { cubicMbitOf, demandOf, fitsHalf, shouldHideLoss, WORK_TITLES, type Work } from "./works.ts";
 
 /** Chooses what a run measures. */
 
 /** `lossless` is Arctic on the same path without packet loss. `release` is the data plane of another checkout. */
 export const WAYS = ["cubic", "bbr", "arctic", "lossless", "release"] as const;
 export type Way = (typeof WAYS)[number];
+
+export const WAY_TITLES: Readonly<Record<Way, string>> = {
+  cubic: "CUBIC",
+  bbr: "BBR",
+  arctic: "Arctic",
+  lossless: "Arctic, no loss",
+  release: "release",
+};
 
 export const BESIDES = ["none", "download"] as const;
 export type Beside = (typeof BESIDES)[number];
@@ -82,9 +90,9 @@ export const worksOf = ({ work, hasCall }: Trial): Work[] => (hasCall ? [work, "
 export const isPlain = (way: Way): way is "cubic" | "bbr" => way === "cubic" || way === "bbr";
 
 export const situationName = ({ line, work, beside }: Situation): string =>
-  `${nameOf(line)}: ${work}${beside === "none" ? "" : " beside a download"}`;
+  `${nameOf(line)}: ${WORK_TITLES[work]}${beside === "none" ? "" : " during a download"}`;
 
-export const caseName = (one: Case): string => `${situationName(one)}, ${one.way}`;
+export const caseName = (one: Case): string => `${situationName(one)}, ${WAY_TITLES[one.way]}`;
 
 /**
  * Trials with the same name can use one testbed in turn. A data plane adapts to its path, so it is never reused on a

@@ -32,6 +32,17 @@ export const WORKS = {
   call: { kind: "call", bytes: 172, connections: 1, everyMs: 20 },
 } as const satisfies Record<string, Requests | Record<string, unknown>>;
 
+/** The workloads' names in the output. They must be unique, because results are stored by name. */
+export const WORK_TITLES: Readonly<Record<Work, string>> = {
+  desk: "1 interactive",
+  desks: "40 interactive",
+  screens: "remote desktops",
+  files: "files",
+  pages: "pages",
+  lookups: "lookups",
+  call: "call",
+};
+
 /** A workload's peak demand on a path, which it reaches if no packet is lost or queued. */
 export interface Demand {
   readonly samplesPerS: number;

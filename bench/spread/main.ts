@@ -8,14 +8,12 @@ import { falseAlarms, idleBytes, settledCluster, spreadRow, worstDeath, worstSpr
 const PARTS: Readonly<Record<string, (peerHours: number) => Row[]>> = {
   hundred: () => clusterOf(100, { updates: 10, idle: 400, deaths: 8 }),
   thousand: () => clusterOf(1000, { updates: 10, idle: 400, deaths: 5 }),
-  alarms: (peerHours) => [
-    limited(
-      `false alarms in ${peerHours.toLocaleString("en-US")} peer-hours at 5 % loss`,
-      "alarms, plus one",
-      1 + falseAlarms(settledCluster(100, 5), peerHours, 0.05),
-      1,
-    ),
-  ],
+  alarms: (peerHours) => {
+    const name = `live peers reported dead in ${peerHours.toLocaleString("en-US")} peer-hours, 5 % of frames lost`;
+    const alarms = falseAlarms(settledCluster(100, 5), peerHours, 0.05);
+    // A limit of 0 gives no ratio to judge.
+    return [{ ...limited(name, "", alarms, 0), ok: alarms === 0 }];
+  },
 };
 
 const { values } = parseArgs({
@@ -29,7 +27,7 @@ const peerHours = Number(values["peer-hours"]);
 const asked = values.part ?? Object.keys(PARTS);
 const unknown = asked.find((name) => !Object.hasOwn(PARTS, name));
 if (unknown !== undefined || !Number.isFinite(peerHours) || peerHours <= 0) {
-  process.stderr.write(`--part takes ${Object.keys(PARTS).join(", ")}; --peer-hours a number above 0\n`);
+  process.stderr.write(`--part takes ${Object.keys(PARTS).join(", ")}; --peer-hours takes a number above 0\n`);
   process.exitCode = 2;
 } else if (process.send !== undefined) process.send(PARTS[asked[0] ?? ""]?.(peerHours) ?? []);
 else report((await Promise.all(asked.map((name) => measure(name)))).flat());
@@ -44,7 +42,7 @@ function measure(part: string): Promise<Row[]> {
     child.on("message", (message: Row[]) => {
       rows = message;
     });
-    child.on("exit", (code) => (rows === undefined ? reject(new Error(`${part} ended with ${code}`)) : resolve(rows)));
+    child.on("exit", (code) => (rows === undefined ? reject(new Error(`${part} exited with ${code}`)) : resolve(rows)));
   });
 }
 
@@ -61,9 +59,9 @@ function clusterOf(
   return [
     calm,
     lossy,
-    limited(`idle bytes that each of ${name} peers sends, all headers counted`, "B/s", mean, asks.idle),
+    limited(`traffic sent by an idle peer, ${name} peers`, "B/s", mean, asks.idle),
     limited(
-      `a dead host of ${name} is known to all, worst of ${asks.deaths}`,
+      `all of ${name} peers detect a dead host, worst of ${asks.deaths}`,
       "s",
       worstDeath(cluster, asks.deaths),
       10,

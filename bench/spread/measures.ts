@@ -88,6 +88,9 @@ export function falseAlarms(cluster: SimulatedCluster, peerHours: number, loss: 
 }
 
 export function spreadRow(size: number, loss: number, seconds: number, limit: number): Row {
-  const how = loss === 0 ? "" : `, ${loss * 100} % of frames lost`;
-  return limited(`an update reaches 99 % of ${size.toLocaleString("en-US")} peers${how}, worst`, "s", seconds, limit);
+  const name =
+    loss === 0
+      ? `an update reaches 99 % of ${size.toLocaleString("en-US")} peers, worst`
+      : `the same, ${loss * 100} % of frames lost`;
+  return limited(name, "s", seconds, limit);
 }

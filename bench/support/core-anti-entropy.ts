@@ -24,15 +24,16 @@ export function oneMissing(): Row[] {
     throw new Error("b should lack the record");
   pair.sent.length = 0;
   pair.deliver("a", { type: "sync" }, LATER);
-  if (pair.b.registry.hashes.services !== pair.a.registry.hashes.services) throw new Error("it was not repaired");
+  if (pair.b.registry.hashes.services !== pair.a.registry.hashes.services)
+    throw new Error("anti-entropy did not deliver the record");
   return rowsOf(pair.sent, JSON.stringify(written).length);
 }
 
 function rowsOf(sent: readonly SentFrame[], recordLength: number): Row[] {
   const total = sent.reduce((sum, { length }) => sum + length, 0);
   return [
-    limited("one of 1,000 records missing: bytes beyond the record", "B", total - recordLength, 15_000),
-    limited("the same: round trips after the heartbeat", "round trips", roundTrips(sent), 1),
+    limited("one of 1,000 records missing: bytes beyond the record", "kB", (total - recordLength) / 1000, 15),
+    limited("the same: round trips after the heartbeat", "", roundTrips(sent), 1),
   ];
 }
 

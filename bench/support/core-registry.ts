@@ -12,7 +12,7 @@ export function bigRegistry(): Row[] {
   const before = heapUsed();
   const node = filledNode(self, owners);
   const megabytes = (heapUsed() - before) / 1e6;
-  if (node.registry.size < RECORDS) throw new Error("the registry does not hold them all");
+  if (node.registry.size < RECORDS) throw new Error("the registry does not hold all records");
   node.registry.hashes;
   const times = Array.from({ length: 200 }, (_, index) => {
     const id = serviceId(RECORDS + index);
@@ -23,8 +23,8 @@ export function bigRegistry(): Row[] {
     return Number(process.hrtime.bigint() - startedAt) / 1e6;
   });
   return [
-    limited("a registry of 100,000 records", "MB", megabytes, 250),
-    limited("the digest after one change in it", "ms", median(times), 1),
+    limited("memory of 100,000 records", "MB", megabytes, 250),
+    limited("hashes of 100,000 records after one change", "ms", median(times), 1),
   ];
 }
 

@@ -14,6 +14,6 @@ export function numberFlag(flag: string, text: string, least: number): number {
 /** The chosen names in the order of `known`, or all if the flag is absent. */
 export function choiceFlag<N extends string>(flag: string, chosen: string[] | undefined, known: readonly N[]): N[] {
   const unknown = chosen?.find((name) => !known.includes(name as N));
-  if (unknown !== undefined) refuse(`--${flag}: there is no "${unknown}". There are: ${known.join(", ")}.`);
+  if (unknown !== undefined) refuse(`--${flag}: unknown value "${unknown}". Valid values: ${known.join(", ")}.`);
   return known.filter((name) => chosen?.includes(name) ?? true);
 }

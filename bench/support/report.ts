@@ -7,7 +7,7 @@ export interface Row {
   readonly rival_value: number;
   /** value / rival_value. */
   readonly ratio: number;
-  /** The target for the ratio, for example ">= 0.9". */
+  /** The target, for example ">= 0.9" for the ratio. */
   readonly target: string;
   readonly ok: boolean;
 }
@@ -31,6 +31,13 @@ export function limited(name: string, unit: string, value: number, limit: number
   return row(name, unit, value, "limit", limit, { atMost: 1 });
 }
 
+/** Shows a baseline in a row from {@link limited}. The fixed limit remains the target. */
+export function withBaseline(limitedRow: Row, rival: string, rivalValue: number): Row {
+  const { value, unit, rival_value: limit } = limitedRow;
+  const target = `${figure(limit)} ${unit}`;
+  return { ...limitedRow, rival, rival_value: rivalValue, ratio: value / rivalValue, target };
+}
+
 /** A value without a baseline or a target. */
 export function shown(name: string, unit: string, value: number): Row {
   return row(name, unit, value, "", 1, { atLeast: 0 });
@@ -45,7 +52,7 @@ export function report(rows: readonly Row[], text: string = tableOf(rows)): void
   process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
 }
 
-/** Formats the rows as a Markdown table for RESULTS.md. */
+/** Formats the rows as a Markdown table for RESULTS.md. Omits the baseline and the ratio if no row has a baseline. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
     const ours = `${figure(value)} ${unit}`;
@@ -55,7 +62,16 @@ export function tableOf(rows: readonly Row[]): string {
     if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];
     return [name, ours, `${rival}: ${theirs}`, ratio.toFixed(2), `${target === ">= 0" ? "" : target}${mark}`];
   });
-  return markdownTable(["what", "Arctic", "beside it", "ratio", "target"], cells);
+  const hasBaseline = cells.some(([, , baseline]) => baseline !== "");
+  const visible = (all: string[]) => (hasBaseline ? all : all.toSpliced(2, 2));
+  return markdownTable(visible(["measurement", "Arctic", "baseline", "ratio", "target"]), cells.map(visible));
+}
+
+/** Counts the targets that are met, and lists the missed targets. */
+export function summaryOf(targets: readonly Row[]): string[] {
+  const missed = targets.filter(({ ok }) => !ok);
+  const count = `Arctic meets ${targets.length - missed.length} of ${targets.length} targets.`;
+  return missed.length === 0 ? [count] : [count, tableOf(missed)];
 }
 
 export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {

@@ -11,7 +11,7 @@ import { type Collection, openTeam } from "@arctic/team";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
 import * as z from "zod";
-import { median, type Row, row } from "./report.ts";
+import { figure, median, type Row, row } from "./report.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const WRITTEN_AT_ONCE = 500;
@@ -74,7 +74,9 @@ export async function joinInChromium(records: number, rounds: number): Promise<R
       const profile = join(folder, `profile-${round}`);
       chromiumMs.push(await inChromium(profile, address, { store: "team", invite: anna.invite(), records }));
     }
-    return row(`join in Chromium, ${records} records`, "ms", median(chromiumMs), "Node", median(nodeMs), { atMost: 3 });
+    return row(`join in Chromium, ${figure(records)} records`, "ms", median(chromiumMs), "Node", median(nodeMs), {
+      atMost: 3,
+    });
   } finally {
     await anna.close();
     server.close();

@@ -44,9 +44,9 @@ export const TRIALS = {
   equal: addsUp([FIBRE, FIBRE]),
   unequal: addsUp([FIBRE, MOBILE]),
   "very-unequal": neverSlower([line(100, 10), line(5, 600, 2)]),
-  dies: dies("both", "the first line dies"),
-  "dies-down": dies("down", "it dies toward the site"),
-  "dies-up": dies("up", "it dies from the site"),
+  dies: dies("both", "the first uplink fails"),
+  "dies-down": dies("down", "only its inbound direction fails"),
+  "dies-up": dies("up", "only its outbound direction fails"),
   lossy: { lines: [FIBRE, MOBILE], isLight: true, measure: leavesLossyLine },
   backup: { lines: [FIBRE, MOBILE], isLight: true, setting: "wan0,wan1:backup", measure: idleBackup },
 } satisfies Record<string, Trial>;
@@ -58,7 +58,9 @@ function addsUp(lines: Trial["lines"]): Trial {
       const { arctic, mptcp } = await ratesOf(site, seconds);
       return [
         row(downloadOver(lines), "Mbit/s", arctic, "MPTCP", mptcp, { atLeast: 0.95 }),
-        row("the same", "Mbit/s", arctic, "the lines' sum", lines[0].downMbit + lines[1].downMbit, { atLeast: 0.85 }),
+        row("the same", "Mbit/s", arctic, "sum of the uplinks", lines[0].downMbit + lines[1].downMbit, {
+          atLeast: 0.85,
+        }),
       ];
     },
   };
@@ -73,7 +75,7 @@ function neverSlower(lines: Trial["lines"]): Trial {
       const alone = mbitOf(await downloadByFirstLine(site.pair.world, seconds), WARM_S);
       return [
         row(downloadOver(lines), "Mbit/s", arctic, "MPTCP", mptcp, { atLeast: 0.95 }),
-        row("the same", "Mbit/s", arctic, "BBR on the good line", alone, { atLeast: 0.95 }),
+        row("the same", "Mbit/s", arctic, "BBR on the good uplink", alone, { atLeast: 0.95 }),
       ];
     },
   };
@@ -132,10 +134,11 @@ async function leavesLossyLine({ pair, lines: [first] }: TwoUplinks, { seconds }
   });
   const [{ packets }, turnedAt] = await Promise.all([call(pair.world, SERVER, seconds), turned]);
   const { medianMs } = qualityOf({ packets: packets.filter(({ sent_at }) => sent_at < turnedAt) });
-  if (!(medianMs < MOBILE.roundTripMs)) throw new Error(`the call was not on the fast line, but took ${medianMs} ms`);
+  if (!(medianMs < MOBILE.roundTripMs))
+    throw new Error(`the call did not use the fast uplink: its round trip was ${medianMs} ms`);
   const last = packets.findLast(({ round_trip_ms = 0 }) => round_trip_ms < MOBILE.roundTripMs);
   const leftMs = Math.max(0, (last?.sent_at ?? turnedAt) - turnedAt);
-  return [limited("a line starts to lose 10 %: the call has left it", "ms", leftMs, 3_000)];
+  return [limited("an uplink starts to lose 10 %: time until a call has moved off it", "ms", leftMs, 3_000)];
 }
 
 /** Counts IP packets in both directions, as a provider does. The first handshakes do not count. */
@@ -144,5 +147,7 @@ async function idleBackup({ pair }: TwoUplinks, { idleSeconds }: Sizes): Promise
   const counted = await countPackets(pair.world, "a", ["iifname wan1 ip version 4", "oifname wan1 ip version 4"]);
   await sleep(idleSeconds * 1000);
   const megabytes = ((await counted()).bytes / 1e6) * (MONTH_S / idleSeconds);
-  return [limited(`an idle backup with one peer: a month, from ${idleSeconds} s`, "MB", megabytes, 50)];
+  return [
+    limited(`monthly traffic of an idle backup with one peer, scaled from ${idleSeconds} s`, "MB", megabytes, 50),
+  ];
 }

@@ -30,11 +30,11 @@ export function chartOf(results: readonly LineResult[]): string {
   );
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" font-family="sans-serif" font-size="12">`,
-    "<title>One download and one call on emulated lines: Arctic, CUBIC and BBR</title>",
+    "<title>One download and one call on emulated WAN paths: Arctic, CUBIC and BBR</title>",
     `<rect width="${WIDTH}" height="${height}" fill="#fff"/>`,
     ...SERIES.map(({ title, colour }, at) => bar([200, RATES_AT, DELAYS_AT][at] ?? 0, 12, BAR, colour, title)),
     `<text x="${RATES_AT}" y="${TOP - 12}" font-weight="bold">One download, Mbit/s</text>`,
-    `<text x="${DELAYS_AT}" y="${TOP - 12}" font-weight="bold">Delay that it adds to a call, ms</text>`,
+    `<text x="${DELAYS_AT}" y="${TOP - 12}" font-weight="bold">Delay added to a call, ms</text>`,
     ...results.flatMap((result, at) => group(result, TOP + at * GROUP, longestMs)),
     "</svg>\n",
   ].join("\n");

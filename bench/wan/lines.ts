@@ -39,13 +39,13 @@ export function parseLine(text: string): WanLine {
     halves: halves !== undefined,
   };
   if ((line.downMbit * (line.roundTripMs / 2 + line.queueMs)) / 1000 > MOST_MEGABITS_UNDER_WAY)
-    refuse(`--line: "${text}" holds more than the emulator's ${MOST_MEGABITS_UNDER_WAY} Mbit. Shorten its queue.`);
+    refuse(`--line: "${text}" exceeds the emulator's buffer of ${MOST_MEGABITS_UNDER_WAY} Mbit. Shorten the queue.`);
   return line;
 }
 
 export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fadeMs, halves }: WanLine): string {
   const rate = `${downMbit.toLocaleString("en-US")}${upMbit === downMbit ? "" : `/${upMbit}`}`;
-  const loss = lossPercent === 0 ? "" : `, ${lossPercent} % loss${fadeMs ? ` in fades of ${fadeMs} ms` : ""}`;
+  const loss = lossPercent === 0 ? "" : `, ${lossPercent} % loss${fadeMs ? ` in bursts of ${fadeMs} ms` : ""}`;
   return `${rate}${halves ? ` → ${downMbit / 2}` : ""} Mbit/s, ${roundTripMs} ms${loss}, queue ${queueMs} ms`;
 }
 

@@ -1,4 +1,4 @@
-import { figure, markdownTable, type Row, tableOf } from "../support/report.ts";
+import { figure, markdownTable, type Row, summaryOf } from "../support/report.ts";
 import { nameOf } from "./lines.ts";
 import type { LineResult, Measured, Way } from "./ways.ts";
 
@@ -9,6 +9,8 @@ type Column = readonly [title: string, way: Way, cell: (measured: Measured) => s
 const rate = ({ mbit = Number.NaN }: Measured): string => figure(mbit);
 const request = ({ requestMs = Number.NaN }: Measured): string => figure(Math.round(requestMs));
 const shares = (measured: Measured): string => `${rate(measured)} / ${figure(measured.neighbourMbit ?? Number.NaN)}`;
+const rateAndDelay = (measured: Measured): string =>
+  `${rate(measured)} Mbit/s, ${figure(Math.round(measured.call?.medianMs ?? Number.NaN))} ms`;
 const quality = ({ call }: Measured): string =>
   call === undefined
     ? "none"
@@ -22,29 +24,31 @@ const CONTENDERS = [
 ] as const;
 
 const TABLES: Readonly<Record<string, readonly Column[]>> = {
-  "One download beside the calls, in Mbit/s. The last columns have 20 downloads, and a request for 1 kB beside them.": [
-    ...CONTENDERS.map(([title, way]): Column => [title, way, rate]),
-    ["Arctic, no call", "arctic-alone", rate],
-    ["Arctic, 20", "arctic-20", rate],
-    ["request, ms", "arctic-20", request],
-  ],
-  "A call beside those downloads: median round trip in ms / p95 / lost packets in %.": [
+  "The rate of one download, and the median round trip of a concurrent call.": CONTENDERS.filter(
+    ([, way]) => way !== "kcptun",
+  ).map(([title, way]): Column => [title, way, rateAndDelay]),
+  "The rate of one download, in Mbit/s. The last two columns give the total rate of 20 downloads, and the time of a concurrent request for 1 kB.":
+    [
+      ...CONTENDERS.map(([title, way]): Column => [title, way, rate]),
+      ["Arctic, no call", "arctic-alone", rate],
+      ["Arctic, 20 downloads", "arctic-20", rate],
+      ["request, ms", "arctic-20", request],
+    ],
+  "A call during those downloads: median round trip in ms / p95 in ms / packet loss in %.": [
     ["idle", "idle", quality],
     ...CONTENDERS.map(([title, way]): Column => [title, way, quality]),
-    ["Arctic, 20", "arctic-20", quality],
+    ["Arctic, 20 downloads", "arctic-20", quality],
   ],
-  "One download and a neighbour's CUBIC download at the same time, in Mbit/s.": [
-    ["Arctic / neighbour", "neighbour-arctic", shares],
-    ["stock BBR / neighbour", "neighbour-bbr", shares],
+  "The rates of one download and of a competing CUBIC download, in Mbit/s.": [
+    ["Arctic / competitor", "neighbour-arctic", shares],
+    ["stock BBR / competitor", "neighbour-bbr", shares],
   ],
 };
 
 export function tablesOf(results: readonly LineResult[], targets: readonly Row[]): string {
-  const missed = targets.filter(({ ok }) => !ok);
   return [
     ...Object.entries(TABLES).flatMap(([caption, columns]) => captioned(caption, columns, results)),
-    `${targets.length - missed.length} of ${targets.length} targets are met.`,
-    ...(missed.length === 0 ? [] : [tableOf(missed)]),
+    ...summaryOf(targets),
   ].join("\n\n");
 }
 
@@ -54,5 +58,5 @@ function captioned(caption: string, all: readonly Column[], results: readonly Li
   const body = results
     .filter(({ byWay }) => columns.some(([, way]) => way in byWay))
     .map(({ line, byWay }) => [nameOf(line), ...columns.map(([, way, cell]) => cell(byWay[way] ?? {}))]);
-  return body.length === 0 ? [] : [caption, markdownTable(["line", ...columns.map(([title]) => title)], body)];
+  return body.length === 0 ? [] : [caption, markdownTable(["WAN path", ...columns.map(([title]) => title)], body)];
 }

@@ -8,6 +8,7 @@ import type { LineResult, Measured } from "./ways.ts";
  */
 
 const NONE = Number.NaN;
+const BASELINE_TITLES = { cubic: "CUBIC", bbr: "tuned BBR", kcptun: "kcptun" } as const;
 const MORE_DELAY_MS = 10;
 const MORE_LOSS_POINTS = 1;
 /** A share of the best baseline's rate. */
@@ -20,8 +21,8 @@ export function targetsOf(result: LineResult): Row[] {
   const { arctic, bbr, "arctic-20": twenty } = result.byWay;
   return [
     ...downloadTargets(result),
-    ...callTargets("a call beside one download", arctic, bbr),
-    ...callTargets("a call beside 20 downloads", twenty, bbr),
+    ...callTargets("a call during one download", arctic, bbr),
+    ...callTargets("a call during 20 downloads", twenty, bbr),
     ...neighbourTargets(result),
   ].map((one) => ({ ...one, name: `${nameOf(result.line)}: ${one.name}` }));
 }
@@ -29,21 +30,23 @@ export function targetsOf(result: LineResult): Row[] {
 function downloadTargets({ byWay, callsMbit }: LineResult): Row[] {
   const { arctic, "arctic-alone": alone, bbr } = byWay;
   const rivals = (["cubic", "bbr", "kcptun"] as const).flatMap((way) =>
-    byWay[way] === undefined ? [] : { way, mbit: byWay[way].mbit ?? NONE },
+    byWay[way] === undefined ? [] : { title: BASELINE_TITLES[way], mbit: byWay[way].mbit ?? NONE },
   );
   if (rivals.length === 0) return [];
   const bestMbit = Math.max(...rivals.map(({ mbit }) => mbit));
-  const best = rivals.find(({ mbit }) => Object.is(mbit, bestMbit))?.way ?? "";
+  const best = rivals.find(({ mbit }) => Object.is(mbit, bestMbit))?.title ?? "";
   const rows: Row[] = [];
   if (alone !== undefined) {
     // The baselines always run with calls. Without the calls, they could gain at most the calls' bandwidth.
     const target = { atLeast: LEAST_RATE.usual };
-    rows.push(row("one download", "Mbit/s", alone.mbit ?? NONE, `${best} and its calls`, bestMbit + callsMbit, target));
+    rows.push(
+      row("one download", "Mbit/s", alone.mbit ?? NONE, `${best} plus the calls`, bestMbit + callsMbit, target),
+    );
   }
   if (arctic !== undefined) {
     const callGains = (arctic.call?.medianMs ?? NONE) < (bbr?.call?.medianMs ?? NONE);
     const target = { atLeast: callGains ? LEAST_RATE.ifCallGains : LEAST_RATE.usual };
-    rows.push(row("one download beside a call", "Mbit/s", arctic.mbit ?? NONE, best, bestMbit, target));
+    rows.push(row("one download during a call", "Mbit/s", arctic.mbit ?? NONE, best, bestMbit, target));
   }
   return rows;
 }
@@ -52,7 +55,12 @@ function callTargets(name: string, ours: Measured | undefined, bbr: Measured | u
   if (ours === undefined || bbr === undefined) return [];
   return [
     limited(`${name}, median`, "ms", ours.call?.medianMs ?? NONE, (bbr.call?.medianMs ?? NONE) + MORE_DELAY_MS),
-    limited(`${name}, lost`, "%", ours.call?.lostPercent ?? NONE, (bbr.call?.lostPercent ?? NONE) + MORE_LOSS_POINTS),
+    limited(
+      `${name}, packet loss`,
+      "%",
+      ours.call?.lostPercent ?? NONE,
+      (bbr.call?.lostPercent ?? NONE) + MORE_LOSS_POINTS,
+    ),
   ];
 }
 
@@ -60,10 +68,10 @@ function neighbourTargets({ line, byWay }: LineResult): Row[] {
   const { "neighbour-arctic": ours, "neighbour-bbr": bbr } = byWay;
   if (ours === undefined) return [];
   const share = (name: string, mbit = NONE) =>
-    row(name, "Mbit/s", mbit, "the line", meanMbitOf(line), { atLeast: LEAST_SHARE });
-  const left = share("left to a neighbour", ours.neighbourMbit);
-  const name = "beside a neighbour";
+    row(name, "Mbit/s", mbit, "link rate", meanMbitOf(line), { atLeast: LEAST_SHARE });
+  const left = share("the competing download's rate", ours.neighbourMbit);
+  const name = "one download with a competing download";
   if (line.queueMs <= DEEPEST_FAIR_QUEUE * line.roundTripMs) return [left, share(name, ours.mbit)];
   if (bbr === undefined) return [left];
-  return [left, row(name, "Mbit/s", ours.mbit ?? NONE, "bbr", bbr.mbit ?? NONE, { atLeast: 0.8 })];
+  return [left, row(name, "Mbit/s", ours.mbit ?? NONE, "stock BBR", bbr.mbit ?? NONE, { atLeast: 0.8 })];
 }

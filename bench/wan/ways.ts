@@ -164,5 +164,5 @@ async function untilQuiet({ testbed, line }: Trial): Promise<void> {
     await sleep(line.roundTripMs + 400);
     if ((await received()) - before < QUIET_BYTES) return;
   }
-  process.stderr.write(`${nameOf(line)}: the line is still busy after a download, which disturbs the next one\n`);
+  process.stderr.write(`${nameOf(line)}: the path is still busy, which disturbs the next download\n`);
 }
