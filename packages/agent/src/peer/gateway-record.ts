@@ -57,11 +57,13 @@ export function probesOfTwins(peer: Reader): ProbedMachines[] {
   return twins.flatMap((twin) => (isDown(twin) ? [] : (gatewayReportOf(peer, twin.peerId)?.probed ?? [])));
 }
 
-/** Halves the longest list until the report fits into a record. */
+/** Fits a report into a record. Drops the faults' facts first, and then halves the longest list until the report fits. */
 export function fittedReport(report: GatewayReport): GatewayRecord {
   const sizeOf = (value: object) => Buffer.byteLength(JSON.stringify(value));
   if (sizeOf(report) <= MAX_REPORT_BYTES) return report;
-  const cut = structuredClone({ ...report, is_partial: true as const });
+  const withoutFacts = { ...report, faults: report.faults.map(({ facts: _, ...rest }) => rest) };
+  if (sizeOf(withoutFacts) <= MAX_REPORT_BYTES) return withoutFacts;
+  const cut = structuredClone({ ...withoutFacts, is_partial: true as const });
   const lists = [
     cut.links,
     cut.lans,

@@ -2,7 +2,7 @@
 
 import { capabilitiesOf, isAgentWithoutFeatures } from "../compat/capabilities.ts";
 import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
-import { type FactsOf, type Fault, fault, faultText } from "../faults/fault.ts";
+import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
 import type { Access, ResolvedRule, Selection, Site } from "./access.ts";
@@ -24,8 +24,16 @@ export interface Gateway {
   readonly knowsDevices?: boolean;
   /** The addresses of each of the gateway's interfaces, with their prefix lengths. */
   readonly links: readonly { readonly addresses: readonly string[] }[];
-  /** The networks that the gateway refuses, identified by their CIDR at their own site. */
-  readonly faults: readonly { readonly cidr: string; readonly reason: string }[];
+  /**
+   * The networks that the gateway refuses, identified by their CIDR at their own site. `reason` is the sentence of the
+   * fault with this `code` and these `facts`.
+   */
+  readonly faults: readonly {
+    readonly cidr: string;
+    readonly reason: string;
+    readonly code?: string | undefined;
+    readonly facts?: Fault["facts"] | undefined;
+  }[];
 }
 
 export type Gateways = (peer: PeerId) => Gateway;
@@ -97,9 +105,15 @@ export function faultsOf(network: Network, gateway: Gateway): string[] {
 }
 
 function refusalsOf({ cidr }: Network, { name, faults }: Gateway): Fault[] {
-  return faults
-    .filter((one) => one.cidr === cidr)
-    .map(({ reason }) => fault("network_refused", { cause: "gateway_refuses", gateway: name, cidr, reason }));
+  return faults.filter((one) => one.cidr === cidr).map((one) => refusalFrom(name, one));
+}
+
+/** Uses the reported facts if this release has a sentence for them, and otherwise the gateway's own sentence. */
+function refusalFrom(gateway: string, { cidr, reason, code = "", facts }: Gateway["faults"][number]): Fault {
+  const cause = facts?.cause === undefined ? code : `${code}_${facts.cause}`;
+  const typed = { code: "network_refused", facts: { ...facts, cause, gateway, cidr } };
+  if (facts !== undefined && knownFaultText(typed) !== undefined) return typed;
+  return fault("network_refused", { cause: "gateway_refuses", gateway, cidr, reason });
 }
 
 /** Returns a gateway's own addresses in a network, sorted and without the network's mapping. */

@@ -34,7 +34,7 @@ export const AGENT_FAULTS = {
   plan_refused: ({ error }: Facts<"error">) => error,
   /** A closed port that does no harm, because this host's own dials succeed. */
   port_filtered: FIREWALL_FAULTS.port_closed,
-  /** The data plane sends an uplink's `reason` as text. */
+  /** The data plane sends an uplink's `reason` as text. The observation's schema is strict, so it cannot gain facts. */
   uplink_down: ({ reason }: Facts<"uplink" | "state" | "reason">) => reason,
   line_lossy: ({ percent }: Facts<"peer_id" | "percent">) => `loses over ${percent} % of its packets`,
   storage_failed: ({ error }: Facts<"error">) =>

@@ -35,7 +35,10 @@ export const CLUSTER_FAULTS = {
     `the service ${name} waits for an operator's approval: arctic services approve ${id}`,
   service_shadowed: ({ name, route, other }: Facts<"name" | "route" | "other">) =>
     `the service ${name} gets no traffic for ${route}, because ${other} has the same route to the same peer: delete one`,
-  /** `detail` is the service's `reason`, which its ends gossip as text. It may be empty. */
+  /**
+   * `detail` is the service's `reason`, and may be empty. It is text, because it joins any number of faults from both
+   * ends of the service.
+   */
   service_inactive: ({ detail }: Facts<"detail">) => detail,
   service_degraded: ({ detail }: Facts<"detail">) => detail,
 } satisfies FaultTable;

@@ -55,9 +55,14 @@ export function fault(code: string, facts: Facts = {}): Fault {
  * Returns a fault's sentence. A fault from another release may have an unknown code or cause, or lack a fact. The result
  * is then the fact `detail`, which holds that release's sentence, or else the code.
  */
-export function faultText({ code, facts }: Fault): string {
+export function faultText(found: Fault): string {
+  return knownFaultText(found) ?? found.facts.detail ?? found.code;
+}
+
+/** Returns a fault's sentence, or undefined if the code or the cause is unknown, or if a fact is missing. */
+export function knownFaultText({ code, facts }: Fault): string | undefined {
   const sentence = sentenceOf(code, facts);
-  return (sentence && write(sentence, facts)) ?? facts.detail ?? code;
+  return sentence && write(sentence, facts);
 }
 
 /**

@@ -4,8 +4,8 @@ import type { Facts, FaultTable } from "./table.ts";
 
 const unrouted =
   (state: string) =>
-  ({ cidr }: Facts<"cidr">) =>
-    `this host ${state} to ${cidr}, and the default route would send the traffic out unencrypted: correct the network's addresses, give the host an address there, or run ip route add ${cidr} via GATEWAY`;
+  ({ destination }: Facts<"destination">) =>
+    `this host ${state} to ${destination}, and the default route would send the traffic out unencrypted: correct the network's addresses, give the host an address there, or run ip route add ${destination} via GATEWAY`;
 
 export const NETWORK_FAULTS = {
   no_route: {

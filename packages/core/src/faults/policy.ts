@@ -2,6 +2,7 @@
 
 import { DATAPLANE_DOWN } from "./agent.ts";
 import { framed } from "./frame.ts";
+import { NETWORK_FAULTS } from "./networks.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 /** The gateway's name, or its id if the name is unknown. */
@@ -43,11 +44,24 @@ const GATEWAY_UNUSABLE = {
   gateway_unusable: ({ problem }: Facts<"problem">) => problem,
 };
 
+/** The faults in a gateway's report. Each key is a fault's code, followed by its cause if the code has several. */
+const REPORTED_BY_GATEWAY = {
+  no_route_lost: NETWORK_FAULTS.no_route.lost,
+  no_route_absent: NETWORK_FAULTS.no_route.absent,
+  no_namespace: NETWORK_FAULTS.no_namespace,
+  link_down_no_carrier: NETWORK_FAULTS.link_down.no_carrier,
+  link_down_disabled: NETWORK_FAULTS.link_down.disabled,
+  twin_reaches_more: NETWORK_FAULTS.twin_reaches_more,
+};
+
+const refuses = ({ gateway, cidr }: Gateway & Facts<"cidr">, why: string): string =>
+  `the gateway ${gateway} refuses ${cidr}: ${why}`;
+
 /** Why a gateway does not carry one network. */
 const GATEWAY_REFUSES = {
-  /** The gateway gossips `reason` as text. */
-  gateway_refuses: ({ gateway, cidr, reason }: Gateway & Facts<"cidr" | "reason">) =>
-    `the gateway ${gateway} refuses ${cidr}: ${reason}`,
+  ...framed(REPORTED_BY_GATEWAY, refuses),
+  /** The gateway's report has no facts that this release can read, so `reason` is the gateway's own sentence. */
+  gateway_refuses: (facts: Gateway & Facts<"cidr" | "reason">) => refuses(facts, facts.reason),
   plan_refused: ({ gateway, error }: Gateway & Facts<"error">) => `${gateway} cannot apply its configuration: ${error}`,
   ...framed(DATAPLANE_DOWN, ({ gateway }: Gateway, why) => `${gateway} cannot reach its data plane: ${why}`),
 };

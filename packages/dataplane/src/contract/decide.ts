@@ -256,7 +256,10 @@ function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): Re
   return lan && fault("destination_in_lan", { destination: text(server), cidr: formatCidr(lan) });
 }
 
-/** Returns the fault of the network that contains the address. A gateway's report has its sentence, but not its facts. */
+/**
+ * Returns the fault of the network that contains the address. Uses the reported sentence, because `ownFaultText` does
+ * not check facts from another host.
+ */
 function faultAt(address: IpAddress, { refusals }: HostFacts): Refusal | undefined {
   const reported = refusals.find(({ cidr }) => isIn(cidr, address));
   return reported && { code: reported.code, facts: { detail: reported.reason } };

@@ -44,10 +44,17 @@ export const gatewayReportSchema = z.object({
     sources: z.array(cidr),
   }),
   /**
-   * `cidr` is the network's real address range at its own site, and `reason` is the fault's sentence. The facts are left
-   * out, because the report must fit into one record.
+   * `cidr` is the network's real address range at its own site, and `reason` is the fault's sentence. `facts` may be
+   * absent, for example if the report would not fit into one record.
    */
-  faults: z.array(z.object({ cidr, code: z.enum(NETWORK_FAULTS), reason: z.string() })),
+  faults: z.array(
+    z.object({
+      cidr,
+      code: z.enum(NETWORK_FAULTS),
+      facts: z.record(z.string(), z.string()).optional(),
+      reason: z.string(),
+    }),
+  ),
   probed: probedSchema,
 });
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;

@@ -74,6 +74,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   const reported = [...losses.ofNetworks].map(([cidr, found]) => ({
     cidr,
     code: found.code,
+    facts: found.facts,
     reason: faultText(found),
   }));
   const site = { ...kernel.site, faults: reported };

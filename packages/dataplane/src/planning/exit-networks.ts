@@ -77,7 +77,7 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     const isPartlyRouted = unrouted.includes(destination) && routes.some((one) => overlaps(one.network, network));
     if (routed.has(text) || isPartlyRouted) return undefined;
     const cause = remembered.some((one) => formatCidr(one) === text) ? "lost" : "absent";
-    return fault("no_route", { cause, cidr: text });
+    return fault("no_route", { cause, destination: text });
   };
   const faultOf = ({ real, seen }: OwnNetwork): Fault<NetworkFaultCode> | undefined => {
     if (!config.hasInnerNamespace && real !== seen) return fault("no_namespace");

@@ -86,6 +86,19 @@ describe("gateways' reports", () => {
     for (const at of [HQ, TWIN]) report(at);
     await problemOf("web").toBe("none");
   });
+
+  it("bring a fault's facts to every peer", async () => {
+    const facts = { cause: "disabled", link: "lan0" };
+    const reason = "lan0, the interface to its network, is down: ip link set lan0 up";
+    const faultsOfHq = () => expect.poll(async () => (await cluster.at(IDLE).client.allNetworks())[0]?.faults);
+    report(HQ, { faults: [{ cidr: "10.1.0.0/24", code: "link_down", facts, reason }] });
+    const detail = `the gateway peer-0 refuses 10.1.0.0/24: ${reason}`;
+    await faultsOfHq().toMatchObject([
+      { code: "network_degraded", facts: { cause: "link_down_disabled", link: "lan0", detail } },
+    ]);
+    report(HQ);
+    await faultsOfHq().toEqual([]);
+  });
 });
 
 describe("access check", () => {

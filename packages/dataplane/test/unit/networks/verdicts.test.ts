@@ -149,7 +149,11 @@ describe("a network to which only the default route leads", () => {
 
   test("is refused by a gateway with a LAN, which names the route", () => {
     expect(faultsWith({})).toMatchObject([
-      { code: "no_route", reason: expect.stringContaining("ip route add 10.42.0.0/24") },
+      {
+        code: "no_route",
+        facts: { cause: "absent", destination: "10.42.0.0/24" },
+        reason: expect.stringContaining("ip route add 10.42.0.0/24"),
+      },
     ]);
     expect(faultsWith({ routes: [{ ...route("10.42.0.0/24", "wan0"), selectors: [] }] })).toHaveLength(1);
   });
