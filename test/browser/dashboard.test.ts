@@ -329,6 +329,8 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     const { id } = await dead.client.createService({ name: "orphan", target_peer_id: cluster.at(0).made.peer_id });
     await follow("Services");
     await page.getByRole("link", { name: "orphan" }).waitFor();
+    // Stop between two polls of this peer's report. A poll that is in flight fails with 504, which the console logs.
+    await page.waitForResponse((reply) => reply.request().headers()["x-arctic-peer"] === dead.made.peer_id);
     await dead.agent.agent.stop();
     await follow("Overview");
     await page.getByRole("link", { name: "peer-1, down" }).waitFor();

@@ -57,7 +57,7 @@ describeUnlessMissing(await missingForWorld(), "top and flows in a real cluster"
     expect(others).toEqual([]);
     expect((byName?.bytes_received ?? 0) / FILE_BYTES).toBeCloseTo(1.04, 1);
     expect(await flows("--to 192.168.2.10 --ports tcp/8000")).toMatchObject([{ server: download.server }]);
-    expect(await flows("--until yesterday")).toEqual([]);
+    expect(await flows("--until 24h")).toEqual([]);
     expect(await flows("--from laptop --ports ping --limit 1")).toMatchObject([{ client: { device: "laptop" } }]);
     expect(await arctic("flows --to site-b")).toMatch(/site-b: the log is complete since/);
   });
