@@ -135,7 +135,10 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
     await page.getByText("There are no devices yet").waitFor();
     await client.putDeviceDefaults({ mtu: 1400 });
     await follow("History");
-    await page.getByRole("row", { name: /1400/ }).getByRole("button", { name: "Roll back" }).click();
+    await page
+      .getByRole("row", { name: /1380 → 1400/ })
+      .getByRole("button", { name: "Roll back" })
+      .click();
     await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
     await expect.poll(() => client.getDeviceDefaults(), PATIENT).toMatchObject({ dns: ["10.1.0.53"], mtu: 1380 });
   });
