@@ -79,17 +79,19 @@ export async function formCluster(
 }
 
 function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program): string[] {
-  const { name, allowHost, hasNamespace } = host;
+  const { name, allowHost, hasNamespace, isMetered, hasFlowLog } = host;
   const lans = connectedLans(setup, name).filter(({ link }) => link === "lan0");
   const settings = {
     "arctic-agent": [
       `API_PORT=${AGENT_PORT}`,
       `ARCTIC_ADVERTISE=${uplinkOf(name)}:${AGENT_PORT}`,
       `ARCTIC_STATE_DIR=${sites.folder}/${name}-agent`,
+      ...(isMetered ? ["ARCTIC_METERED=on"] : []),
     ],
     "arctic-dataplane": [
       `ARCTIC_DATAPLANE_STATE_DIR=${sites.folder}/${name}`,
       ...(allowHost === "none" ? [] : [`ARCTIC_EXIT_ALLOW_HOST=${lans.map((lan) => cidrOf(lan[allowHost]))}`]),
+      ...(hasFlowLog ? ["ARCTIC_FLOW_LOG=on"] : []),
     ],
   }[program];
   return [

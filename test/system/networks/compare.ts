@@ -1,7 +1,7 @@
 /**
  * Runs histories in two worlds: on a real cluster, and on plain routers that flush their connections before each round
  * of probes. After each step, the probes must see the same in both worlds, the wire must carry nothing unencrypted,
- * and Arctic's own answers must match what the probes saw.
+ * and Arctic's own answers must match what the probes saw. After the last step, so must the flow logs.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
 import { type Tunnels, tunnelsOf } from "./device-tunnels.ts";
+import { type ExpectedRecord, expectedRecordsOf, wrongRecordsOf } from "./flow-log.ts";
 import {
   differenceOf,
   type Expected,
@@ -17,6 +18,7 @@ import {
   fateOf,
   type Inquiry,
   inquiriesOf,
+  isOnMeteredPath,
   type Situation,
   wrongAnswerOf,
 } from "./judge.ts";
@@ -71,7 +73,12 @@ interface Progress extends Observation {
    */
   readonly states: readonly State[];
   readonly differences: readonly string[];
+  /** When a gateway last returned from a failure, on the clock of `performance.now`. */
+  readonly returnedAt: number;
 }
+
+/** Whether the time for these probes' differences is over. */
+type IsOverdue = (differing: readonly Probe[]) => boolean;
 
 /** What must hold after a step. */
 interface Check {
@@ -85,7 +92,7 @@ interface Check {
 }
 
 const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
-const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [] };
+const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [], returnedAt: -Infinity };
 const SHOWN_DIFFERENCES = 12;
 const GIVE_WAY_MS = 15_000;
 /**
@@ -93,6 +100,11 @@ const GIVE_WAY_MS = 15_000;
  * until 51 s have passed.
  */
 const ROAMING_MS = 60_000;
+/**
+ * A metered path may take a minute to notice that a peer is back (docs/metered.md). A failure gets no extra time,
+ * because the probes are traffic.
+ */
+const METERED_REDIAL_MS = 60_000;
 const FIRST_PAUSE_MS = 800;
 const PAUSE_MS = 150;
 const LEAST_LOOKS = 5;
@@ -106,7 +118,8 @@ export function makeWorlds(setup: Setup, options: Options): Worlds {
     play: async (history) => {
       const stage = await staging;
       await clear(stage, state);
-      const report = await play(stage, history, options);
+      const start = state.failure === undefined ? START : { ...START, returnedAt: performance.now() };
+      const report = await play(stage, history, start, options);
       if (report.length > 0)
         await options.onDifference?.({ arctic: stage.arctic.sites, plain: stage.plain.sites }, report);
       state = history.steps.at(-1)?.state ?? EMPTY;
@@ -149,9 +162,9 @@ async function clear(stage: Stage, state: State): Promise<void> {
   }
 }
 
-async function play(stage: Stage, history: History, options: Options): Promise<string[]> {
+async function play(stage: Stage, history: History, start: Progress, options: Options): Promise<string[]> {
   const told = [`set-up: ${setupText(history.setup)}`];
-  let progress = START;
+  let progress = start;
   for (const [at, step] of history.steps.entries()) {
     told.push(`step ${at}: ${stepText(progress.states.at(-1) ?? EMPTY, step)}`);
     const failed = (error: Error): Progress => ({ ...START, differences: [error.message] });
@@ -197,22 +210,32 @@ async function playStep(
   const giveWayMs = state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0;
   const roamingMs = isDeepStrictEqual(before.location, state.location) ? 0 : ROAMING_MS;
   const endsAt = performance.now() + options.settleLimitMs + giveWayMs + roamingMs;
-  const seen = await settle(stage, { now, probes, flows, expected, fates, connections: last.connections }, endsAt);
+  const returnedAt = before.failure !== undefined && state.failure === undefined ? performance.now() : last.returnedAt;
+  const meteredEndsAt = Math.max(endsAt, returnedAt + METERED_REDIAL_MS + options.settleLimitMs);
+  const isOverdue: IsOverdue = (differing) =>
+    performance.now() > (differing.every((probe) => isOnMeteredPath(now, probe)) ? meteredEndsAt : endsAt);
+  const seen = await settle(stage, { now, probes, flows, expected, fates, connections: last.connections }, isOverdue);
   const differences = [...seen.differences];
   if (differences.length === 0) {
     const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
-    differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, endsAt)));
+    differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, isOverdue)));
   }
+  if (differences.length === 0 && at === history.steps.length - 1)
+    differences.push(...(await wrongRecordsUntil(stage, expectedRecordsOf(now, probes, seen.outcomes), isOverdue)));
   const states = [...last.states, state];
   const clear = await clearPacketsUntil(stage, probes, states, endsAt);
-  return { ...seen, states: state.failure ? states : [state], differences: [...clear, ...differences] };
+  return { ...seen, returnedAt, states: state.failure ? states : [state], differences: [...clear, ...differences] };
 }
 
 /**
  * Sends all probes, and repeats the probes that differ until they agree. If any probe differed, the step had not yet
  * reached every gateway, so the whole procedure runs once more.
  */
-async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): Promise<Omit<Progress, "states">> {
+async function settle(
+  { arctic, plain }: Stage,
+  check: Check,
+  isOverdue: IsOverdue,
+): Promise<Omit<Progress, "states" | "returnedAt">> {
   const { now, probes, flows, fates } = check;
   let { expected } = check;
   let pending = [...flows, ...probes];
@@ -229,16 +252,17 @@ async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): P
       const isOpen = seen.connections[name] === check.connections[name];
       return fate === "stalls" || isOpen === (fate === "lasts")
         ? []
-        : [`${name}: the connection ${isOpen ? "is still open" : "has ended"}`];
+        : [{ name, text: `${name}: the connection ${isOpen ? "is still open" : "has ended"}` }];
     });
     const isEqual = pending.length + connections.length === 0;
-    if (isEqual ? look === 1 || isLastPass : performance.now() > endsAt && look >= LEAST_LOOKS) {
+    const wrongFlows = flows.filter((flow) => connections.some(({ name }) => name === flow.name));
+    if (isEqual ? look === 1 || isLastPass : isOverdue([...pending, ...wrongFlows]) && look >= LEAST_LOOKS) {
       const differing = pending.filter(({ name, partner = name }) => name <= partner);
       const texts = differing.flatMap((probe) => differenceOf(now, probe, expected, outcomes) ?? []);
       return {
         outcomes,
         connections: seen.connections,
-        differences: [...failedControls(now, probes, expected), ...connections, ...texts],
+        differences: [...failedControls(now, probes, expected), ...connections.map(({ text }) => text), ...texts],
       };
     }
     if (isEqual) [pending, isLastPass, look] = [[...flows, ...probes], true, 1];
@@ -258,16 +282,41 @@ async function settle({ arctic, plain }: Stage, check: Check, endsAt: number): P
 }
 
 /** Repeats the questions with wrong answers: a peer may not yet have heard of the step. */
-async function wrongAnswersUntil(cluster: Cluster, inquiries: readonly Inquiry[], endsAt: number): Promise<string[]> {
+async function wrongAnswersUntil(
+  cluster: Cluster,
+  inquiries: readonly Inquiry[],
+  isOverdue: IsOverdue,
+): Promise<string[]> {
   let pending = inquiries;
   for (let look = 1; ; look += 1) {
     const answers = await cluster.ask(pending.map(({ question }) => question));
     const texts = pending.map((inquiry, at) => wrongAnswerOf(inquiry, answers[at]));
     pending = pending.filter((_, at) => texts[at] !== undefined);
-    if (pending.length === 0 || (performance.now() > endsAt && look >= LEAST_LOOKS))
+    if (pending.length === 0 || (isOverdue(pending.map(({ probe }) => probe)) && look >= LEAST_LOOKS))
       return texts.flatMap((text) => text ?? []);
     await sleep(FIRST_PAUSE_MS);
   }
+}
+
+/**
+ * Sends the probes, and searches the flow logs for them. Repeats the probes with wrong records: a lossy uplink may drop
+ * a probe, and a gateway that has returned may not yet have taken over.
+ */
+async function wrongRecordsUntil(
+  { arctic }: Stage,
+  records: readonly ExpectedRecord[],
+  isOverdue: IsOverdue,
+): Promise<string[]> {
+  let pending = records;
+  for (let look = 1; pending.length > 0; look += 1) {
+    const since = Date.now();
+    const awaited = pending.flatMap(({ probe, isCarried }) => (isCarried ? [[probe.name, "isAnswered"]] : []));
+    await arctic.probes("observe", [...new Set(pending.map(({ probe }) => probe))], awaited, 3_000);
+    const wrong = await wrongRecordsOf(arctic.cluster, pending, since);
+    pending = wrong.map(({ record }) => record);
+    if (isOverdue(pending.map(({ probe }) => probe)) && look >= LEAST_LOOKS) return wrong.map(({ text }) => text);
+  }
+  return [];
 }
 
 /**

@@ -179,6 +179,12 @@ function sitesOnPath({ from, to }: Probe, state: State): Site[] {
   return [...(from === undefined ? [] : [from.site]), ...hub, "lan" in to ? to.lan.site : "b"];
 }
 
+/** Whether the probe begins at, passes through or ends at a metered site. */
+export function isOnMeteredPath({ setup, state }: Situation, probe: Probe): boolean {
+  const sites = sitesOnPath(probe, state);
+  return setup.hosts.some(({ name, isMetered }) => isMetered && (name === probe.place || sites.includes(siteOf(name))));
+}
+
 /** False if the client's site has its own route to this public address. */
 function isThroughArctic({ from, to, source = "" }: Probe, state: State): boolean {
   return (
@@ -198,7 +204,8 @@ export function inquiriesOf(now: Situation, probes: readonly Probe[], seen: Outc
   });
 }
 
-function inquiryOf(
+/** Returns `undefined` if the probe's outcome does not determine the command's answer. */
+export function inquiryOf(
   now: Situation,
   command: Question["command"],
   probe: Probe,

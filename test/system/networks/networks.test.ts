@@ -3,7 +3,10 @@ import { missingForWorld } from "../../../packages/dataplane/test/system/support
 import { describeUnlessMissing } from "../../support/needs.ts";
 import { playHistories } from "./run.ts";
 
-/** This seed's history has two gateways that fail over, sites with the same addresses, and internet access. */
+/**
+ * This seed's history has two metered gateways that fail over, sites with the same addresses, internet access and a
+ * flow log.
+ */
 const SEED = 37;
 
 describeUnlessMissing(await missingForWorld(), "networks and rules beside plain routers", () => {

@@ -15,6 +15,7 @@ import {
   PORT,
   partOf,
   type Setup,
+  siteOf,
 } from "./layout.ts";
 import { HOME, locationsOf } from "./locations.ts";
 import {
@@ -74,7 +75,9 @@ const PORTS = [
 export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / SEEDS_PER_SETUP);
 
 export function historyOf(seed: number): History {
-  const setup = setupFrom(diceOf(createRandom(setupNumberOf(seed)).fork()), setupNumberOf(seed) % 3 !== 0);
+  const streams = createRandom(setupNumberOf(seed));
+  const layout = setupFrom(diceOf(streams.fork()), setupNumberOf(seed) % 3 !== 0);
+  const setup = withSettings(diceOf(streams.fork()), layout);
   const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
   const steps: Step[] = [{ state: firstState(dice, setup) }];
@@ -89,9 +92,15 @@ export function historyOf(seed: number): History {
 }
 
 export function setupText({ hosts, hasSameAddresses, isLossy, deviceGateways }: Setup): string {
-  const texts = hosts.map(({ name, configuration, allowHost, hasNamespace }) => {
-    const allowed = allowHost === "none" ? "" : `, exit_allow_host ${allowHost}`;
-    return `${name} (${configuration}${allowed}${hasNamespace ? "" : ", no namespace"})`;
+  const texts = hosts.map(({ name, configuration, allowHost, hasNamespace, isMetered, hasFlowLog }) => {
+    const traits = [
+      configuration,
+      allowHost !== "none" && `exit_allow_host ${allowHost}`,
+      !hasNamespace && "no namespace",
+      isMetered && "metered",
+      hasFlowLog && "flow log",
+    ];
+    return `${name} (${traits.filter(Boolean).join(", ")})`;
   });
   const devices = Object.entries(deviceGateways ?? {}).map(([name, gateway]) => `; ${name} at ${gateway}`);
   return `${texts.join(", ")}${devices.join("")}${hasSameAddresses ? "; a and c have the same addresses" : ""}${isLossy ? "; c's uplink loses packets" : ""}`;
@@ -137,6 +146,17 @@ function setupFrom(dice: Dice, hasDevices: boolean): Setup {
   const gateway = () => dice.pick(hosts.filter(({ hasNamespace }) => hasNamespace)).name;
   const ofStaff = gateway();
   return { ...setup, deviceGateways: { laptop: ofStaff, phone: ofStaff, kiosk: gateway() } };
+}
+
+/** Makes some sites metered, and turns on the flow log at some gateways. */
+function withSettings(dice: Dice, setup: Setup): Setup {
+  const metered = ["a", "b", "c"].filter(() => dice.chance(0.3));
+  const hosts = setup.hosts.map((host) => ({
+    ...host,
+    isMetered: metered.includes(siteOf(host.name)),
+    hasFlowLog: dice.chance(0.6),
+  }));
+  return { ...setup, hosts };
 }
 
 function firstState(dice: Dice, setup: Setup): State {

@@ -36,6 +36,8 @@ export interface Host {
   /** Which addresses of the host's first LAN its `exit_allow_host` lists. */
   readonly allowHost: "none" | "real" | "mapped";
   readonly hasNamespace: boolean;
+  readonly isMetered?: boolean;
+  readonly hasFlowLog?: boolean;
 }
 
 /** A LAN in one address family. An address consists of a prefix and a host number. */
