@@ -4,13 +4,21 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
 import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
 import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const LISTS = /\/v1\/(devices|networks|services|access\/rules|access\/device-defaults)$/;
 const LIST_DELAY_MS = 700;
+
+/** Asks the agent at once, and delays its response. */
+async function answerLate(route: Route, onRead?: () => void): Promise<void> {
+  const response = await route.fetch();
+  onRead?.();
+  await sleep(LIST_DELAY_MS);
+  await route.fulfill({ response });
+}
 
 describeInBrowser("the dashboard, if its lists arrive late", () => {
   let office: Office;
@@ -42,18 +50,14 @@ describeInBrowser("the dashboard, if its lists arrive late", () => {
   }
 
   beforeAll(async () => {
-    [office, browser] = await Promise.all([startOffice(1), launchBrowser()]);
+    [office, browser] = await Promise.all([startOffice(2), launchBrowser()]);
     client = office.client;
   });
   beforeEach(async () => {
     const context = await browser.newContext({ ignoreHTTPSErrors: true });
     context.setDefaultTimeout(60_000);
     page = await context.newPage();
-    await page.route(LISTS, async (route) => {
-      const response = await route.fetch();
-      await sleep(LIST_DELAY_MS);
-      await route.fulfill({ response });
-    });
+    await page.route(LISTS, (route) => answerLate(route));
     await page.goto((await client.createDashboardLink(false)).url);
   });
   afterEach(async () => {
@@ -94,11 +98,37 @@ describeInBrowser("the dashboard, if its lists arrive late", () => {
     expect(await client.allNetworks()).toMatchObject([{ name: "hq" }]);
   });
 
+  it("forgets a service that a colleague deletes while the page reads it", async () => {
+    const source = office.cluster.at(0).made.peer_id;
+    const target = office.cluster.at(1).made.peer_id;
+    await follow("Services");
+    await page.getByText("There are no services yet.").waitFor();
+    const { id } = await client.createService({ name: "old", source_peer_id: source, target_peer_id: target });
+    await row("old").waitFor();
+
+    const { promise: hasRead, resolve: onRead } = Promise.withResolvers<void>();
+    await page.route(`**/v1/services/${id}`, (route) => answerLate(route, onRead), { times: 1 });
+    const answered = page.waitForResponse(`**/v1/services/${id}`);
+    await client.updateService(id, { bandwidth_limit_mbps: 5 });
+    await hasRead;
+    await client.deleteService(id);
+    await answered;
+    // The page shows this rule only after it has handled the late response.
+    await client.putRule("later", { from: ["all"], to: ["hq"] });
+    await follow("Access");
+    await row("later").waitFor();
+    await follow("Services");
+    await page.getByText("There are no services yet.").waitFor();
+  });
+
   it("rolls back a colleague's change as soon as the history shows it", async () => {
     await client.putDeviceDefaults({ mtu: 1380 });
     await follow("History");
     await client.putDeviceDefaults({ mtu: 1400 });
-    await page.getByRole("row", { name: /1400/ }).getByRole("button", { name: "Roll back" }).click();
+    await page
+      .getByRole("row", { name: /1380 → 1400/ })
+      .getByRole("button", { name: "Roll back" })
+      .click();
     expect(await page.getByRole("dialog").getByRole("heading").textContent()).toMatch(/^Undo this change/);
     await confirm("Roll back");
     expect(await client.getDeviceDefaults()).toMatchObject({ mtu: 1380 });

@@ -123,7 +123,8 @@ function applyEvent(event: ClusterEvent): void {
       const isGone = event.type === "record_dropped" || "deleted" in event.record;
       stale.records = true;
       if (kind !== "service") stale.peers = true;
-      else if (isGone) setService(id, undefined);
+      // Remove the service after the reads in progress, whose responses may still contain it.
+      else if (isGone) void readInTurn(async () => setService(id, undefined));
       else staleServices.add(id);
       break;
     }

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { DevicePage } from "../devices/device.tsx";
 import { DefaultsForm, DeviceForm } from "../devices/forms.tsx";
 import { DevicesPage } from "../devices/list.tsx";
@@ -39,7 +39,8 @@ export function App() {
   const main = useRef<HTMLElement>(null);
   const page = pageAt(path, state);
   const isFirst = useRef(true);
-  useEffect(() => {
+  // A layout effect runs before the user can reach the new page, so it cannot take the focus from a field.
+  useLayoutEffect(() => {
     document.title = `${page.title} · Arctic`;
     // After navigation, move the focus to the new page for keyboard and screen reader users.
     if (!isFirst.current) main.current?.focus({ preventScroll: true });
