@@ -37,7 +37,7 @@ const loggedFlowSchema = z.object({
   /** From the client to the server, in whole IP packets. */
   bytes_sent: count,
   bytes_received: count,
-  /** Whether any packet came back, including a TCP reset. */
+  /** Whether any packet came back. A TCP reset in reply to the SYN does not count. */
   is_answered: z.boolean(),
 });
 export type LoggedFlow = z.infer<typeof loggedFlowSchema>;
