@@ -1,4 +1,5 @@
-import { wireguardPublicKey } from "@arctic/core/access";
+import type { PeerId } from "@arctic/core";
+import { type Policy, wireguardPublicKey } from "@arctic/core/access";
 import type { DataplaneClient, DeviceReport } from "@arctic/dataplane";
 import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
 import type { Clock } from "../host/clock.ts";
@@ -7,19 +8,26 @@ import { HeardDevices } from "./heard-devices.ts";
 
 type Link = Pick<DataplaneClient, "devices">;
 
+interface Gateway {
+  readonly identity: { readonly peerId: PeerId };
+  readonly policy: Pick<Policy, "devices" | "sessions">;
+}
+
 /** Keeps the data plane's key for devices up to date. Within a failover, it also watches which devices send to this gateway. */
 export class DeviceSync {
   /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
   service: { readonly public_key: string; readonly port: number } | undefined;
   /** The data plane's answer to the last key. It shows the data plane's capabilities. */
   report: DeviceReport | undefined;
+  readonly #gateway: Gateway;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
   readonly #heard = new HeardDevices();
   /** The keys as of the data plane's last answer. */
   #offered: GatewayKeyState | undefined;
 
-  constructor(keys: () => GatewayKeyState, clock: Pick<Clock, "now">) {
+  constructor(gateway: Gateway, keys: () => GatewayKeyState, clock: Pick<Clock, "now">) {
+    this.#gateway = gateway;
     this.#keys = keys;
     this.#clock = clock;
   }
@@ -63,7 +71,14 @@ export class DeviceSync {
 
   async watch(link: Link): Promise<void> {
     const report = this.isShared ? await link.devices({}).catch(() => undefined) : undefined;
-    if (report !== undefined) this.#heard.note(report, this.#clock.now());
+    if (report !== undefined) this.#heard.note(report, this.#ownSessions(), this.#clock.now());
+  }
+
+  /** Returns the public keys of the devices whose session this gateway has. */
+  #ownSessions(): Set<string> {
+    const { identity, policy } = this.#gateway;
+    const own = policy.devices.filter((device) => policy.sessions.gatewayOf(device) === identity.peerId);
+    return new Set(own.map(({ public_key }) => public_key));
   }
 
   get #canShare(): boolean {

@@ -2,18 +2,30 @@ import type { DeviceReport } from "@arctic/dataplane";
 
 /** WireGuard rejects a session's packets this long after its handshake. */
 const SESSION_MS = 180_000;
-/**
- * A device counts as heard for this long, so that a delayed session claim is still made. A device moves after 15
- * seconds.
- */
+/** A device counts as heard for this long, so that a delayed session claim is still made. */
 const HEARD_MS = 8_000;
 
-/** Finds the devices that send to this gateway now, from successive reports of the data plane. Pure. */
-export class HeardDevices {
-  #byKey = new Map<string, { readonly bytesIn: number; readonly heardAt: number }>();
+interface Reading {
+  readonly bytesIn: number;
+  readonly heardAt: number;
+  readonly hadSession: boolean;
+}
 
-  /** @param now milliseconds since the epoch */
-  note({ peers }: Pick<DeviceReport, "peers">, now: number): void {
+/**
+ * Finds the devices that send to this gateway although another gateway has their session, from successive reports of the
+ * data plane. Pure.
+ *
+ * Packets that arrived while this gateway had the session do not count. They may be older than the other gateway's claim,
+ * and the two gateways would then take the device from each other in turn.
+ */
+export class HeardDevices {
+  #byKey = new Map<string, Reading>();
+
+  /**
+   * @param ownSessions the public keys of the devices whose session this gateway has
+   * @param now milliseconds since the epoch
+   */
+  note({ peers }: Pick<DeviceReport, "peers">, ownSessions: ReadonlySet<string>, now: number): void {
     const before = this.#byKey;
     this.#byKey = new Map();
     for (const { public_key, bytes_in, handshake_at = "" } of peers) {
@@ -22,8 +34,10 @@ export class HeardDevices {
       // Require a recent handshake: a replayed initiation counts as received bytes, but completes no handshake.
       const hasSent = last !== undefined && bytes_in !== last.bytesIn && ageMs < SESSION_MS;
       const isHeard = hasSent || (last === undefined && ageMs < HEARD_MS);
-      const heardAt = isHeard ? now : (last?.heardAt ?? Number.NEGATIVE_INFINITY);
-      this.#byKey.set(public_key, { bytesIn: bytes_in, heardAt });
+      const hadSession = ownSessions.has(public_key);
+      let heardAt = isHeard ? now : (last?.heardAt ?? Number.NEGATIVE_INFINITY);
+      if (hadSession || last?.hadSession === true) heardAt = Number.NEGATIVE_INFINITY;
+      this.#byKey.set(public_key, { bytesIn: bytes_in, heardAt, hadSession });
     }
   }
 

@@ -119,7 +119,7 @@ export class LocalPeer {
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
     const keys = new GatewayKeys(options.identity, deviceKeyOf(options.identity));
-    this.devices = new DeviceSync(() => keys.stateFrom(keySourceOf(this)), options.clock);
+    this.devices = new DeviceSync(this, () => keys.stateFrom(keySourceOf(this)), options.clock);
     this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
       plan: () => planFromRegistry(this.planSource()),

@@ -63,7 +63,7 @@ test.each<[string, boolean, readonly Reading[]]>([
   for (const [ageS, bytes_in] of readings) {
     now += 10_000;
     const handshake_at = ageS === undefined ? undefined : new Date(now - ageS * 1000).toISOString();
-    heard.note({ peers: [{ public_key: KEY, handshake_at, bytes_in, bytes_out: 0 }] }, now);
+    heard.note({ peers: [{ public_key: KEY, handshake_at, bytes_in, bytes_out: 0 }] }, new Set(), now);
   }
   expect(heard.has(KEY, now)).toBe(isHeard);
 });
