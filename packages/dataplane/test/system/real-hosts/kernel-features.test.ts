@@ -42,20 +42,27 @@ describeUnlessMissing(await missingForWorld(), "the features of a host's kernel"
   });
 
   test.each(["192.0.2.2", "2001:db8::2"])("the neighbour %s is probed without the program ip", async (address) => {
-    const { shell, within } = await testNamespace();
+    const { world, shell, within } = await testNamespace();
+    // The kernel may collect a failed entry at any time, so only the event shows the failure reliably.
+    const monitor = world.start("host", "ip", "monitor", "neigh");
     const machine = await testNamespace();
     const configure = (last: number) => `ip link set lan0 up; ip address add 192.0.2.${last}/24 dev lan0
       ip address add 2001:db8::${last}/64 dev lan0 nodad`;
     await shell(`ip link add lan0 type veth peer name lan0 netns ${machine.world.name("host")}; ${configure(1)}`);
     await machine.shell(configure(2));
-    const stateAfterProbe = (isResolved: boolean) => {
-      within(() => probeNeighbour({ address, link: "lan0", isResolved }));
+    const probe = (isResolved: boolean) => within(() => probeNeighbour({ address, link: "lan0", isResolved }));
+    const stateAfterResolution = () => {
+      probe(false);
       return shell(`ip neighbour show ${address}`);
     };
-    await expect.poll(() => stateAfterProbe(false), { timeout: 30_000 }).toContain("REACHABLE");
+    await expect.poll(stateAfterResolution, { timeout: 30_000 }).toContain("REACHABLE");
     await machine.shell("ip address flush dev lan0");
-    await stateAfterProbe(true);
-    await expect.poll(() => shell(`ip neighbour show ${address}`), { timeout: 10_000 }).toContain("FAILED");
-    await expect(async () => stateAfterProbe(true)).rejects.toThrow(`${address} on lan0: EINVAL`);
+    const printed = monitor.output().length;
+    probe(true);
+    const failure = new RegExp(`${address} dev lan0 .*FAILED`);
+    await expect.poll(() => monitor.output().slice(printed), { timeout: 10_000 }).toMatch(failure);
+    // A new resolution keeps the entry in the table, without a MAC address to confirm.
+    probe(false);
+    expect(() => probe(true)).toThrow(`${address} on lan0: EINVAL`);
   });
 });
