@@ -108,10 +108,13 @@ describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind N
   });
 
   test("moves the tunnel and its own connections when a line dies in one direction, and moves back", async () => {
+    const overLinks = async () => (await a.client.observe()).peers[0]?.tunnel?.over_links;
+    // If the first handshake takes more than a second, the tunnel starts over the links and finds the direct path later.
+    await expect.poll(overLinks, WAIT).toBeUndefined();
     await cut("nat0", "out");
     await expect.poll(lines, WAIT).toEqual(["wan0 down nothing", "wan1 up all"]);
     await expect.poll(call, WAIT).toBe("answered");
-    expect((await a.client.observe()).peers[0]?.tunnel?.over_links).toBeUndefined();
+    expect(await overLinks()).toBeUndefined();
     await expect.poll(() => linkTo("198.18.0.2"), WAIT).toBe("wan1");
     expect(await linkTo("203.0.113.9")).toBe("wan0");
     await cut("nat0");
