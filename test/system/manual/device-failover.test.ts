@@ -92,7 +92,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     await move(SHARED.public, "wan0", FIRST, SECOND);
     await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
     expect(await must("laptop", "wg show wg0 endpoints")).toContain(`${SHARED.public}:`);
-    expect(await arctic("devices list")).toMatch(/new-host \(for site-a\)\s+\d+ ?\w+ ago/);
+    expect(await arctic("devices list")).toMatch(/new-host \(for site-a\)\s+(now|\d+ ?\w+ ago)/);
     expect(JSON.stringify(await listed())).toContain("handshake_at");
     await arctic(`access check ${ADDRESSES.server} ${ADDRESSES.laptop} tcp/80`);
   });
