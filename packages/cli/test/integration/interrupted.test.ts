@@ -1,4 +1,5 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,20 +28,19 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Runs the CLI and sends SIGINT once `when` resolves. Returns whether the signal interrupted the CLI. */
-async function interrupted(args: readonly string[], when: (stderr: () => string) => Promise<void>): Promise<boolean> {
-  const child = spawn(launcher(directory), args, {
-    env: { PATH: process.env.PATH, HOME: directory, ARCTIC_CONFIG: at("config.yaml") },
-    stdio: ["ignore", "ignore", "pipe"],
+/** The CLI signals itself, because a signal from the test could arrive after the last step on a busy machine. */
+const INTERRUPT_AFTER_FIRST_STEP = `
+  const write = process.stderr.write.bind(process.stderr);
+  process.stderr.write = (text, ...rest) => {
+    if (String(text).includes("✓")) process.kill(process.pid, "SIGINT");
+    return write(text, ...rest);
+  };`;
+
+function start(args: readonly string[], environment: NodeJS.ProcessEnv = {}): ChildProcess {
+  return spawn(launcher(directory), args, {
+    env: { PATH: process.env.PATH, HOME: directory, ARCTIC_CONFIG: at("config.yaml"), ...environment },
+    stdio: "ignore",
   });
-  let text = "";
-  child.stderr.setEncoding("utf8").on("data", (more: string) => {
-    text += more;
-  });
-  const ended = new Promise<NodeJS.Signals | null>((resolve) => child.once("exit", (_, signal) => resolve(signal)));
-  await Promise.race([when(() => text), ended]);
-  child.kill("SIGINT");
-  return (await ended) === "SIGINT";
 }
 
 test("after Ctrl-C, the next apply continues", async () => {
@@ -52,10 +52,9 @@ test("after Ctrl-C, the next apply continues", async () => {
     `version: v1\nlicense: license.json\npeers:\n${peers.join("\n")}\nservices:\n  - {name: lan, source_peer: alpha, target_peer: beta, routes: [{dest_cidr: 10.0.0.0/8}]}\n`,
   );
   const apply = ["compose", "apply", "-f", at("cluster.yaml"), "--save-config"];
-  const isInterrupted = await interrupted(apply, async (stderr) => {
-    while (!stderr().includes("✓")) await sleep(1);
-  });
-  expect(isInterrupted).toBe(true);
+  writeFileSync(at("interrupt.mjs"), INTERRUPT_AFTER_FIRST_STEP);
+  const [, signal] = await once(start(apply, { NODE_OPTIONS: `--import=${at("interrupt.mjs")}` }), "exit");
+  expect(signal).toBe("SIGINT");
   const left = JSON.parse(await ok(...apply, "--json"));
   expect(left.done.length).toBeGreaterThan(0);
   expect(left.done.map((step: { text: string }) => step.text).join()).not.toContain("bootstrap alpha");
@@ -64,7 +63,11 @@ test("after Ctrl-C, the next apply continues", async () => {
 
 test(`the configuration is intact after each of ${KILLS} interruptions`, async () => {
   for (let kill = 0; kill < KILLS; kill += 1) {
-    await interrupted(["config", "set", "name", `name-${kill}`], () => sleep(150 + kill * 60));
+    const child = start(["config", "set", "name", `name-${kill}`]);
+    const ended = once(child, "exit");
+    await Promise.race([sleep(150 + kill * 60), ended]);
+    child.kill("SIGINT");
+    await ended;
     const { clusters } = parseConfig(readFileSync(at("config.yaml"), "utf8"), "config.yaml");
     expect(Object.keys(clusters)).toHaveLength(1);
   }
