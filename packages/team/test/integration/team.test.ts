@@ -23,7 +23,7 @@ type Team = Awaited<ReturnType<typeof open>>;
 const drill = { name: "Drill", count: 2 };
 
 /** Waits until a function no longer throws. */
-const until = (check: () => void) => vi.waitFor(check, { interval: 10, timeout: 60_000 });
+const until = (check: () => unknown) => vi.waitFor(check, { interval: 10, timeout: 60_000 });
 
 describe("a team of three", () => {
   const folder = mkdtempSync(join(tmpdir(), "arctic-team-"));
@@ -266,7 +266,7 @@ describe("an invite", () => {
     const used = anna.invite();
     const ben = await open({ invite: used, name: "ben" });
     const unused = [anna.invite(), ben.invite({ as: "device" })];
-    for (const invite of unused) await vi.waitFor(() => anna.remove(invite));
+    for (const invite of unused) await until(() => anna.remove(invite));
     await Promise.all(unused.map(isRefused));
     for (const invite of unused) await anna.remove(invite);
     await expect(anna.remove(used)).rejects.toThrow("knows no such unused invite");
