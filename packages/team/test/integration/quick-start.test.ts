@@ -2,7 +2,7 @@ import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer as createWebServer } from "node:http";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { format, promisify } from "node:util";
 import { openTeam } from "@arctic/team";
@@ -245,11 +245,16 @@ async function bundle(contents: string, resolveDir: string): Promise<string> {
   return outputFiles[0]?.text ?? "";
 }
 
+/**
+ * Returns a port with a connection in TIME_WAIT. For a minute, Linux does not give the port to a program that asks for
+ * any free port, but a program that names the port can listen on it.
+ */
 async function freePort(): Promise<number> {
-  const server = createServer().listen(0);
+  const server = createServer((socket) => socket.end()).listen(0);
   await once(server, "listening");
-  const address = server.address();
+  const { port } = server.address() as AddressInfo;
+  await once(connect(port, "127.0.0.1").resume(), "close");
   server.close();
   await once(server, "close");
-  return typeof address === "object" && address !== null ? address.port : 0;
+  return port;
 }
