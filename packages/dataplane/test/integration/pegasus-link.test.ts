@@ -136,16 +136,16 @@ describe("links", () => {
   test("do not open to a peer whose certificate differs from its record", async () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint]);
     const links = dial(port, identities.dialler, identities.stranger.tlsFingerprint);
+    await expect.poll(() => links.lastError ?? "").toContain("not the one in its peer record");
     expect(await isUpWithin(links, 1000)).toBe(false);
-    expect(links.lastError).toContain("not the one in its peer record");
     expect(server.links.size).toBe(0);
   });
 
   test("do not open for a client with an unknown certificate", async () => {
     const { port, server } = await serve(() => [identities.dialler.tlsFingerprint]);
     const links = dial(port, identities.stranger, identities.dialled.tlsFingerprint);
+    await expect.poll(() => links.lastError ?? "").toContain("does not know this host's certificate");
     expect(await isUpWithin(links, 1000)).toBe(false);
-    expect(links.lastError).toContain("does not know this host's certificate");
     expect(server.links.size).toBe(0);
   });
 

@@ -233,10 +233,10 @@ describe("two hosts that cannot dial each other", () => {
     const { entry, exit } = await startHidden([relay]);
     relay.apply(planOf({ isRelay: true, peers: [hidden(entry.peer)] }));
     expect(await muxTo(entry, exit, 1500)).toBeUndefined();
-    expect(relay.refusals).toContain("a peer asked this relay for a host that is not a member");
+    await expect.poll(() => relay.refusals).toContain("a peer asked this relay for a host that is not a member");
     relay.apply(planOf({ peers: [entry.peer, exit.peer].map(hidden) }));
     expect(await muxTo(entry, exit, 1500)).toBeUndefined();
-    expect(relay.refusals).toContain("this host does not relay for other peers");
+    await expect.poll(() => relay.refusals).toContain("this host does not relay for other peers");
   });
 });
 
@@ -250,8 +250,12 @@ test("the tunnel's packets travel over the links if UDP does not pass", async ()
     await once(socket, "listening");
     cleanUps.push(() => socket.close());
   }
-  const entryPort = await freePort();
-  const exitPort = await freePort();
+  // The ports must be free for UDP, and must differ.
+  const spares = [createSocket("udp4"), createSocket("udp4")] as const;
+  for (const spare of spares) await once(spare.bind(0, "127.0.0.1"), "listening");
+  const entryPort = spares[0].address().port;
+  const exitPort = spares[1].address().port;
+  await Promise.all(spares.map((spare) => once(spare.close(), "close")));
   entry.apply(
     planOf({
       services: [service("entry", exit.peer)],

@@ -128,7 +128,7 @@ describeUnlessMissing(missing, "three hosts, two of them with the same LAN addre
     async (to) => {
       const pings = await Promise.all(
         (["client", "twin"] as const).map((name) =>
-          world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-i", "0.2", to),
+          world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-l", "5", to),
         ),
       );
       for (const said of pings) expect(said).toContain("5 received");

@@ -86,7 +86,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     async (address) => {
       const hosts = ["a", "b"] as const;
       const before = await Promise.all(hosts.map((host) => pair.service(host, SERVICE_ROUTED)));
-      expect(await pair.ping(address)).toContain("3 received");
+      expect(await pair.pingAtOnce(address)).toContain("3 received");
       for (const [at, host] of hosts.entries()) {
         const was = before[at]?.tempest;
         const is = (await pair.service(host, SERVICE_ROUTED)).tempest;
@@ -147,9 +147,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       "-n",
       "-c",
       "2",
-      "-i",
-      "0.2",
-      "-W",
+      "-l",
       "2",
       "-s",
       "3000",
@@ -172,7 +170,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       const answer = await pair.ask("tcp", address, 100_000);
       expect(answer).toMatchObject({ outcome: "answered", bytes: 100_000 });
       expect(String(answer.seen).split(" ")[0]).toBe(seen);
-      expect(await pair.ping(address)).toContain("3 received");
+      expect(await pair.pingAtOnce(address)).toContain("3 received");
       const after = await pair.service("a", SERVICE_LAN);
       expect(after.pegasus.flows_total - before.pegasus.flows_total).toBe(1);
       expect(after.tempest.packets_in - before.tempest.packets_in).toBe(3);
@@ -217,7 +215,8 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     const toC = service(SERVICE_OTHER, "entry", PEER_C, {
       routes: [{ route_id: 1, priority: 0, dest_cidr: "198.51.100.0/24" }],
     });
-    const echoes = pair.world.inside("client", "ping", "-n", "-q", "-c", "200", "-i", "0.02", "10.71.3.2");
+    // Without a deadline, ping would wait as little as one interval for the last reply. With one, it keeps sending.
+    const echoes = pair.world.inside("client", "ping", "-n", "-c", "200", "-i", "0.02", "-w", "50", "10.71.3.2");
     const reader = pair.world.start("client", process.execPath, "-e", SLOW_READER, "10.71.3.2", String(20 * 2 ** 20));
     const client = pair.client("a");
     for (let round = 0; round < 4; round += 1) {
@@ -228,7 +227,8 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     }
     expect(reader.output()).toBe("");
     reader.process.stdin?.write("hurry\n");
-    expect(await echoes).toContain("200 received");
+    const replies = await echoes;
+    for (let number = 1; number <= 200; number += 1) expect(replies).toContain(`icmp_seq=${number} ttl=`);
     expect(JSON.parse(await reader.waitFor(/\{.*\}/))).toEqual({ isWhole: true, bytes: 20 * 2 ** 20 });
     await pair.apply([routed("entry"), onLan("entry")], [routed("exit"), onLan("exit")]);
     await pair.active("a");
@@ -263,7 +263,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
         }),
       ],
     );
-    expect(await pair.ping("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     expect(await pair.ping("10.71.3.1")).toContain("100% packet loss");
     expect(await pair.ping("10.71.2.2")).toContain("100% packet loss");
   });
@@ -342,7 +342,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     await pair.restart("a");
     await pair.active("a");
     expect(await ipOnA("rule")).not.toContain("0x990");
-    expect(await pair.ping("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     expect(await pair.ask("tcp", "10.71.3.2", 1_000)).toMatchObject({ outcome: "answered" });
   });
 
@@ -355,8 +355,10 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       "-c",
       'for p in /proc/[0-9]*; do if [ "$(readlink $p/ns/net)" = "$(readlink /proc/self/ns/net)" ] && grep -q "^wireguard-go" $p/cmdline; then kill -9 "$(basename $p)"; fi; done',
     );
+    // The answers to earlier probes still count after the restart, so the service is active before the new handshake.
+    await expect.poll(async () => (await pair.client("a").observe()).peers[0]?.tunnel?.handshake_at).toBeDefined();
     await pair.active("a");
-    expect(await pair.ping("fd71:3::2")).toContain("3 received");
+    expect(await pair.pingAtOnce("fd71:3::2")).toContain("3 received");
   });
 
   test("only their owner can access the keys and the control socket, and the log contains no key", async () => {

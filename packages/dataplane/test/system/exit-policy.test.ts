@@ -26,13 +26,15 @@ const GREEDY: PlanService["routes"] = [
 
 /**
  * Connects and sends data to learn whether the destination accepted the connection, because the proxy accepts before
- * it knows.
+ * it knows. The third argument is the time in milliseconds to wait for a reset.
  */
 const DIAL = `
   const say = (text) => process.stdout.write(text, () => process.exit(0));
-  const socket = require("net").connect(process.argv[2], process.argv[1], () => socket.write("x"));
+  const socket = require("net").connect(process.argv[2], process.argv[1], () => {
+    socket.write("x");
+    setTimeout(() => say("connected"), Number(process.argv[3]));
+  });
   socket.on("error", (error) => say(error.code));
-  setTimeout(() => say("connected"), 500);
 `;
 
 /** Answers from a new port and continues on that port, as a TFTP server does. */
@@ -246,7 +248,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     await world.inside("b", "sysctl", "-qw", "net.ipv4.ip_forward=1");
     await world.inside("a", "ip", "route", "add", `${flow[1]}/32`, "via", "10.71.2.2");
     // The server answers each datagram with the address that it sees.
-    const ask = `import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("${flow[0]}", 7300)); s.settimeout(1); s.sendto(b"x", ("${flow[1]}", 9001)); print(s.recv(99).decode())`;
+    const ask = `import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("${flow[0]}", 7300)); s.settimeout(5); s.sendto(b"x", ("${flow[1]}", 9001)); print(s.recv(99).decode())`;
     const asked = () => world.inside("a", "python3", "-c", ask).catch(() => "no answer");
     await expect.poll(asked).toBe(`${flow[0]} x\n`);
     await datagram(...flow, 9001, "forged", 7300);
@@ -254,7 +256,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await arrives("after-the-takeover")).toBe(true);
     expect(await asked()).toBe(`${flow[0]} x\n`);
     await world.inside("a", "ip", "route", "delete", `${flow[1]}/32`);
-    await expect.poll(() => pair.ping(flow[1])).toContain("3 received");
+    await expect.poll(() => pair.pingAtOnce(flow[1])).toContain("3 received");
   });
 
   test("in turn, a compromised exit can answer only the client that asked", async () => {
@@ -409,10 +411,11 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
       [service(SERVICE_ROUTED, "exit", PEER_A, { routes: GREEDY })],
     );
     await pair.active("b");
-    const dial = (port: number) => pair.world.inside("client", process.execPath, "-e", DIAL, "10.71.3.1", String(port));
-    await expect.poll(() => dial(PORT)).toBe("connected");
+    const dial = (port: number, waitMs: number) =>
+      pair.world.inside("client", process.execPath, "-e", DIAL, "10.71.3.1", String(port), String(waitMs));
+    await expect.poll(() => dial(PORT, 500)).toBe("connected");
     await expect.poll(onHost.output).toContain(`tcp ::ffff:10.71.3.1 ${PORT}`);
-    expect(await dial(AGENT_PORT)).not.toBe("connected");
+    expect(await dial(AGENT_PORT, 10_000)).not.toBe("connected");
     expect(onHost.output()).not.toContain(`${AGENT_PORT}\n`);
   });
 });

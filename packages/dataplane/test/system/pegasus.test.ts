@@ -301,7 +301,8 @@ for (const workers of [1, 2])
         const after = await countsOf(a, PLAIN);
         expect(after.flowsTotal).toBeGreaterThan(before.flowsTotal);
         expect(after.bytesIn).toBeGreaterThan(before.bytesIn);
-        expect(after.flowsOpen).toBe(0);
+        // The client may see the end of its connection before the worker has closed the flow.
+        await expect.poll(async () => (await countsOf(a, PLAIN)).flowsOpen).toBe(0);
       });
 
       test("clients are reset while the other host is down, and served when it is back", async () => {

@@ -28,8 +28,13 @@ export interface Pair {
   service(host: DataplaneHost, serviceId: string): Promise<Observation["services"][number]>;
   /** Sends a request from the client to the server. */
   ask(protocol: "tcp" | "udp", address: string, count: number): Promise<Record<string, unknown>>;
-  /** Sends three echo requests from the client. Returns the output of `ping`. */
+  /**
+   * Sends three echo requests from the client, 200 ms apart. Returns the output of `ping`. If a reply has arrived,
+   * `ping` may wait as little as 200 ms for the last one.
+   */
   ping(address: string): Promise<string>;
+  /** Like {@link ping}, but sends the requests at once and waits five seconds. Use it to expect all three replies. */
+  pingAtOnce(address: string): Promise<string>;
   destroy(): Promise<void>;
 }
 
@@ -106,6 +111,7 @@ async function pairIn(world: World, firstWrapper: readonly string[], node: reado
     ask: async (protocol, address, count) =>
       JSON.parse(await world.inside("client", process.execPath, CLIENT, protocol, address, String(count))),
     ping: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -i 0.2 -W 2 ${address} || true`),
+    pingAtOnce: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -l 3 -W 5 ${address} || true`),
     destroy: async () => {
       clients.a.close();
       clients.b.close();
