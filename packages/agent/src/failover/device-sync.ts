@@ -3,7 +3,7 @@ import { type Policy, wireguardPublicKey } from "@arctic/core/access";
 import type { DataplaneClient, DeviceReport } from "@arctic/dataplane";
 import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
 import type { Clock } from "../host/clock.ts";
-import type { AnnouncedKeys, GatewayKeyState } from "./gateway-keys.ts";
+import type { GatewayKeyState, KeysToAnnounce } from "./gateway-keys.ts";
 import { HeardDevices } from "./heard-devices.ts";
 
 type Link = Pick<DataplaneClient, "devices">;
@@ -25,6 +25,7 @@ export class DeviceSync {
   readonly #heard = new HeardDevices();
   /** The keys as of the data plane's last answer. */
   #offered: GatewayKeyState | undefined;
+  #hasHadSharedKey = false;
 
   constructor(gateway: Gateway, keys: () => GatewayKeyState, clock: Pick<Clock, "now">) {
     this.#gateway = gateway;
@@ -38,8 +39,12 @@ export class DeviceSync {
   }
 
   /** The field `device_keys` of this peer's record. `undefined` until the data plane has answered; `null` if it cannot share a key. */
-  get announced(): AnnouncedKeys | null | undefined {
-    return this.#offered && (this.#canShare ? this.#offered.announced : null);
+  get announced(): KeysToAnnounce | null | undefined {
+    if (this.#offered === undefined) return undefined;
+    if (!this.#canShare) return null;
+    // After a restore, the peer's own record may arrive before the failover does, and may hold the key's last copy.
+    const { sealed: _, ...publicKeys } = this.#offered.announced;
+    return this.#hasHadSharedKey ? this.#offered.announced : publicKeys;
   }
 
   isHeard(publicKey: string): boolean {
@@ -63,6 +68,7 @@ export class DeviceSync {
     const report = await link.devices({ private_key: keys.privateKey.toString("base64url") }).catch(() => undefined);
     if (report === undefined) return false;
     this.#offered = keys;
+    this.#hasHadSharedKey ||= keys.isShared;
     this.report = report;
     this.service =
       report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;

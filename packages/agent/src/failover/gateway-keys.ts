@@ -29,6 +29,9 @@ const announcedKeysSchema = z.object({
 /** The field `device_keys` of a peer's record. It is absent if the peer's agent or data plane cannot share a key. */
 export type AnnouncedKeys = z.infer<typeof announcedKeysSchema>;
 
+/** A new value for the field `device_keys`. Without `sealed`, the record keeps the sealed keys that it has. */
+export type KeysToAnnounce = Omit<AnnouncedKeys, "sealed"> & Partial<Pick<AnnouncedKeys, "sealed">>;
+
 export function announcedKeysOf(body: PeerBody | undefined): AnnouncedKeys | undefined {
   return announcedKeysSchema.safeParse((body as { readonly device_keys?: unknown } | undefined)?.device_keys).data;
 }

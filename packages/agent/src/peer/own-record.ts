@@ -12,7 +12,7 @@ import { capabilitiesOf, type Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import { featuresWith } from "../compat/features.ts";
-import type { AnnouncedKeys } from "../failover/gateway-keys.ts";
+import { announcedKeysOf, type KeysToAnnounce } from "../failover/gateway-keys.ts";
 import type { Clock } from "../host/clock.ts";
 import type { Log } from "../host/log.ts";
 import { AGENT_VERSION } from "../host/version.ts";
@@ -152,13 +152,14 @@ interface DataplaneDetails extends DataplaneIdentity {
   readonly reportsSite?: boolean;
   readonly devices?: DeviceService | undefined;
   /** `null` removes the field. `undefined` keeps it, because it may hold the last copy of a failover's key. */
-  readonly deviceKeys?: AnnouncedKeys | null | undefined;
+  readonly deviceKeys?: KeysToAnnounce | null | undefined;
 }
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
   const reportsSite = details.dataplane?.reportsSite ?? capabilitiesOf(current).reportsSite;
   const deviceKeys = details.dataplane?.deviceKeys;
+  const sealed = announcedKeysOf(current)?.sealed ?? {};
   const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
     addresses: [...details.addresses],
@@ -169,7 +170,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
     ...(details.dataplane === undefined
       ? {}
       : { ...dataplaneFields(details.dataplane), devices: details.dataplane.devices }),
-    ...(deviceKeys === undefined ? {} : { device_keys: deviceKeys ?? undefined }),
+    ...(deviceKeys === undefined ? {} : { device_keys: deviceKeys === null ? undefined : { sealed, ...deviceKeys } }),
   };
   return isSameBody(current, next) ? undefined : next;
 }
