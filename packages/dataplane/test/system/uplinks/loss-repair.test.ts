@@ -135,10 +135,11 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
   });
 
   test("sends no probes and no duplicates to a metered peer", async () => {
+    // Remove the policer first. If the new process found it, it would send no duplicates for three minutes.
+    await setLine(RANDOM_LOSS);
     await pair.process("a").end("SIGKILL");
     await pair.restart("a");
     await pair.apply([routed("entry")], [routed("exit")]);
-    await setLine(RANDOM_LOSS);
     await expect.poll(isRepairing, WAIT).toBe(true);
     const peer = {
       ...planPeer(PEER_B, "b", ["10.71.2.2"], await pair.client("b").identity()),
