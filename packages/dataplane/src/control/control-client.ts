@@ -4,6 +4,7 @@ import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.t
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
+import { DroppedValues } from "../contract/plausible.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
@@ -34,6 +35,8 @@ export interface DataplaneClient {
   top(request: TopRequest): Promise<TopReport>;
   /** Searches the flow log. Refused before 0.5. */
   flows(query: FlowQuery): Promise<FlowSearch>;
+  /** The number of implausible values that were dropped from the replies on this connection. */
+  droppedValues?(): number;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -61,6 +64,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     devices: (request) => connection.call("devices", request),
     top: (request) => connection.call("top", request),
     flows: (query) => connection.call("flows", query),
+    droppedValues: () => connection.dropped.total,
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };
@@ -75,6 +79,7 @@ interface Waiting {
 
 /** Sends requests, and matches replies to requests by id. */
 class ControlConnection {
+  readonly dropped = new DroppedValues(() => {});
   readonly #socket: Socket;
   readonly #path: string;
   readonly #waitingById = new Map<number, Waiting>();
@@ -117,8 +122,8 @@ class ControlConnection {
       waiting.reject(new ControlError(reply.error));
       return;
     }
-    const result = resultSchemas[waiting.method].safeParse(reply.result);
-    if (result.success) waiting.resolve(result.data);
+    const result = this.dropped.read<unknown>(waiting.method, resultSchemas[waiting.method], reply.result);
+    if (result !== undefined) waiting.resolve(result);
     else
       waiting.reject(
         new Error(`the data plane's answer to ${waiting.method} is malformed: do both have the same version?`),

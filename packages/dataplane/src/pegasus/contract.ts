@@ -188,6 +188,8 @@ export interface Pegasus {
   /** Applies a plan. Flows of unchanged services and peers continue. Flows of removed services and peers are reset. */
   apply(plan: PegasusPlan): Promise<void>;
   counters(): Promise<PegasusCounters>;
+  /** The number of implausible values that were dropped from the workers' reports. */
+  droppedValues?(): number;
   /** Returns the use of each service with a rate limit since the last call. */
   takeUse(): readonly LimitedUse[];
   /** Changes the rate limit of a service, in bits per second, until the next plan. */

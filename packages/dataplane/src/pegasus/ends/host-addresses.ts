@@ -15,8 +15,7 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
   let readAt = Number.NEGATIVE_INFINITY;
   const current = (): HostFacts => {
     if (nowMs() - readAt <= TIMERS.hostAddressesCacheMs && isOwnByAddress.size <= MAX_CACHED) return listed;
-    const addresses = Object.values(networkInterfaces()).flatMap((all = []) => all.flatMap(({ cidr }) => cidr ?? []));
-    listed = hostFactsOf({ links: [{ name: "", is_uplink: false, addresses }] });
+    listed = listAddresses() ?? listed;
     isOwnByAddress.clear();
     readAt = nowMs();
     return listed;
@@ -32,4 +31,14 @@ export function createHostAddresses(nowMs: () => number): HostAddresses {
     },
     isNeighbour: (address) => current().isNeighbour(address),
   };
+}
+
+/** Undefined if the kernel does not list the addresses, for example because the process has no free descriptor. */
+function listAddresses(): HostFacts | undefined {
+  try {
+    const addresses = Object.values(networkInterfaces()).flatMap((all = []) => all.flatMap(({ cidr }) => cidr ?? []));
+    return hostFactsOf({ links: [{ name: "", is_uplink: false, addresses }] });
+  } catch {
+    return undefined;
+  }
 }

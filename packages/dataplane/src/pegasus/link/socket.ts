@@ -175,8 +175,9 @@ export function withoutPacing(socket: net.Socket, write: () => void): void {
 /** Limits the rate at which the kernel sends, or lifts the limit. */
 export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
   const fd = fdOf(socket);
-  const perSecond = bytesPerMs === undefined || bytesPerMs * 1000 >= 2 ** 31 ? -1 : Math.ceil(bytesPerMs * 1000);
-  if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, perSecond);
+  const perSecond = Math.ceil((bytesPerMs ?? 0) * 1000);
+  if (fd !== undefined)
+    setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, perSecond > 0 && perSecond < 2 ** 31 ? perSecond : -1);
 }
 
 /** Reads struct tcp_bbr_info. Undefined if the connection has ended or does not use BBR. */

@@ -8,7 +8,8 @@ import { SHARED_RESOURCES } from "../../contract/excess.ts";
  */
 
 export const count = z.int().min(0);
-export const text = z.string().max(1000);
+/** A longer text is cut, because it may be the only sign of an error. */
+export const text = z.string().overwrite((whole) => whole.slice(0, 1000));
 
 /** The last error of a worker, with its time, so that the latest error of all workers can be reported. */
 const lastSchema = z.object({ at: z.number(), text });

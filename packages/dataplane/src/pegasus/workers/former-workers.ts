@@ -4,6 +4,7 @@ import { readdir, readFile, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { basename, join } from "node:path";
 import { forFormerWorker } from "../../compat/pegasus/worker-plan.ts";
+import { DroppedValues } from "../../contract/plausible.ts";
 import { createLineReader } from "../../control/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
@@ -46,18 +47,20 @@ export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();
   readonly #log: PegasusLog;
+  readonly #dropped: DroppedValues;
   /** Called when a former worker has exited and its socket is gone. */
   onEnded: () => void = () => {};
   /** Called when the last former worker has exited. */
   onAllEnded: () => void = () => {};
 
-  private constructor(log: PegasusLog) {
+  private constructor(log: PegasusLog, dropped: DroppedValues) {
     this.#log = log;
+    this.#dropped = dropped;
   }
 
   /** Connects to the workers whose sockets are in the folder, and removes the sockets of dead workers. */
-  static async find(folder: string, log: PegasusLog): Promise<FormerWorkers> {
-    const former = new FormerWorkers(log);
+  static async find(folder: string, log: PegasusLog, dropped = new DroppedValues(() => {})): Promise<FormerWorkers> {
+    const former = new FormerWorkers(log, dropped);
     const names = await readdir(folder).catch(() => []);
     await Promise.all(names.filter((name) => SOCKET_NAME.test(name)).map((name) => former.#find(join(folder, name))));
     if (former.isServing) log.info({ workers: former.#sockets.size }, "former_workers_found");
@@ -103,7 +106,8 @@ export class FormerWorkers {
       try {
         read(chunk);
       } catch {
-        socket.destroy();
+        // Keep the socket, because a worker without a data plane resets its flows.
+        this.#dropped.count("former worker");
       }
     });
     socket.on("error", () => {});
@@ -126,8 +130,8 @@ export class FormerWorkers {
   }
 
   #receive(socket: Socket, line: string): void {
-    const latest = workerCountsSchema.parse(JSON.parse(line));
-    this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
+    const latest = this.#dropped.read("former worker", workerCountsSchema, JSON.parse(line));
+    if (latest !== undefined) this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
   }
 
   #send(message: ToFormerWorker): void {

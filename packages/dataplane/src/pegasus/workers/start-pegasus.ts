@@ -1,4 +1,5 @@
 import net from "node:net";
+import { DroppedValues } from "../../contract/plausible.ts";
 import { hasBbr } from "../../linux/bbr.ts";
 import { messageOf } from "../../linux/log.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
@@ -18,7 +19,8 @@ const FEW_FLOWS = 4_000;
 export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   const { log } = options;
   const identity = await openLinkIdentity(options.stateDir);
-  const former = await FormerWorkers.find(options.stateDir, log);
+  const dropped = new DroppedValues((place) => log.warn({ place }, "implausible_value_dropped"));
+  const former = await FormerWorkers.find(options.stateDir, log, dropped);
   former.onEnded = options.onFormerWorkerEnded ?? (() => {});
   if (!former.isServing) {
     await checkPortFree(options.linkPort, undefined);
@@ -30,6 +32,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     workers: options.workers,
     command: workerCommand(process.execPath, workerPathFrom(import.meta.url), options.namespacePath),
     log,
+    dropped,
     folder: options.stateDir,
     former,
     packetLog: options.packetLog,
@@ -65,6 +68,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     relayEngine: RELAY_ENGINE,
     apply: (plan) => pool.apply(plan),
     counters: async () => ({ ...(await pool.counters()), flowsAtMost: flows }),
+    droppedValues: () => dropped.total,
     takeUse: () => pool.takeUse(),
     setRate: (service, bitsPerSecond) => pool.setRate(service, bitsPerSecond),
     yieldToward: (fingerprints) => pool.yieldToward(fingerprints),

@@ -3,6 +3,7 @@ import { createLineReader } from "../../control/line-reader.ts";
 import type { PegasusPlan } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
+import { NO_COUNTS } from "../metrics/worker-totals.ts";
 
 /**
  * A worker's end of the socket through which the next data plane of this host controls it. The parent creates the
@@ -23,7 +24,8 @@ export interface SuccessorOptions {
   readonly onMessage: (message: ToFormerWorker) => void;
   /** Called when the worker has had no data plane for half a minute in total since its last plan. */
   readonly onAbandoned: () => void;
-  readonly counts: () => WorkerCounts;
+  /** Undefined if the worker could not count. */
+  readonly counts: () => WorkerCounts | undefined;
 }
 
 /** Serves the data planes that follow the worker's parent. */
@@ -65,7 +67,7 @@ export class Successors {
       this.#aloneMs = 0;
       onMessage(JSON.parse(line) as ToFormerWorker);
     });
-    const sendCounts = () => socket.write(`${JSON.stringify(counts())}\n`);
+    const sendCounts = () => socket.write(`${JSON.stringify(counts() ?? NO_COUNTS)}\n`);
     const timer = setInterval(sendCounts, TIMERS.workerCountsEveryMs).unref();
     sendCounts();
     socket.on("data", read);

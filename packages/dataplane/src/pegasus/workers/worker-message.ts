@@ -92,6 +92,8 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
     type: z.literal("alert"),
     alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted"]) }),
   }),
+  /** The worker could not take a measurement or write a report. */
+  z.object({ type: z.literal("unreported"), reason: text }),
   z.object({ type: z.literal("use"), use: z.array(useSchema) }),
   z.object({ type: z.literal("flows"), flows: z.array(loggedFlowSchema), missed: count }),
   /** `counts` is absent if the worker is not listening yet. */

@@ -1,4 +1,5 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
+import type { DroppedValues } from "../../contract/plausible.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
 import {
   type LimitedUse,
@@ -30,6 +31,7 @@ export interface WorkerPoolOptions {
   readonly workers: number;
   readonly command: WorkerCommand;
   readonly log: PegasusLog;
+  readonly dropped: DroppedValues;
   /** The private folder for the workers' sockets. */
   readonly folder: string;
   readonly former: FormerWorkers;
@@ -170,9 +172,8 @@ export class WorkerPool {
   }
 
   async #startWorker(slot: WorkerSlot): Promise<void> {
-    const { command, folder } = this.#options;
     const packetLogFd = slot === this.#slots[0] ? this.#options.packetLog?.fd : undefined;
-    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.hasInnerNamespace), packetLogFd);
+    const worker = await spawnWorker(this.#options, packetLogFd);
     if (this.#state === "stopping") worker.kill();
     else await this.#adopt(slot, worker);
   }
@@ -267,9 +268,16 @@ export class WorkerPool {
   }
 }
 
-async function firstWorker({ command, folder, packetLog, log }: WorkerPoolOptions): Promise<WorkerProcess> {
+function spawnWorker(options: WorkerPoolOptions, packetLogFd: number | undefined): Promise<WorkerProcess> {
+  const { command, folder, dropped } = options;
+  const socketPath = newSocketPath(folder, command.hasInnerNamespace);
+  return WorkerProcess.start({ command, socketPath, packetLogFd, dropped });
+}
+
+async function firstWorker(options: WorkerPoolOptions): Promise<WorkerProcess> {
+  const { packetLog, log } = options;
   try {
-    const worker = await WorkerProcess.start(command, newSocketPath(folder, command.hasInnerNamespace), packetLog?.fd);
+    const worker = await spawnWorker(options, packetLog?.fd);
     if (worker.keepsRights !== undefined)
       log.warn({ rights: "parent", reason: worker.keepsRights }, "pegasus_worker_has_more_rights");
     return worker;

@@ -2,10 +2,13 @@ import type { ChildProcess } from "node:child_process";
 import { rm } from "node:fs/promises";
 import { getCompileCacheDir } from "node:module";
 import { basename, dirname } from "node:path";
+import type * as z from "zod";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
+import type { DroppedValues } from "../../contract/plausible.ts";
 import { HUNG, makesProgress, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import { libc } from "../../linux/libc.ts";
+import { messageOf } from "../../linux/log.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
@@ -27,6 +30,15 @@ import {
 
 export type StartMessage = Extract<ToWorker, { type: "start" }>;
 
+export interface WorkerOptions {
+  readonly command: WorkerCommand;
+  /** The path of the unix socket through which the next data plane can find the worker. */
+  readonly socketPath: string;
+  /** The descriptor to pass as {@link PACKET_LOG_FD}. */
+  readonly packetLogFd: number | undefined;
+  readonly dropped: DroppedValues;
+}
+
 const STDERR_KEPT = 2000;
 
 interface Answer {
@@ -39,6 +51,7 @@ interface Answer {
 
 export class WorkerProcess {
   readonly #child: ChildProcess;
+  readonly #dropped: DroppedValues;
   readonly #answersByRequest = new Map<number, (answer: Answer) => void>();
   readonly #nextMessageWaiters: ((message: FromWorker) => void)[] = [];
   readonly #endWatch: () => void;
@@ -59,7 +72,8 @@ export class WorkerProcess {
   onLinks: (samples: readonly LinkSample[]) => void = () => {};
   onAlert: (alert: LinkAlert) => void = () => {};
 
-  private constructor(command: WorkerCommand, socketPath: string, packetLogFd: number | undefined) {
+  private constructor({ command, socketPath, packetLogFd, dropped }: WorkerOptions) {
+    this.#dropped = dropped;
     // Create the socket in the parent, because the worker cannot access its path in the private folder. See
     // successor.ts.
     const successorFd = listenUnix(socketPath);
@@ -100,12 +114,10 @@ export class WorkerProcess {
 
   /**
    * Starts the process.
-   * @param socketPath the path of the unix socket through which the next data plane can find the worker.
-   * @param packetLogFd the descriptor to pass as {@link PACKET_LOG_FD}.
    * @throws Error with the reason if the worker cannot run.
    */
-  static async start(command: WorkerCommand, socketPath: string, packetLogFd?: number): Promise<WorkerProcess> {
-    const worker = new WorkerProcess(command, socketPath, packetLogFd);
+  static async start(options: WorkerOptions): Promise<WorkerProcess> {
+    const worker = new WorkerProcess(options);
     const reply = await worker.#next(TIMERS.workerStartMs);
     if (reply?.type === "hello") return Object.assign(worker, { keepsRights: reply.keepsRights });
     worker.kill();
@@ -240,15 +252,19 @@ export class WorkerProcess {
     });
   }
 
+  /** Drops what it cannot use. A message is no reason to end the worker, whose connections would be reset. */
   #receive(raw: unknown): void {
     this.#wasHeard = true;
-    const parsed = fromWorkerSchema.safeParse(raw);
-    if (!parsed.success) {
-      this.#stderr = "it sent an invalid message";
-      this.kill();
-      return;
+    const message = this.#dropped.read("worker", fromWorkerSchema, raw);
+    if (message === undefined) return;
+    try {
+      this.#dispatch(message);
+    } catch (error) {
+      this.#dropped.count(`worker: ${message.type}: ${messageOf(error)}`);
     }
-    const message = parsed.data;
+  }
+
+  #dispatch(message: z.output<typeof fromWorkerSchema>): void {
     switch (message.type) {
       case "applied":
         this.#answersByRequest.get(message.request)?.(message.error === undefined ? {} : { error: message.error });
@@ -276,6 +292,9 @@ export class WorkerProcess {
         return;
       case "alert":
         this.onAlert(message.alert);
+        return;
+      case "unreported":
+        this.#dropped.count(`worker: ${message.reason}`);
         return;
       case "exits":
         this.onExits(message.reports);

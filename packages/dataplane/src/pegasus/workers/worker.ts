@@ -54,9 +54,7 @@ process.stderr.on("error", () => {});
 process.on("SIGINT", () => {});
 process.on("message", (message: ToWorker) => receive(message));
 setInterval(() => {
-  reportUse();
-  reportFlows();
-  reportLinks();
+  for (const report of [reportUse, reportFlows, reportLinks]) guarded(report);
   tuneV8();
 }, TIMERS.reportUseEveryMs).unref();
 // Node's types omit that it can pass a bare handle.
@@ -86,6 +84,16 @@ function tuneV8(): void {
   if (isTuned || (path?.flowsTotal ?? 0) < TUNE_AFTER_FLOWS) return;
   isTuned = true;
   for (const flag of V8_FLAGS) setFlagsFromString(flag);
+}
+
+/** Runs a report. If the report fails, the parent counts the failure, and the flows continue. */
+function guarded<T>(report: () => T): T | undefined {
+  try {
+    return report();
+  } catch (error) {
+    send({ type: "unreported", reason: messageOf(error) });
+    return undefined;
+  }
 }
 
 /** Reports the use of limits while there is any, and once more afterwards, so that the parent sees it fall to zero. */
@@ -132,7 +140,7 @@ function receive(message: ToWorker): void {
       yieldToward(message.fingerprints);
       return;
     case "count":
-      send({ type: "counts", request: message.request, ...(path && { counts: path.counts(message.withLinks) }) });
+      send({ type: "counts", request: message.request, counts: guarded(() => path?.counts(message.withLinks)) });
       return;
     case "probe":
       void probe(message);
@@ -166,7 +174,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
     successors = new Successors(createServer().listen({ fd: SUCCESSOR_FD }), {
       onMessage: receiveFromSuccessor,
       onAbandoned: () => void stop(0),
-      counts: () => started.counts(true),
+      counts: () => guarded(() => started.counts(true)),
     });
     returnMemoryWhenQuiet(
       () => started.flowCount,

@@ -13,6 +13,8 @@ export interface GateSample extends FlightSample {
 const LEAST_WRITE_SEGMENTS = 2;
 /** A write leaves this much of its last segment to the headers of TLS and of the frames. */
 const HEADER_BYTES = 48;
+/** The kernel reports a smaller segment size while the link has no route. Such a sample says nothing about the path. */
+const LEAST_SEGMENT_BYTES = 256;
 
 export class FlightGate {
   readonly #measure: () => GateSample | undefined;
@@ -59,7 +61,8 @@ export class FlightGate {
       this.#timer = undefined;
     } else this.#timer ??= setInterval(() => this.#poll(), TIMERS.pollFlightEveryMs).unref();
 
-    const windowBytes = sample && this.#window.next(sample, Date.now());
+    const isPlausible = sample !== undefined && sample.segmentBytes >= LEAST_SEGMENT_BYTES;
+    const windowBytes = isPlausible ? this.#window.next(sample, Date.now()) : undefined;
     if (sample === undefined || windowBytes === undefined) this.#roomBytes = Number.POSITIVE_INFINITY;
     else {
       const { inFlightBytes, unsentBytes, segmentBytes } = sample;
