@@ -18,6 +18,16 @@ export interface Gateways {
   logs(): string[];
 }
 
+export interface Cluster extends Gateways {
+  /** Starts the gateways' programs for the first time, and forms a cluster without networks. */
+  form(): Promise<void>;
+  /** Runs the CLI on a gateway, and returns its output. Throws if the command fails. */
+  arctic(gateway: Gateway, words: string): Promise<string>;
+}
+
+/** Environment variables for a gateway's programs. */
+export type Settings = (gateway: Gateway) => Readonly<Record<string, string>>;
+
 const BUILT_FILES = {
   arctic: "packages/cli/bin/arctic.js",
   "arctic-agent": "packages/agent/dist/main.js",
@@ -25,10 +35,10 @@ const BUILT_FILES = {
 } as const;
 const AGENT_PORT = 8080;
 
-/** The provider routes the two LANs, and the kernels of the gateways forward. */
-export function plainRouters(sites: Sites): Gateways {
+/** The provider routes each site's networks, and the kernels of the gateways forward. */
+export function plainRouters(sites: Sites, networksOf = (gateway: Gateway) => [`${LANS[gateway]}.0/24`]): Gateways {
   const reroute = async (gateway: Gateway, address: string): Promise<void> => {
-    await shell(sites, "wire", `ip route replace ${LANS[gateway]}.0/24 via ${address}`);
+    await shell(sites, "wire", ...networksOf(gateway).map((cidr) => `ip route replace ${cidr} via ${address}`));
   };
   return {
     connect: async () => {
@@ -42,7 +52,7 @@ export function plainRouters(sites: Sites): Gateways {
 }
 
 /** @param checkout a built checkout whose programs run instead of the programs under test. */
-export function arcticGateways(sites: Sites, checkout?: string): Gateways {
+export function arcticGateways(sites: Sites, checkout?: string, settings?: Settings): Cluster {
   const started: { gateway: Gateway; child: Child }[] = [];
   const commandLine = (gateway: Gateway, program: keyof typeof BUILT_FILES): string[] => [
     "env",
@@ -52,6 +62,7 @@ export function arcticGateways(sites: Sites, checkout?: string): Gateways {
     `ARCTIC_STATE_DIR=${sites.folder}/${gateway}-agent`,
     `ARCTIC_DATAPLANE_STATE_DIR=${sites.folder}/${gateway}`,
     `ARCTIC_DATAPLANE_SOCKET=${sites.folder}/${gateway}.sock`,
+    ...Object.entries(settings?.(gateway) ?? {}).map(([name, value]) => `${name}=${value}`),
     process.execPath,
     ...(checkout === undefined ? programArguments(program) : withNodeOptions(join(checkout, BUILT_FILES[program]))),
   ];
@@ -65,12 +76,17 @@ export function arcticGateways(sites: Sites, checkout?: string): Gateways {
     sites.inside(gateway, ...commandLine(gateway, "arctic"), ...words.split(" "));
   const identity = (gateway: Gateway): string =>
     `--name ${gateway} --url https://127.0.0.1:${AGENT_PORT} --recovery-token-file ${sites.folder}/${gateway}-agent/recovery.token`;
+  const form = async (): Promise<void> => {
+    await Promise.all(GATEWAYS.map(start));
+    // The entry joins, because it may be behind NAT.
+    const created = await arctic("exit", `init ${identity("exit")} --license-key ${sites.folder}/license.key`);
+    await arctic("entry", `join ${/arctic1:\S+/.exec(created)?.[0]} ${identity("entry")}`);
+  };
   return {
+    form,
+    arctic,
     connect: async () => {
-      await Promise.all(GATEWAYS.map(start));
-      // The entry joins, because it may be behind NAT.
-      const created = await arctic("exit", `init ${identity("exit")} --license-key ${sites.folder}/license.key`);
-      await arctic("entry", `join ${/arctic1:\S+/.exec(created)?.[0]} ${identity("entry")}`);
+      await form();
       for (const gateway of GATEWAYS) await arctic("exit", `networks add ${LANS[gateway]}.0/24 --peer ${gateway}`);
       await arctic("exit", "access allow --name mesh --from all --to all");
     },

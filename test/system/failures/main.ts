@@ -1,16 +1,21 @@
 /**
  * `npm run compare -- failures [WORD…]` runs the failure matrix, or the failures whose names contain one of the words,
- * such as `wan` or `server/reboot`. It marks a fault with ✗, and a difference that the manual lists with ~.
+ * such as `wan`, `server/reboot`, `host` or `exit/lan`. It marks a fault with ✗, and a difference that the manual lists
+ * with ~.
  *
  *     --all                  also prints the cells that are equal
  *     --logs                 prints the gateways' logs after a fault
  *     --no-programs          leaves out PostgreSQL, OpenSSH, Mosquitto and HAProxy
- *     --tolerance SECONDS    how much later than behind routers an application may notice
+ *     --tolerance SECONDS    how much later than behind routers an application may notice. Default: 15, and 10 for the
+ *                            recovery from a host event
+ *     --away SECONDS         how long a host event lasts
  *     --jobs N               how many clusters run at once
  *     --from COMMIT|FOLDER   runs another version of Arctic
  */
 import { parseArgs } from "node:util";
 import { numberFlag, refuse } from "../../../bench/support/flags.ts";
+import { HOST_EVENTS } from "./host/events.ts";
+import { type HostResult, playHostEvents } from "./host/run.ts";
 import { cellText } from "./judge.ts";
 import { KNOWN_DIFFERENCES, type KnownDifference } from "./known.ts";
 import { FAILURES } from "./matrix.ts";
@@ -24,26 +29,35 @@ const { values, positionals: words } = parseArgs({
     all: { type: "boolean", default: false },
     logs: { type: "boolean", default: false },
     programs: { type: "boolean", default: true },
-    tolerance: { type: "string", default: "15" },
+    tolerance: { type: "string" },
+    away: { type: "string", default: "3" },
     jobs: { type: "string", default: "5" },
   },
   allowPositionals: true,
   allowNegative: true,
 });
-const unknown = words.find((word) => !FAILURES.some(({ name }) => name.includes(word)));
-if (unknown !== undefined)
-  refuse(`No failure has "${unknown}" in its name. There are: ${FAILURES.map(({ name }) => name).join(", ")}.`);
-const chosen = FAILURES.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)));
+const names = [...FAILURES, ...HOST_EVENTS].map(({ name }) => name);
+const unknown = words.find((word) => !names.some((name) => name.includes(word)));
+if (unknown !== undefined) refuse(`No failure has "${unknown}" in its name. There are: ${names.join(", ")}.`);
+const isChosen = ({ name }: { readonly name: string }): boolean =>
+  words.length === 0 || words.some((word) => name.includes(word));
+const chosen = FAILURES.filter(isChosen);
 const options = {
   jobs: numberFlag("jobs", values.jobs, 1),
-  toleranceS: numberFlag("tolerance", values.tolerance, 0),
+  toleranceS: numberFlag("tolerance", values.tolerance ?? "15", 0),
   programs: values.programs ? PROGRAMS : [],
   checkout: process.env.ARCTIC_RELEASE_CHECKOUT,
+};
+const hostOptions = {
+  ...options,
+  toleranceS: numberFlag("tolerance", values.tolerance ?? "10", 0),
+  awayS: numberFlag("away", values.away, 0),
 };
 
 const found = new Set<KnownDifference>();
 const tally = { passed: 0, failed: 0 };
 await playFailures(chosen, options, printResult);
+await playHostEvents(HOST_EVENTS.filter(isChosen), hostOptions, printResult);
 if (chosen.length === FAILURES.length) {
   const stale = KNOWN_DIFFERENCES.filter((difference) => !found.has(difference));
   const lines = stale.map(({ text }) => `✗ not found: ${text}`);
@@ -52,7 +66,7 @@ if (chosen.length === FAILURES.length) {
 console.log(`${tally.passed} passed, ${tally.failed} failed`);
 process.exitCode = tally.failed === 0 ? 0 : 1;
 
-function printResult(result: Result): void {
+function printResult(result: Result | HostResult): void {
   const { failure } = result;
   const logs = values.logs ? result.logs : [];
   if (result.kind === "broken") {
@@ -61,10 +75,12 @@ function printResult(result: Result): void {
   }
   const { verdicts } = result;
   for (const verdict of verdicts) if (verdict.kind === "known") found.add(verdict.difference);
-  const hasPassed = verdicts.every(({ kind }) => kind !== "fault");
+  const otherFaults = "faults" in result ? result.faults : [];
+  const hasPassed = verdicts.every(({ kind }) => kind !== "fault") && otherFaults.length === 0;
   const lines = verdicts
     .filter(({ kind }) => values.all || kind !== "equal")
-    .map(({ kind, cell }) => `${MARKS[kind]} ${cellText(cell)}`);
+    .map(({ kind, cell }) => `${MARKS[kind]} ${cellText(cell)}`)
+    .concat(otherFaults.map((text) => `${MARKS.fault} ${text}`));
   print(`${failure.name}: ${verdicts.length} cells`, hasPassed, hasPassed ? lines : [...lines, ...logs]);
 }
 

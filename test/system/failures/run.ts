@@ -1,13 +1,13 @@
 /** Runs failures in two copies of the sites at the same time: one joined by plain routers, and one by Arctic. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { withCleanup } from "../../support/cleanup.ts";
 import { arcticGateways, type Gateways, plainRouters } from "./gateways.ts";
 import { type Steps, stepsOf } from "./inflict.ts";
+import { allOrThrow, inParallel, type NewSites } from "./jobs.ts";
 import { type Cell, cellsOf, isPending, SLOW_KEEPALIVE } from "./judge.ts";
 import { type Failure, groupsOf, isBrief, replacesWorkers } from "./matrix.ts";
 import { Pair } from "./pair.ts";
 import type { Program } from "./programs.ts";
-import { GATEWAYS, killProcesses, makeSites, type Sites, wireUp } from "./sites.ts";
+import { type Sites, wireUp } from "./sites.ts";
 import { type Verdict, verdictOf } from "./verdict.ts";
 
 export interface Options {
@@ -48,30 +48,18 @@ export async function playFailures(
   options: Options,
   onResult: (result: Result) => void = () => {},
 ): Promise<Result[]> {
-  const groups = groupsOf(failures);
-  const open = new Set<Sites>();
   const results: Result[] = [];
-  const work = async (): Promise<void> => {
-    for (let group = groups.shift(); group !== undefined; group = groups.shift()) {
-      const played = await playGroup(group, options, open);
-      played.forEach(onResult);
-      results.push(...played);
-    }
-  };
-  const cleanUp = async (): Promise<void> => {
-    groups.length = 0;
-    await Promise.all([...open].map(destroy));
-  };
-  await withCleanup(cleanUp, () => Promise.all(Array.from({ length: options.jobs }, work)));
+  await inParallel(groupsOf(failures), options.jobs, async (group, newSites) => {
+    const played = await playGroup(group, options, newSites);
+    played.forEach(onResult);
+    results.push(...played);
+  });
   return results;
 }
 
-/** @param open holds the sites while they exist. */
-async function playGroup(failures: readonly Failure[], options: Options, open: Set<Sites>): Promise<Result[]> {
-  const plainSites = await makeSites(failures.length);
-  open.add(plainSites);
-  const arcticSites = await makeSites(failures.length);
-  open.add(arcticSites);
+async function playGroup(failures: readonly Failure[], options: Options, newSites: NewSites): Promise<Result[]> {
+  const plainSites = await newSites(failures.length);
+  const arcticSites = await newSites(failures.length);
   const cluster = arcticGateways(arcticSites, options.checkout);
   const setUp = allOrThrow([
     setUpSites(plainSites, plainRouters(plainSites), failures),
@@ -86,11 +74,6 @@ async function playGroup(failures: readonly Failure[], options: Options, open: S
       return { kind: "broken", failure, error: (error as Error).message, logs: cluster.logs() };
     }
   });
-  await Promise.all(results);
-  for (const sites of [plainSites, arcticSites]) {
-    await destroy(sites);
-    open.delete(sites);
-  }
   return Promise.all(results);
 }
 
@@ -192,15 +175,4 @@ async function recover({ pair, steps }: Side): Promise<void> {
 async function command(pair: Pair, name: string): Promise<void> {
   pair.send(name);
   await pair.untilDone(name);
-}
-
-async function destroy(sites: Sites): Promise<void> {
-  for (const gateway of GATEWAYS) await killProcesses(sites, gateway);
-  await sites.destroy();
-}
-
-/** Like `Promise.all`, but lets all work end before it throws, so that nothing starts during the clean-up. */
-async function allOrThrow<T>(work: readonly T[]): Promise<Awaited<T>[]> {
-  await Promise.allSettled(work);
-  return Promise.all(work);
 }

@@ -14,7 +14,10 @@ import { useCubic } from "../../support/congestion-control.ts";
 import type { Gateway } from "./matrix.ts";
 
 export type Machine = Gateway | "standby" | `client${number}` | `server${number}`;
-export type Sites = World<Machine | "wire">;
+/** A laptop that joins a gateway with WireGuard. Only the host events have devices. */
+export type Device = `${Gateway}-device`;
+export type Place = Machine | Device | "wire";
+export type Sites = World<Place>;
 
 interface Interface {
   readonly name: string;
@@ -28,12 +31,12 @@ export const UPLINKS = { entry: "10.70.1", exit: "10.70.2" } as const;
 
 const run = promisify(execFile);
 
-export const shell = (sites: Sites, place: Machine | "wire", ...lines: string[]): Promise<string> =>
+export const shell = (sites: Sites, place: Place, ...lines: string[]): Promise<string> =>
   sites.inside(place, "sh", "-ec", lines.join("\n"));
 
 /** Creates the namespaces for this many pairs of a client and a server. */
-export function makeSites(pairs: number): Promise<Sites> {
-  return makeHosts(["wire", ...machinesOf(pairs)]);
+export function makeSites(pairs: number, devices: readonly Device[] = []): Promise<Sites> {
+  return makeHosts(["wire", ...machinesOf(pairs), ...devices]);
 }
 
 export async function wireUp(sites: Sites, pairs: number): Promise<void> {
@@ -107,6 +110,14 @@ export async function renumber(sites: Sites, machine: Machine): Promise<string> 
   return address;
 }
 
+/** The commands with which a machine creates an interface. The cable's other end is in the wire, and unplugged. */
+export function cableCommands(sites: Sites, machine: Machine, name: string, mac: string): string[] {
+  return [
+    `ip link add ${name} address ${mac} up type veth peer name ${machine}.${name} netns ${sites.name("wire")}`,
+    `ip -n ${sites.name("wire")} link set ${machine}.${name} up`,
+  ];
+}
+
 function machinesOf(pairs: number): Machine[] {
   const endpoints = Array.from({ length: pairs }, (_, pair): Machine[] => [`client${pair}`, `server${pair}`]);
   return [...GATEWAYS, "standby", ...endpoints.flat()];
@@ -119,8 +130,7 @@ async function configure(sites: Sites, machine: Machine): Promise<void> {
     machine,
     "ip link set lo up",
     ...interfacesOf(machine).flatMap(({ name, address }) => [
-      `ip link add ${name} address ${macOf(address)} up type veth peer name ${machine}.${name} netns ${sites.name("wire")}`,
-      `ip -n ${sites.name("wire")} link set ${machine}.${name} up`,
+      ...cableCommands(sites, machine, name, macOf(address)),
       `ip address add ${address}/24 dev ${name}`,
     ]),
     `ip route add default via ${addressOf(machine).replace(/\d+$/, "1")}`,
@@ -140,7 +150,7 @@ function interfacesOf(machine: Machine): Interface[] {
 
 const siteOf = (machine: Machine): Gateway => (machine.startsWith("client") ? "entry" : "exit");
 
-const macOf = (address: string): string =>
+export const macOf = (address: string): string =>
   ["02", "00", ...address.split(".").map((byte) => Number(byte).toString(16).padStart(2, "0"))].join(":");
 
 /** Undefined if the file is gone, or belongs to a process that this user may not inspect. */
