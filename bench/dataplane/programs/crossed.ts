@@ -35,6 +35,10 @@ class CrossedFlow implements Flow {
 
   reportEndpoint(): void {}
 
+  isPathResting(): boolean {
+    return false;
+  }
+
   checkPath(): boolean {
     return true;
   }

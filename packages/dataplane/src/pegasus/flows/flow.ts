@@ -36,9 +36,10 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   /**
    * Returns false while the other gateway is silent. Pings that gateway if its last sign of life is older than
    * `withinMs`.
-   * @param idleMs how long this flow has had no traffic.
    */
-  checkPath(nowMs: number, withinMs: number, idleMs: number): boolean;
+  checkPath(nowMs: number, withinMs: number): boolean;
+  /** Whether the path is metered and has little traffic, so that idle connections must send nothing over it. */
+  isPathResting(): boolean;
 }
 
 export interface FlowHandler {
@@ -65,6 +66,7 @@ export interface FlowMux {
   reset(flow: MuxFlow, code: ResetCode): void;
   report(flow: MuxFlow, report: EndpointReport): void;
   checkPath: Flow["checkPath"];
+  isResting(): boolean;
   /** Adds to the mux's count of queued bytes. Negative if bytes left the queue. */
   queued(bytes: number): void;
   /** Adds to the mux's count of received bytes that wait for slow readers. Negative if they were passed on. */
@@ -258,8 +260,12 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     if (!this.#isReset && !this.isOver) this.#mux.report(this, report);
   }
 
-  checkPath(nowMs: number, withinMs: number, idleMs: number): boolean {
-    return this.#mux.checkPath(nowMs, withinMs, idleMs);
+  checkPath(nowMs: number, withinMs: number): boolean {
+    return this.#mux.checkPath(nowMs, withinMs);
+  }
+
+  isPathResting(): boolean {
+    return this.#mux.isResting();
   }
 
   #sendCredit(): void {

@@ -37,6 +37,8 @@ export type Presence = (typeof PRESENCES)[number];
 export interface EndpointReport {
   readonly presence: Presence;
   readonly sendsKeepalives: boolean;
+  /** Present if the sender asks for one check with each report, instead of a check every few seconds. */
+  readonly asksForChecks?: true;
 }
 
 export type Frame =
@@ -77,6 +79,7 @@ const OFFSET_BYTES = 6;
 const START_BYTES = 8;
 const POOL_BYTES = 7;
 const ENDPOINT_BYTES = 2;
+const ASKS_FOR_CHECKS = 2;
 const FIN_BYTES = OFFSET_BYTES + 1;
 /** Limits how long a bulk flow can delay the other flows on its channel. */
 export const MAX_DATA_BYTES = 64 * 1024;
@@ -190,9 +193,9 @@ export function encodeReset(flowId: number, code: ResetCode): Buffer {
   return frame;
 }
 
-export function encodeEndpoint(flowId: number, { presence, sendsKeepalives }: EndpointReport): Buffer {
+export function encodeEndpoint(flowId: number, { presence, sendsKeepalives, asksForChecks }: EndpointReport): Buffer {
   const frame = header(TYPES.endpoint, flowId, ENDPOINT_BYTES, ENDPOINT_BYTES);
-  frame.set([PRESENCES.indexOf(presence), sendsKeepalives ? 1 : 0], HEADER_BYTES);
+  frame.set([PRESENCES.indexOf(presence), asksForChecks ? ASKS_FOR_CHECKS : Number(sendsKeepalives)], HEADER_BYTES);
   return frame;
 }
 
@@ -334,7 +337,8 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
     case TYPES.endpoint: {
       const presence = PRESENCES[payload.readUInt8(0)];
       if (presence === undefined) throw new ProtocolError("an ENDPOINT has an unknown state");
-      return { type: "endpoint", flowId, presence, sendsKeepalives: payload[1] !== 0 };
+      const report = { type: "endpoint", flowId, presence, sendsKeepalives: payload[1] !== 0 } as const;
+      return payload[1] === ASKS_FOR_CHECKS ? { ...report, asksForChecks: true } : report;
     }
     case TYPES.pool:
       return { type: "pool", bytes: payload.readUInt32BE(0), startWindow: decodeWindow(payload, 4) };

@@ -51,6 +51,8 @@ export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
   readonly onAbort?: (request: OpenRequest) => void;
   /** See {@link Flow.checkPath}. Default: the path counts as alive. */
   readonly checkPath?: Flow["checkPath"];
+  /** See {@link Flow.isPathResting}. */
+  readonly isResting?: () => boolean;
   /** Called if too many control frames wait because the other side does not read them. The caller closes the session. */
   readonly onStuck: () => void;
 }
@@ -312,7 +314,8 @@ export class Mux {
       report: (flow, report) => {
         if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
       },
-      checkPath: (nowMs, withinMs, idleMs) => this.#options.checkPath?.(nowMs, withinMs, idleMs) ?? true,
+      checkPath: (nowMs, withinMs) => this.#options.checkPath?.(nowMs, withinMs) ?? true,
+      isResting: () => this.#options.isResting?.() === true,
       queued: (bytes) => {
         this.#queuedBytes += bytes;
         this.#options.memory.addQueued(bytes);

@@ -16,13 +16,13 @@ import * as TIMERS from "./timers.ts";
  */
 
 export interface SessionOptions
-  extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds"> {
+  extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds" | "isResting"> {
   /** A random id, chosen by the dialling side. */
   readonly id: string;
   readonly clock: Clock;
   /** Whether the session is long-lived, so that warming up its links is worthwhile. */
   readonly isKept?: boolean;
-  /** Whether either end pays for each byte. The session then sends no padding, and no PINGs for idle flows. */
+  /** Whether either end pays for each byte. The session then sends no padding. */
   readonly isMetered?: () => boolean;
   /** Called if many flows send short messages over a lossy path, with the number of message channels that they need. */
   readonly onCrowded?: (channels: number) => void;
@@ -65,7 +65,7 @@ export class Session {
       defer: options.clock.defer,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
-      checkPath: (nowMs, withinMs, idleMs) => this.#checkPath(nowMs, withinMs, idleMs),
+      checkPath: (nowMs, withinMs) => this.#checkPath(nowMs, withinMs),
       onStuck: () => this.close("the other side does not read its control frames"),
       onPong: (serviceIds) => {
         this.#lostServiceIds = serviceIds;
@@ -162,11 +162,11 @@ export class Session {
 
   /**
    * Any received bytes count as the answer to the PING. One PING is enough, because the channel retransmits it over the
-   * next link.
+   * next link. A resting path gets no PING while it has a link, because TCP ends a link whose data goes unanswered.
    */
-  #checkPath(nowMs: number, withinMs: number, idleMs: number): boolean {
+  #checkPath(nowMs: number, withinMs: number): boolean {
     if (this.#pingedAt > this.#receivedAt) return nowMs - this.#pingedAt < TIMERS.silenceMs + 3 * this.#roundTripMs;
-    if (this.isUp && idleMs >= TIMERS.meteredIdleMs && this.#options.isMetered?.() === true) return true;
+    if (this.isUp && this.#options.isResting?.() === true) return true;
     if (nowMs - this.#receivedAt >= (this.isUp ? withinMs : TIMERS.silenceMs)) {
       this.#pingedAt = nowMs;
       this.mux.ping();

@@ -150,11 +150,10 @@ export const endpointRoundMs = 1000;
 /** The shortest and the longest time between the checks of an idle connection. Rounds run a little late. */
 export const endpointProbeMs = 2900;
 export const endpointProbeLongestMs = 60_000;
-/**
- * On a metered path, a connection that has been idle for this long stops checking the path, and relies on the links'
- * keepalives.
- */
-export const meteredIdleMs = 5000;
+/** The other gateway is asked to check its endpoint this long before the own endpoint's next keepalive. */
+export const checkLeadMs = 6000;
+/** If the time of that keepalive is uncertain, the check is repeated, so that it is never older than this. */
+export const checkValidMs = 10_000;
 /** An endpoint or a path is silent if it has not answered for this time plus three round trips. */
 export const silenceMs = 1800;
 export const halfOpenBatchMs = 100;

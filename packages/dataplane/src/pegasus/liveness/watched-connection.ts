@@ -2,6 +2,7 @@ import { MUTE_MS } from "../../nftables/endpoint-chains.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Presence } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { KeepaliveSchedule } from "./keepalive-schedule.ts";
 
 /**
  * Carries TCP's signs of life across the proxy, for one connection to a client or a server (the endpoint).
@@ -40,7 +41,7 @@ export interface EndpointKernel<Socket> {
   mute(socket: Socket, mute: Mute): void;
 }
 
-export type WatchedFlow = Pick<Flow, "farEndpoint" | "reportEndpoint" | "checkPath">;
+export type WatchedFlow = Pick<Flow, "farEndpoint" | "reportEndpoint" | "checkPath" | "isPathResting">;
 
 /** `due` may wait for the host's turn. `overdue` and `requested` do not wait. */
 export type ProbeNeed = "none" | "due" | "overdue" | "requested";
@@ -60,7 +61,10 @@ export class WatchedConnection<Socket> {
   readonly #socket: Socket;
   readonly #flow: WatchedFlow;
   #presence: Presence = "present";
-  #sendsKeepalives = false;
+  /** Present while the endpoint's application sends keepalives. */
+  #keepalives: KeepaliveSchedule | undefined;
+  /** Whether the other gateway has asked for a check that this connection has not had yet. */
+  #isCheckAsked = false;
   #hasAnsweredProbe = false;
   #toleratesSilence = false;
   #hasEnded = false;
@@ -76,6 +80,9 @@ export class WatchedConnection<Socket> {
   #isProbeRequested = false;
   /** The expected segment count, if the endpoint sends nothing but answers to probes. Undefined after traffic. */
   #expectedSegments: number | undefined;
+  /** The rounds in which the segment count was first read after traffic, and last read. */
+  #countedSince = 0;
+  #countedAt = 0;
   #mute: Mute = "nothing";
   #mutedAt = 0;
 
@@ -120,7 +127,9 @@ export class WatchedConnection<Socket> {
 
   /** Call it when the other gateway has reported on its endpoint. The next round applies a stricter mute. */
   afterReport(): void {
-    if (this.#flow.farEndpoint().presence === "present") this.#unmute();
+    const { presence, asksForChecks } = this.#flow.farEndpoint();
+    this.#isCheckAsked = asksForChecks === true;
+    if (presence === "present") this.#unmute();
   }
 
   /** Runs one round. Returns true if the host's other connections have probably changed, too. */
@@ -132,6 +141,7 @@ export class WatchedConnection<Socket> {
     // Skip the check while muted, because a muted endpoint cannot answer. If it were reported as silent, both gateways
     // would stay muted.
     if (this.#awaited !== "nothing" && !hasRead && this.#mute === "nothing") this.#checkAnswer(now);
+    this.#followKeepalives(now);
     this.#updateMute(now);
     return this.#presence !== before && !isFollowUp;
   }
@@ -142,7 +152,7 @@ export class WatchedConnection<Socket> {
 
   probeNeed(now: number): ProbeNeed {
     if (this.#awaited !== "nothing" || this.#mute !== "nothing") return "none";
-    const { sendsKeepalives } = this.#flow.farEndpoint();
+    const { sendsKeepalives, asksForChecks } = this.#flow.farEndpoint();
     // Do not probe after a FIN. A program that has closed its socket would answer with a reset, although its last data
     // may still wait for the reader.
     if (this.#hasEnded && !sendsKeepalives && this.#presence === "present") return "none";
@@ -151,23 +161,26 @@ export class WatchedConnection<Socket> {
     if (uncheckedMs >= TIMERS.endpointProbeLongestMs) return "overdue";
     // Keep probing a silent endpoint, because the other gateway drops data until it knows that the endpoint is back.
     if (this.#presence === "silent") return "due";
+    if (asksForChecks) return this.#isCheckAsked ? "due" : "none";
     return uncheckedMs >= this.#probeIntervalMs(now, sendsKeepalives) ? "due" : "none";
   }
 
   probe(now: number, isRoutine: boolean): void {
     this.#isProbeRequested = false;
+    this.#isCheckAsked = false;
     this.#checkedAt = now;
     const sample = this.#kernel.sample(this.#socket);
     if (sample === undefined) return;
     this.#awaited = isRoutine ? "routine_probe" : "follow_up_probe";
     this.#awaitedSince = now;
-    this.#sendProbe(sample);
+    this.#sendProbe(sample, now);
   }
 
   #noteTraffic(now: number): void {
     if (!this.#hasRead && !this.#hasWritten) return;
     this.#activeAt = now;
     this.#expectedSegments = undefined;
+    this.#keepalives?.restart({ min: now - TIMERS.endpointRoundMs, max: now });
     if (this.#hasRead) {
       this.#checkedAt = now;
       this.#awaitedSince = now;
@@ -190,7 +203,7 @@ export class WatchedConnection<Socket> {
     // A single unanswered probe may just be a lost packet, so it does not count as silence.
     else if (now - this.#awaitedSince >= patienceMs && (sample.hasDataInFlight || sample.unansweredProbes > 1))
       this.#conclude(this.#absence(sample), sample);
-    else this.#sendProbe(sample);
+    else this.#sendProbe(sample, now);
   }
 
   /**
@@ -207,17 +220,48 @@ export class WatchedConnection<Socket> {
     this.#tolerateSilence(presence !== "present" && !hasUndeliveredData);
   }
 
-  #sendProbe({ receivedSegments, hasUndeliveredData }: EndpointSample): void {
-    if (hasUndeliveredData) {
-      this.#expectedSegments = undefined;
+  #sendProbe(sample: EndpointSample, now: number): void {
+    this.#countKeepalives(sample, now);
+    if (sample.hasUndeliveredData) return;
+    this.#expectedSegments = sample.receivedSegments + 1;
+    this.#kernel.probe(this.#socket);
+  }
+
+  /** Watches for the application's next keepalive, and asks the other gateway for a check shortly before it. */
+  #followKeepalives(now: number): void {
+    const schedule = this.#keepalives;
+    if (schedule === undefined) return;
+    if (this.#presence !== "present" || this.#mute !== "nothing") {
+      // The application's keepalives go unanswered, so the time of the next keepalive is unknown.
+      schedule.restart({ min: this.#activeAt, max: now });
       return;
     }
-    if (!this.#sendsKeepalives && receivedSegments > (this.#expectedSegments ?? receivedSegments)) {
-      this.#sendsKeepalives = true;
+    const sample = schedule.isNear(now) ? this.#kernel.sample(this.#socket) : undefined;
+    if (sample !== undefined) this.#countKeepalives(sample, now);
+    if (schedule.hasLapsed(now)) {
+      this.#keepalives = undefined;
+      this.#countedSince = now;
       this.#report();
+    } else if (schedule.takeRequest(now) && !this.#flow.isPathResting()) this.#report();
+  }
+
+  /** Segments that are neither traffic nor the answers to probes are the application's keepalives. */
+  #countKeepalives({ receivedSegments, hasUndeliveredData }: EndpointSample, now: number): void {
+    const expected = this.#expectedSegments;
+    const seenAt = { min: this.#countedAt, max: now };
+    this.#expectedSegments = hasUndeliveredData ? undefined : Math.max(expected ?? 0, receivedSegments);
+    this.#countedAt = now;
+    if (expected === undefined) this.#countedSince = now;
+    if (expected === undefined || hasUndeliveredData || receivedSegments <= expected) return;
+    const count = receivedSegments - expected;
+    if (this.#keepalives !== undefined) {
+      this.#keepalives.noteKeepalives(count, seenAt);
+      return;
     }
-    this.#expectedSegments = receivedSegments + 1;
-    this.#kernel.probe(this.#socket);
+    // A keepalive before the first count went unnoticed, and may have started the application's timer anew.
+    const startedAt = { min: this.#activeAt - TIMERS.endpointRoundMs, max: this.#countedSince };
+    this.#keepalives = new KeepaliveSchedule(startedAt, count, seenAt);
+    this.#report();
   }
 
   /**
@@ -231,7 +275,7 @@ export class WatchedConnection<Socket> {
   }
 
   #updateMute(now: number): void {
-    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#sendsKeepalives), now - this.#activeAt);
+    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#keepalives !== undefined));
     const farPresence = isPathUp ? this.#flow.farEndpoint().presence : "silent";
     // Mute only an endpoint that is present. If both endpoints are silent, the probes must still detect when either
     // returns.
@@ -264,7 +308,9 @@ export class WatchedConnection<Socket> {
   }
 
   #report(): void {
-    this.#flow.reportEndpoint({ presence: this.#presence, sendsKeepalives: this.#sendsKeepalives });
+    const presence = this.#presence;
+    if (this.#keepalives === undefined) this.#flow.reportEndpoint({ presence, sendsKeepalives: false });
+    else this.#flow.reportEndpoint({ presence, sendsKeepalives: true, asksForChecks: true });
   }
 
   #tolerateSilence(isOn: boolean): void {

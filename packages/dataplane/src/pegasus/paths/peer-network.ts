@@ -75,13 +75,14 @@ export class PeerNetwork {
     const network = this.#withKeepalives(systemNetwork(options.identity));
     this.#network = network;
     const isMetered = (fingerprint: string) => this.#peersByFingerprint.get(fingerprint)?.isMetered === true;
+    const isResting = (fingerprint: string) => this.#peersByFingerprint.get(fingerprint)?.isResting === true;
     this.#keepalives = new Keepalives({
       clock: network.clock,
       workers,
       // The first worker has links to all peers of services, but another worker may serve the clients of a relay.
       isWatcher: () => worker === 0 || (this.#plan.isRelay === true && worker === RELAY_WORKER % workers),
       isMetered,
-      isResting: (fingerprint) => this.#peersByFingerprint.get(fingerprint)?.isResting === true,
+      isResting,
       onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
     });
     this.#served = new ServedLinks({
@@ -93,6 +94,7 @@ export class PeerNetwork {
       lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
       isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
       isMetered,
+      isResting,
       onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
       onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
       onReverse: (connection) => this.#links.offer(connection),

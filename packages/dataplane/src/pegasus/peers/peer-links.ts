@@ -210,6 +210,7 @@ export class PeerLinks {
       memory: this.#options.memory,
       isKept: this.#options.isKept === true,
       isMetered: () => this.#peer.isMetered === true,
+      isResting: () => this.#peer.isResting === true,
       onGoaway: () => this.#options.onGoaway?.(),
       onCrowded: (channels) => {
         this.#messageChannels = Math.max(this.#messageChannels, channels);

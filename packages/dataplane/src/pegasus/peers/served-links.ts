@@ -29,6 +29,8 @@ export interface ServedLinksOptions {
   isKnown(fingerprint: string): boolean;
   /** Whether either end pays for the bytes between this host and that peer. */
   isMetered?(fingerprint: string): boolean;
+  /** Whether the path to that peer is metered and has little traffic. */
+  isResting?(fingerprint: string): boolean;
   /** @param fingerprint the certificate fingerprint of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has lost a connection that it had opened in an earlier session. */
@@ -127,7 +129,7 @@ export class ServedLinks {
 
   /** Whether the peer has a link that it dialled directly, or will dial a link when needed. */
   isDialledBy(fingerprint: string): boolean {
-    if (this.#isResting(fingerprint)) return true;
+    if (this.#dialsOnDemand(fingerprint)) return true;
     return [...this.#links].some((link) => link.fingerprint === fingerprint && this.#directLinks.has(link));
   }
 
@@ -136,11 +138,12 @@ export class ServedLinks {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
     const isOnLine = (link: PeerLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
     return (
-      !this.#isResting(fingerprint) && !links.some((link) => !link.capabilities.usesSeveralUplinks || isOnLine(link))
+      !this.#dialsOnDemand(fingerprint) &&
+      !links.some((link) => !link.capabilities.usesSeveralUplinks || isOnLine(link))
     );
   }
 
-  #isResting(fingerprint: string): boolean {
+  #dialsOnDemand(fingerprint: string): boolean {
     return (this.#restsUntil.get(fingerprint) ?? 0) > this.#options.clock.nowMs();
   }
 
@@ -221,6 +224,7 @@ export class ServedLinks {
       id: sessionId,
       isKept,
       isMetered: () => this.#options.isMetered?.(fingerprint) === true,
+      isResting: () => this.#options.isResting?.(fingerprint) === true,
       clock: this.#options.clock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),

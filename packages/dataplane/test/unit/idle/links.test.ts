@@ -7,6 +7,7 @@ import type { AuthenticatedSocket, KeepalivePace, Network } from "../../../src/p
 import type { Preface } from "../../../src/pegasus/peers/preface.ts";
 import { RetryQueue } from "../../../src/pegasus/peers/retry-queue.ts";
 import { ReverseDialer, type ReverseDialerOptions } from "../../../src/pegasus/peers/reverse-dialer.ts";
+import { keepAlive, machine, simulateSites } from "../pegasus/lines/simulated-endpoints.ts";
 import { simulate } from "../pegasus/lines/simulated-lines.ts";
 import { randomFrom, Time } from "../pegasus/lines/simulated-network.ts";
 
@@ -177,18 +178,28 @@ describe("a session on a metered path", () => {
     expect(bytesOf(true)).toBeLessThan(1000);
   });
 
-  test("checks the path for a flow with recent traffic, and not for an idle one", () => {
-    const world = simulate(longLine(), { isMetered: true });
-    const { near } = world.connect();
-    world.time.run(MINUTE_MS);
-    const bytesOfCheck = (idleMs: number): number => {
+  test("checks the path for its flows, unless the path rests", () => {
+    const bytesOfCheck = (isResting: boolean): number => {
+      const world = simulate(longLine(), { isMetered: true, isResting });
+      const { near } = world.connect();
+      world.time.run(MINUTE_MS);
       const before = world.sentBytes();
-      expect(near.checkPath(world.time.nowMs(), TIMERS.endpointProbeMs, idleMs)).toBe(true);
+      expect(near.checkPath(world.time.nowMs(), TIMERS.endpointProbeMs)).toBe(true);
       world.time.run(1000);
       return world.sentBytes() - before;
     };
-    expect(bytesOfCheck(MINUTE_MS)).toBe(0);
-    expect(bytesOfCheck(TIMERS.endpointProbeMs)).toBeGreaterThan(0);
+    expect(bytesOfCheck(true)).toBe(0);
+    expect(bytesOfCheck(false)).toBeGreaterThan(0);
+  });
+
+  test("sends nothing for an idle connection with keepalives while the path rests", () => {
+    const { time, connect, sentBytes } = simulateSites({ isMetered: true, isResting: true });
+    const { server } = connect(machine(1), machine(2));
+    keepAlive(time, { idleS: 15, intervalS: 15, count: 9 }, () => server.receiveKeepalive());
+    time.run(2 * MINUTE_MS);
+    const before = sentBytes();
+    time.run(HOUR_MS);
+    expect(sentBytes()).toBe(before);
   });
 });
 

@@ -103,6 +103,7 @@ describe("frames", () => {
       { type: "accept", flowId: 2 },
       { type: "endpoint", flowId: 2, presence: "silent", sendsKeepalives: false },
       { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true },
+      { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true, asksForChecks: true },
       { type: "abort", request: request("fd71:1::2", "fd71:3::2") },
       { type: "credit", flowId: 2, bytes: 4_000_000_000 },
       { type: "fin", flowId: 2 ** 48 - 1, offset: 2 ** 33, isBroken: true },

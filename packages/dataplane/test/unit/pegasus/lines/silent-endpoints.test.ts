@@ -74,6 +74,54 @@ describe.each<[Side, Failure]>([
   });
 });
 
+test.each<[Side, number]>([
+  ["server", 10],
+  ["server", 15],
+  ["server", 45],
+  ["client", 15],
+  ["client", 120],
+])("if a %s sends a keepalive every %i s, the other end gets about as many", (side, idleS) => {
+  const { time, sockets } = idleConnection(side, { idleS, intervalS: 5, count: 3 }, "peer");
+  const other = sockets[side === "client" ? "server" : "client"];
+  time.run(3 * idleS * SECOND);
+  const before = other.probes;
+  time.run(HOUR);
+  // Every endpoint gets a probe each minute.
+  const expected = 3600 / Math.min(idleS, 60);
+  expect(other.probes - before).toBeGreaterThanOrEqual(0.9 * expected);
+  expect(other.probes - before).toBeLessThanOrEqual(1.2 * expected);
+});
+
+test("if an application stops its keepalives, the other end is probed once a minute", () => {
+  const { time, connect } = simulateSites();
+  const { client, server } = connect(machine(1), machine(2));
+  for (let keepalives = 0; keepalives < 5; keepalives += 1) {
+    time.run(15 * SECOND);
+    server.receiveKeepalive();
+  }
+  time.run(600 * SECOND);
+  const before = client.probes;
+  time.run(HOUR);
+  expect(client.probes - before).toBeLessThanOrEqual(60);
+});
+
+test("a keepalive after an outage still finds a dead client on time", () => {
+  const keepalive = { idleS: 60, intervalS: 5, count: 9 };
+  const { time, connect, line } = simulateSites();
+  const { client, server } = connect(machine(1), machine(2));
+  const application = keepAlive(time, keepalive, () => server.receiveKeepalive());
+  time.run(290 * SECOND);
+  line.dead = [0, 1];
+  time.run(27 * SECOND);
+  line.dead = [];
+  time.run(200 * SECOND);
+  expect(application.timedOutAt).toBeUndefined();
+  client.machine.isUp = false;
+  const failedAt = time.nowMs();
+  time.run(HOUR, () => application.timedOutAt !== undefined);
+  expect((application.timedOutAt ?? HOUR) - failedAt).toBeLessThanOrEqual((60 + 9 * 5) * SECOND);
+});
+
 test("with a version 4 peer, keepalive finds a dead path, and the session gets no frame that it lacks", () => {
   const keepalive = { idleS: 5, intervalS: 2, count: 3 };
   expect(secondsLate("client", keepalive, "path", 20, 4)).toBeLessThanOrEqual(15);

@@ -77,6 +77,7 @@ export interface Options {
   /** The entry's other peers, which do not answer. */
   readonly otherPeers?: number;
   readonly isMetered?: boolean;
+  readonly isResting?: boolean;
 }
 
 const HANDSHAKE_MS = 4000;
@@ -97,6 +98,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     port: 1,
     addresses,
     isMetered,
+    isResting: options.isResting === true,
   });
   const dials: [number, number] = [0, 0];
   const count = { bytes: 0 };
@@ -156,6 +158,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     isKnown: () => true,
     onReverse: () => {},
     isMetered: () => isMetered,
+    isResting: () => options.isResting === true,
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
     onAbort: ({ source }) => aborted.atExit.push(source.port),
     onLost: () => {
