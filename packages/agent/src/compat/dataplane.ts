@@ -1,5 +1,12 @@
-/** Serves data planes of 0.3 and 0.4: says what the local data plane can do, and adapts a plan to it. */
-import { ControlError, type DeviceReport, type GatewayReport, type NetworkPlan } from "@arctic/dataplane";
+/** Serves data planes of 0.3 to 0.5: says what the local data plane can do, and adapts a plan to it. */
+import {
+  ControlError,
+  type DeviceReport,
+  type GatewayReport,
+  type NetworkPlan,
+  type Observation,
+  type PathRepair,
+} from "@arctic/dataplane";
 
 /** The abilities that some supported data plane lacks. */
 export interface DataplaneCapabilities {
@@ -41,6 +48,17 @@ export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers):
 /** True if the data plane refused a call because it does not know the call. */
 export function isUnknownCall(error: unknown): boolean {
   return error instanceof ControlError && error.code === "INVALID_REQUEST";
+}
+
+/** Returns the packets to a peer whose fate is known. Up to 0.5, a data plane counts only the links that it has dialled. */
+export function packetCountsOf(
+  repair: PathRepair | undefined,
+  link: Observation["peers"][number] | undefined,
+): PathRepair["packets"] {
+  const path = link?.path;
+  return (
+    repair?.packets ?? (path && { delivered: path.segments_sent - path.segments_resent, lost: path.segments_resent })
+  );
 }
 
 /** Returns the plan without the fields that the data plane would refuse. */

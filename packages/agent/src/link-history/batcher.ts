@@ -1,6 +1,7 @@
 /** Aggregates periodic readings of the links into one-minute batches. Pure: the caller passes the time. */
 
 import type { Millis } from "@arctic/core";
+import type { PacketCounts } from "../network/recent-loss.ts";
 import { type CounterPair, Counters } from "./counters.ts";
 import { appendSpan, type Batch, emptyTotals, floorTo, type LinkKey, MINUTE_MS, type Totals } from "./measurements.ts";
 
@@ -10,10 +11,12 @@ export interface Reading {
   readonly isDown: boolean;
   /** The round trip of the latest ping or probe. */
   readonly rttMs?: number | undefined;
-  /** The share of the latest probes that were lost. It takes precedence over TCP's retransmissions. */
+  /** The share of an uplink's latest probes that were lost. */
   readonly probeLoss?: number | undefined;
+  /** A path's counts of delivered and lost packets. */
+  readonly packets?: PacketCounts | undefined;
   /** The kernel's figures for the TCP connections on the link. */
-  readonly tcp?: { readonly rttMs: number; readonly sent: number; readonly resent: number } | undefined;
+  readonly tcp?: { readonly rttMs: number; readonly sent: number } | undefined;
   /** The bytes sent and received, by source. Absent if the counters were not read since the previous reading. */
   readonly bytes?: ReadonlyMap<string, CounterPair> | undefined;
 }
@@ -39,6 +42,7 @@ interface WatchedLink {
   readAt: Millis;
   readonly bytes: Counters;
   readonly segments: Counters;
+  readonly packets: Counters;
 }
 
 export class Batcher {
@@ -95,7 +99,7 @@ export class Batcher {
 }
 
 function watch(readAt: Millis): WatchedLink {
-  return { readAt, bytes: new Counters(), segments: new Counters() };
+  return { readAt, bytes: new Counters(), segments: new Counters(), packets: new Counters() };
 }
 
 function isContinuous(previous: Moment, now: Moment): boolean {
@@ -114,10 +118,11 @@ function addTraffic(totals: Totals, { bytes }: Reading, link: WatchedLink, now: 
 
 /** Adds the round trip and the loss. A link that is down has neither. */
 function addQuality(totals: Totals, reading: Reading, link: WatchedLink, now: Moment, durationMs: number): void {
-  const { tcp, probeLoss } = reading;
-  const increase = tcp && link.segments.advance(new Map([["tcp", [tcp.sent, tcp.resent]]]), now.elapsedMs);
+  const { tcp, packets, probeLoss } = reading;
+  const segments = tcp && link.segments.advance(new Map([["tcp", [tcp.sent, 0]]]), now.elapsedMs);
+  const fates = packets && link.packets.advance(new Map([["path", [packets.delivered, packets.lost]]]), now.elapsedMs);
   if (reading.isDown) return;
-  const [sent, resent] = increase?.amounts ?? [0, 0];
+  const [sent] = segments?.amounts ?? [0];
 
   const rttMs = sent >= MIN_SEGMENTS_FOR_RTT ? tcp?.rttMs : reading.rttMs;
   if (rttMs !== undefined) {
@@ -127,9 +132,15 @@ function addQuality(totals: Totals, reading: Reading, link: WatchedLink, now: Mo
     totals.rttMaxMicros = Math.max(totals.rttMaxMicros, micros);
   }
 
+  const [delivered, lost] = fates?.amounts ?? [0, 0];
+  // Packets that are lost while none is delivered belong to an outage.
+  if (delivered > 0) addLoss(totals, delivered + lost, lost);
+  if (probeLoss === undefined) return;
   const probes = Math.round((PROBES_PER_SECOND * durationMs) / 1000);
-  const packets = probeLoss === undefined ? sent : Math.max(sent, probes);
-  const lost = probeLoss === undefined ? resent : probeLoss * packets;
-  totals.packets += packets;
-  totals.lostMillipackets += Math.round(1000 * Math.min(lost, packets));
+  addLoss(totals, probes, probeLoss * probes);
+}
+
+function addLoss(totals: Totals, packets: number, lost: number): void {
+  totals.packets += Math.round(packets);
+  totals.lostMillipackets += Math.round(1000 * lost);
 }

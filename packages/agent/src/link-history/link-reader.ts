@@ -10,7 +10,7 @@ import type { CounterPair } from "./counters.ts";
 /** The part of the running peer that has the measurements. */
 export interface LinkSource {
   otherAgents(): readonly PeerView[];
-  readonly dataplane: Pick<DataplaneSync, "planned" | "uplinks" | "linkTo" | "repairTo" | "observationOf">;
+  readonly dataplane: Pick<DataplaneSync, "planned" | "uplinks" | "linkTo" | "packetsTo" | "observationOf">;
 }
 
 /**
@@ -51,14 +51,12 @@ export class LinkReader {
     if (!isUp && !isCut) return undefined;
 
     const path = ageMs === 0 ? link?.path : undefined;
-    const repair = link && dataplane.repairTo(view.peerId);
     return {
       key: `peer:${view.peerId}`,
       isDown: !isUp,
       rttMs: view.rttMs,
-      // Packet duplication masks TCP's retransmissions.
-      probeLoss: repair?.is_repairing === true ? repair.loss : undefined,
-      tcp: path && { rttMs: path.rtt_ms, sent: path.segments_sent, resent: path.segments_resent },
+      tcp: path && { rttMs: path.rtt_ms, sent: path.segments_sent },
+      packets: ageMs === 0 ? dataplane.packetsTo(view.peerId) : undefined,
       bytes: ageMs === 0 ? this.#bytesOf(services) : undefined,
     };
   }

@@ -96,7 +96,7 @@ export const METRICS = {
   peer_udp_over_tcp: gauge("1 if UDP does not pass to the peer, so that TCP links carry the tunnel", PEER),
   peer_segments_sent_total: counter("TCP segments that the services' links have sent to the peer", PEER),
   peer_loss_ratio: gauge(
-    "The share of recent probes lost on the path to the peer. Packet duplication does not mask this loss",
+    "The share of packets lost on the path to the peer in the last 30 seconds. Packet duplication does not mask this loss",
     PEER,
     {
       panel: { group: "Cluster", title: "Path loss", unit: "percentunit", legend: "{{instance}} to {{name}}" },

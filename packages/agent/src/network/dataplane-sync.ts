@@ -16,6 +16,7 @@ import {
   capabilitiesOfDataplane,
   type DataplaneCapabilities,
   isUnknownCall,
+  packetCountsOf,
   supportedPlan,
 } from "../compat/dataplane.ts";
 import type { DeviceSync } from "../failover/device-sync.ts";
@@ -23,6 +24,7 @@ import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
+import { type PacketCounts, type PathLoss, RecentLoss } from "./recent-loss.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -84,6 +86,7 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
+  #lossByPeer = new Map<string, RecentLoss>();
   readonly #faults = new LastingFaults();
   #traffic = new PeerTrafficMeter();
   #flowsAtMost: number | undefined;
@@ -157,6 +160,16 @@ export class DataplaneSync {
   /** The data plane's last report on the loss towards a peer, and on its repair. */
   repairTo(peerId: string): PathRepair | undefined {
     return this.#repairByPeer.get(peerId);
+  }
+
+  /** The cumulative counts of the packets to a peer that were delivered and lost. */
+  packetsTo(peerId: string): PacketCounts | undefined {
+    return packetCountsOf(this.repairTo(peerId), this.linkTo(peerId));
+  }
+
+  /** The recent loss on the path to a peer. `undefined` if too little was sent to measure it. */
+  lossTo(peerId: string): PathLoss | undefined {
+    return this.#lossByPeer.get(peerId)?.at(this.#options.clock.elapsedMs());
   }
 
   /** The traffic of all services between this host and a peer. */
@@ -278,7 +291,17 @@ export class DataplaneSync {
 
   async #askRepairs(link: DataplaneLink): Promise<void> {
     const repairs = this.#capabilities.reportsSite ? await link.repairs().catch(() => []) : [];
-    if (this.#link === link) this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
+    if (this.#link !== link) return;
+    this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
+    const known = this.#lossByPeer;
+    this.#lossByPeer = new Map();
+    for (const peerId of this.#linkByPeer.keys()) {
+      const counts = this.packetsTo(peerId);
+      if (counts === undefined) continue;
+      const loss = known.get(peerId) ?? new RecentLoss();
+      loss.update(counts, this.#options.clock.elapsedMs());
+      this.#lossByPeer.set(peerId, loss);
+    }
   }
 
   #lost(): void {
@@ -286,6 +309,7 @@ export class DataplaneSync {
     this.#observationById.clear();
     this.#linkByPeer.clear();
     this.#repairByPeer.clear();
+    this.#lossByPeer.clear();
     this.#traffic = new PeerTrafficMeter();
     this.#faults.update([], 0);
     this.#flowsAtMost = undefined;

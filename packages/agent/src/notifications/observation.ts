@@ -3,6 +3,7 @@
  * hidden. Pure.
  */
 import type { Fault, Peer } from "@arctic/client/schema";
+import { entryOf } from "../problems/catalog.ts";
 import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
 import type { DatedProblem } from "./events.ts";
 
@@ -71,7 +72,7 @@ function kindOf(code: string): string {
 function problemId({ type, id }: Subject, { code, facts }: Fault): string {
   const parts = [id, ...IDENTIFYING_FACTS.map((name) => facts[name] ?? "")].filter((part) => part !== "");
   // Either end may report a path's fault, so sort the parts to get the same id.
-  const isPath = type === "peer" && facts.peer_id !== undefined;
+  const isPath = type === "peer" && facts.peer_id !== undefined && !entryOf(code).isOneWay;
   return [kindOf(code), type, ...(isPath ? parts.toSorted() : parts)].map(encodePart).join("/");
 }
 

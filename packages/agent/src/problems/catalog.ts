@@ -19,12 +19,14 @@ export interface Entry {
   readonly stopsHost?: true;
   /** True if every peer detects the problem by itself, so that it is not gossiped. */
   readonly isOfCluster?: true;
+  /** True if each direction of a path has its own problem. Otherwise both ends report the same problem. */
+  readonly isOneWay?: true;
 }
 
 /** Joins the subject and the fault's sentence. */
 type Naming = (facts: Facts, sentence: string) => string;
 
-type Flags = Pick<Entry, "stopsHost" | "isOfCluster">;
+type Flags = Pick<Entry, "stopsHost" | "isOfCluster" | "isOneWay">;
 
 const row =
   (severity: Severity) =>
@@ -33,6 +35,7 @@ const failing = row("failing");
 const warning = row("warning");
 const note = row("note");
 const STOPS_HOST = { stopsHost: true } as const;
+const ONE_WAY = { isOneWay: true } as const;
 const OF_CLUSTER = { isOfCluster: true } as const;
 
 /** For a sentence that names its own subject, or whose subject is the cluster. */
@@ -101,7 +104,7 @@ const ROWS = {
   no_link: failing((facts, why) => ofHost(facts, `TCP is not carried: ${why}`)),
   no_tunnel: failing((facts, why) => ofHost(facts, `traffic other than TCP is not carried: ${why}`)),
   traffic_not_carried: failing(ofHost),
-  line_lossy: warning(({ name, peer }, predicate) => `the path from ${name} to ${peer} ${predicate}`),
+  line_lossy: warning(({ name, peer }, predicate) => `the path from ${name} to ${peer} ${predicate}`, ONE_WAY),
   // The cluster
   license_expires: warning(alone, OF_CLUSTER),
   license_in_grace: warning(alone, OF_CLUSTER),

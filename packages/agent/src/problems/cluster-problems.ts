@@ -85,7 +85,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
   const up = peers.filter(({ is_down }) => is_down !== true);
   return up.flatMap((peer) =>
     faultsOf(peer, reportById.get(peer.id)).flatMap((one): Finding | [] => {
-      const { stopsHost, isOfCluster } = entryOf(one.code);
+      const { stopsHost, isOfCluster, isOneWay } = entryOf(one.code);
       const other = one.facts.peer_id;
       if (isOfCluster) {
         const explains = one.code === "license_suspended" ? [EVERYTHING] : [];
@@ -97,7 +97,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
       }
       // Both ends report a path's fault, so keep only the first report.
       const path = pathKey(peer.id, other);
-      if (seenPaths.has(`${one.code} ${path}`)) return [];
+      if (!isOneWay && seenPaths.has(`${one.code} ${path}`)) return [];
       seenPaths.add(`${one.code} ${path}`);
       const facts = { ...one.facts, peer: nameById.get(other) || other };
       const isBroken = entryOf(one.code).severity === "failing";

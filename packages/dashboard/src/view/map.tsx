@@ -122,7 +122,7 @@ function textOf(path: Path): string {
   const parts = [
     condition ?? state,
     ...(rtt_ms === undefined ? [] : [`${millisText(rtt_ms)} round trip`]),
-    ...(loss === undefined ? [] : [`${lossText(loss)} retransmitted`]),
+    ...(loss === undefined ? [] : [`${lossText(loss)} lost`]),
     ...(rate === 0 ? [] : [rateText(rate)]),
     ...(flows_open === 0 ? [] : [countText(flows_open, "connection")]),
   ];

@@ -8,6 +8,11 @@ export const pathRepairSchema = z.object({
    * probes.
    */
   loss: z.number().min(0).optional(),
+  /**
+   * The TCP segments and probes that have reached the peer, and that were lost, since the data plane started. Duplicates
+   * do not mask this loss.
+   */
+  packets: z.object({ delivered: z.number().min(0), lost: z.number().min(0) }).optional(),
   is_repairing: z.boolean(),
   /** The bytes of all duplicates since the data plane started, and their current rate in bits per second. */
   copy_bytes: z.int().min(0),
@@ -24,6 +29,9 @@ export const linkSampleSchema = z.object({
   bytes: z.number().min(0),
   /** The number of retransmitted segments. */
   resent: z.number().min(0),
+  /** The number of segments that the peer has received, and that it has reported as received twice. */
+  delivered: z.number().min(0).optional(),
+  duplicated: z.number().min(0).optional(),
   segmentBytes: z.int().min(64),
   /** The current and the minimum round-trip time. */
   roundTripMs: z.number().min(0),

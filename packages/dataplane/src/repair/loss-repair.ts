@@ -14,6 +14,9 @@ import { TunnelCounters } from "../uplinks/tunnel-counters.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
 import { duplicationRules } from "./duplicates.ts";
 import { type DuplicatedPath, Duplicator } from "./duplicator.ts";
+import { LossCounter } from "./loss-counter.ts";
+import type { Probe } from "./path-loss.ts";
+import { sizeOf } from "./probe-history.ts";
 import { RepairedPath } from "./repaired-path.ts";
 
 /**
@@ -58,9 +61,10 @@ export class LossRepair {
   readonly #duplicator = new Duplicator({ pathOf: (source, destination) => this.#duplicatedPath(source, destination) });
   readonly #pathByAddress = new Map<string, Path>();
   readonly #duplicateBytesByPeer = new Map<string, number>();
+  readonly #counterByPeer = new Map<string, LossCounter>();
   #peerByFingerprint = new Map<string | undefined, Peer>();
   #peerIds: ReadonlySet<string> = new Set();
-  /** The paths to these peers get no probes and no duplicates. */
+  /** The paths to these peers get few probes and no duplicates. */
   #meteredPeerIds: ReadonlySet<string> = new Set();
   #duplicatedAddresses: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
@@ -102,6 +106,9 @@ export class LossRepair {
       const path = this.#pathTo(peer.peer_id, { address: sample.address, port }, now);
       if (path === undefined) continue;
       path.repair.noteLink(sample, now);
+      // Duplicates mask the loss of a link that carries small flows.
+      const isMasked = sample.carriesSmallFlows && this.#duplicatedAddresses.has(path.to.address);
+      if (!isMasked) this.#counterOf(peer.peer_id).noteLink(sample);
       this.#probe(path, now);
     }
   }
@@ -116,6 +123,7 @@ export class LossRepair {
       return {
         peer_id: peerId,
         ...(losses.length === 0 || this.#meteredPeerIds.has(peerId) ? {} : { loss: Math.max(...losses) }),
+        packets: this.#counterOf(peerId).totals,
         is_repairing: busy.some(({ to }) => this.#duplicatedAddresses.has(to.address)),
         copy_bytes: this.#duplicateBytesByPeer.get(peerId) ?? 0,
         copy_bps: counted.reduce((sum, { repair }) => sum + repair.duplicateBitsPerSecond, 0),
@@ -153,18 +161,35 @@ export class LossRepair {
   /** Sends the path's due probes, and schedules the next. */
   #probe(path: Path, now: number): void {
     const { repair, peerId, to } = path;
-    const { uplinks } = this.#options;
-    if (this.#pathByAddress.get(to.address) !== path || this.#isCostly(path)) return;
-    for (const { number, paddedBytes } of repair.loss.advance(now)) {
-      const tunnelSent = repair.watchesTunnel ? this.#tunnelCounters(peerId, "probe")?.packetsOut : undefined;
-      const sentAt = performance.now();
-      uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
-        const answeredAt = performance.now();
-        repair.loss.receive({ number, delayMs: answeredAt - sentAt, counts }, tunnelSent, answeredAt);
-        this.#probe(path, answeredAt);
-      });
+    if (this.#pathByAddress.get(to.address) !== path || this.#options.uplinks.isBackup()) return;
+    if (this.#meteredPeerIds.has(peerId)) {
+      if (repair.sparseProbes.take(now)) this.#send(path, repair.loss.extraProbe(now), true);
+      this.#tickBy(repair.sparseProbes.dueAt(now), now);
+    } else {
+      for (const probe of repair.loss.advance(now)) this.#send(path, probe, repair.watchesTunnel);
+      this.#tickBy(repair.loss.dueAt(now), now);
     }
-    this.#tickBy(repair.loss.dueAt(now), now);
+  }
+
+  /** @param watchesTunnel whether to compare the answer with the number of packets that the tunnel has sent. */
+  #send(path: Path, { number, paddedBytes }: Probe, watchesTunnel: boolean): void {
+    const { repair, peerId, to } = path;
+    const tunnelSent = watchesTunnel ? this.#tunnelCounters(peerId, "probe")?.packetsOut : undefined;
+    const sentAt = performance.now();
+    this.#options.uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
+      const now = performance.now();
+      const span = repair.loss.receive({ number, delayMs: now - sentAt, counts }, tunnelSent, now);
+      if (span !== undefined) this.#counterOf(peerId).noteProbes(sizeOf(span), span.lost);
+      if (tunnelSent !== undefined && counts !== undefined)
+        repair.sparseProbes.noteMissing(tunnelSent - counts.tunnel, now);
+      this.#probe(path, now);
+    });
+  }
+
+  #counterOf(peerId: string): LossCounter {
+    const counter = this.#counterByPeer.get(peerId) ?? new LossCounter();
+    this.#counterByPeer.set(peerId, counter);
+    return counter;
   }
 
   /** Whether the path's bytes cost money, because an end is metered or this host is on a backup uplink. */

@@ -192,26 +192,35 @@ export class PathLoss {
     return Math.min(this.#trainDueAt(now), this.#probeDueAt(now));
   }
 
-  /** @param tunnelSent the packets that the tunnel had sent to the peer before the probe. Only the phase `clean` uses it. */
-  receive(answer: ProbeAnswer, tunnelSent: number | undefined, now: number): void {
+  /** Numbers a probe that the caller sends on its own schedule. */
+  extraProbe(now: number): Probe {
+    this.#lastProbe = { number: this.#lastProbe.number + 1, at: now };
+    return { number: this.#lastProbe.number, paddedBytes: 0 };
+  }
+
+  /**
+   * @param tunnelSent the packets that the tunnel had sent to the peer before the probe. Only the phase `clean` uses it.
+   * @returns the probes whose fate the answer reveals, if they are typical of the path.
+   */
+  receive(answer: ProbeAnswer, tunnelSent: number | undefined, now: number): ProbeSpan | undefined {
     const hasDownload = this.#hasDownload(now);
     this.#headroom.noteAnswer(answer.number, hasDownload && answer.delayMs - this.#history.baseMs > DOWNLOAD_QUEUE_MS);
     const span = this.#history.receive(answer);
-    if (span === undefined) return;
+    if (span === undefined) return undefined;
     // A train's loss and delay are not typical of the path.
-    const hasTrain = this.#headroom.noteSpan(span, this.#history);
-    if (!hasTrain) this.#history.record(span, answer.delayMs, now);
+    const typical = this.#headroom.noteSpan(span, this.#history) ? undefined : span;
+    if (typical) this.#history.record(typical, answer.delayMs, now);
     const phase = this.#phase;
     if (phase.name === "measuring") phase.denseFrom ??= this.#lastProbe.number + 1;
     if (phase.name === "clean") {
-      if (tunnelSent === undefined || answer.counts === undefined) return;
-      if (phase.tunnel.compare(tunnelSent - answer.counts.tunnel)) this.#suspect(now);
+      const isCounted = tunnelSent !== undefined && answer.counts !== undefined;
+      if (isCounted && phase.tunnel.compare(tunnelSent - answer.counts.tunnel)) this.#suspect(now);
     } else if (phase.name === "measuring" || phase.name === "lossy") {
       if (this.#headroom.isOverloaded) this.#backOff(now);
-      else if (hasTrain) return;
-      else if (phase.name === "measuring") this.#measure(phase, span, now);
-      else this.#confirm(phase, span, now);
+      else if (typical && phase.name === "measuring") this.#measure(phase, typical, now);
+      else if (typical && phase.name === "lossy") this.#confirm(phase, typical, now);
     }
+    return typical;
   }
 
   #noteTraffic(bytes: number, now: number): void {

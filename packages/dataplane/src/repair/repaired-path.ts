@@ -1,6 +1,7 @@
 import type { LinkCounters } from "../uplinks/link-traffic.ts";
 import { DuplicateBudget } from "./duplicate-budget.ts";
 import { type LinkTraffic, PathLoss } from "./path-loss.ts";
+import { SparseProbes } from "./sparse-probes.ts";
 
 /** The state of loss repair for one address of a peer: its traffic, its loss, and its duplicates. Pure. */
 
@@ -13,6 +14,8 @@ export type TunnelCounters = Pick<LinkCounters, "packetsOut" | "bytesOut">;
 
 export class RepairedPath {
   readonly loss = new PathLoss();
+  /** Replaces the probes of `loss` on a metered path. */
+  readonly sparseProbes = new SparseProbes();
   readonly #budget = new DuplicateBudget();
   #segmentBytes = 1_200;
   #tunnel: TunnelCounters | undefined;
@@ -57,7 +60,9 @@ export class RepairedPath {
     const before = this.#tunnel;
     this.#tunnel = tunnel;
     if (tunnel !== undefined && before !== undefined && tunnel.packetsOut > before.packetsOut) {
-      const headerBytes = (tunnel.packetsOut - before.packetsOut) * TUNNEL_HEADER_BYTES;
+      const packets = tunnel.packetsOut - before.packetsOut;
+      const headerBytes = packets * TUNNEL_HEADER_BYTES;
+      this.sparseProbes.noteTunnel(packets);
       this.loss.noteTunnel(Math.max(0, tunnel.bytesOut - before.bytesOut) + headerBytes, now);
     }
     const { at, downloadBytes, duplicateBytes } = this.#sinceSurvey;

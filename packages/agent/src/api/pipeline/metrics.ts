@@ -153,9 +153,10 @@ function measureRepairs(peer: LocalPeer, { gauge, counter }: Readings): void {
   const active = gauge("peer_repairing");
   const bytes = counter("peer_repair_bytes_total");
   for (const { peerId: peer_id } of peer.otherMembers()) {
+    const loss = peer.dataplane.lossTo(peer_id);
+    if (loss !== undefined) lost.set({ peer_id }, loss.share);
     const repair = peer.dataplane.repairTo(peer_id);
     if (repair === undefined) continue;
-    if (repair.loss !== undefined) lost.set({ peer_id }, repair.loss);
     active.set({ peer_id }, repair.is_repairing ? 1 : 0);
     bytes.inc({ peer_id }, repair.copy_bytes);
   }

@@ -7,13 +7,6 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 
 const SKEW_NOTABLE_MS = 60_000;
-/**
- * A report names the highest of these thresholds that a path's loss exceeds, so that the report seldom changes. TCP
- * slows down above the lowest threshold.
- */
-const LOSS_PERCENTS = [20, 10, 5, 2];
-/** The minimum sample size for a path's loss rate. */
-const LEAST_SEGMENTS = 200;
 
 /** The faults behind each readiness check. */
 export function faultsByCheck(
@@ -139,22 +132,9 @@ function uplinks({ dataplane }: LocalPeer): Fault[] {
     );
 }
 
-/**
- * Returns the path's loss rate towards a peer, from 0 to 1. Duplication masks TCP retransmissions, so the probes' loss
- * rate is used if duplicates were sent.
- */
-export function lossTo({ dataplane }: LocalPeer, id: PeerId): number | undefined {
-  const path = dataplane.linkTo(id)?.path;
-  const repair = dataplane.repairTo(id);
-  const resent = path === undefined || path.segments_sent === 0 ? undefined : path.segments_resent / path.segments_sent;
-  return repair !== undefined && repair.copy_bytes > 0 ? (repair.loss ?? resent) : resent;
-}
-
-export function lossyLines(peer: LocalPeer): Fault[] {
+function lossyLines(peer: LocalPeer): Fault[] {
   return peer.otherMembers().flatMap(({ peerId: peer_id }) => {
-    const segments = peer.dataplane.linkTo(peer_id)?.path?.segments_sent ?? 0;
-    const isMeasured = segments >= LEAST_SEGMENTS || peer.dataplane.repairTo(peer_id)?.is_repairing === true;
-    const percent = isMeasured ? LOSS_PERCENTS.find((one) => 100 * (lossTo(peer, peer_id) ?? 0) > one) : undefined;
+    const percent = peer.dataplane.lossTo(peer_id)?.overPercent;
     return percent === undefined || !isUp(peer, peer_id) ? [] : fault("line_lossy", { peer_id, percent: `${percent}` });
   });
 }

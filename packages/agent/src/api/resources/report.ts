@@ -8,7 +8,7 @@ import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
-import { lossTo, lossyLines, ownFaults } from "../problems/own-faults.ts";
+import { ownFaults } from "../problems/own-faults.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
@@ -73,22 +73,21 @@ export async function askDataplane<T>(
 
 /** The path to each other member, with the traffic of all services on it. */
 export function linksOf(peer: LocalPeer): Report["links"] {
-  const lossy = new Set(lossyLines(peer).map(({ facts }) => facts.peer_id));
   return peer.otherMembers().map((view) => ({
     peer_id: view.peerId,
     state: stateOfPeer(view),
     ...pathTo(peer, view),
     ...peer.dataplane.trafficTo(view.peerId),
-    condition: conditionOf(peer, view, lossy.has(view.peerId)),
+    condition: conditionOf(peer, view),
   }));
 }
 
 /** Rates a path. Received traffic proves that it works, even if the agents have no link or one agent is down. */
-function conditionOf({ dataplane }: LocalPeer, view: PeerView, isLossy: boolean): Report["links"][number]["condition"] {
+function conditionOf({ dataplane }: LocalPeer, view: PeerView): Report["links"][number]["condition"] {
   const { rate_sent_bps, rate_received_bps } = dataplane.trafficTo(view.peerId);
   const isUnreached = view.reachability === "unreachable" && dataplane.pathTo(view.peerId).path === undefined;
   if (rate_received_bps === 0 && (isDown(view) || isUnreached)) return "broken";
-  if (isLossy) return "lossy";
+  if (dataplane.lossTo(view.peerId)?.overPercent !== undefined) return "lossy";
   return rate_sent_bps + rate_received_bps > 0 ? "busy" : "idle";
 }
 
@@ -100,7 +99,7 @@ function pathTo(
   const path = peer.dataplane.linkTo(peerId)?.path;
   const rtt = path?.rtt_ms ?? rttMs;
   const repair = peer.dataplane.repairTo(peerId);
-  const loss = lossTo(peer, peerId);
+  const loss = peer.dataplane.lossTo(peerId)?.share;
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),
     ...(loss === undefined ? {} : { loss }),

@@ -34,7 +34,8 @@ export function recordDay(stateDir: string, peer: PeerId): void {
     const reading: Reading = {
       key: `peer:${peer}`,
       isDown,
-      tcp: { rttMs, sent: counters.segments, resent: counters.resent },
+      tcp: { rttMs, sent: counters.segments },
+      packets: { delivered: counters.segments - counters.resent, lost: counters.resent },
       bytes: new Map([["service", [counters.sent, counters.received]]]),
     };
     if (!isDuring(390, 90)) recorder.record([reading]);

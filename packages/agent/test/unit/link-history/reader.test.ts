@@ -19,7 +19,7 @@ function readerOf(view: Partial<PeerView>, linksOpen?: number, uplinks?: UplinkO
       planned: planned as unknown as NetworkPlan["services"],
       uplinks,
       linkTo: () => link,
-      repairTo: () => undefined,
+      packetsTo: () => undefined,
       observationOf: (id) => SERVICES[id],
     },
   });

@@ -170,15 +170,18 @@ describe("the link history", () => {
 
   it("measures the loss of each period, and not the loss since the connection opened", () => {
     const gateway = createGateway();
-    const tcp = { rttMs: 30, sent: 100_000, resent: 50_000 };
-    gateway.record({ tcp });
+    const tcp = { rttMs: 30, sent: 100_000 };
+    const packets = { delivered: 50_000, lost: 50_000 };
+    gateway.record({ tcp, packets });
     for (let tick = 0; tick < 24; tick += 1) {
+      const lost = tick < 12 ? 0 : 10;
       tcp.sent += 100;
-      tcp.resent += tick < 12 ? 0 : 10;
-      gateway.run(TICK_MS, { tcp, rttMs: 5 });
+      packets.delivered += 100 - lost;
+      packets.lost += lost;
+      gateway.run(TICK_MS, { tcp, packets, rttMs: 5 });
     }
-    gateway.run(MINUTE_MS, { tcp, rttMs: 5 });
-    gateway.run(MINUTE_MS, { tcp, rttMs: 5, probeLoss: 0.2 });
+    gateway.run(MINUTE_MS, { tcp, packets, rttMs: 5 });
+    gateway.run(MINUTE_MS, { rttMs: 5, probeLoss: 0.2 });
     expect(gateway.link()?.points?.map(({ loss, rtt_ms }) => [loss, rtt_ms])).toEqual([
       [0, 30],
       [0.1, 30],

@@ -29,12 +29,18 @@ describe("a problem", () => {
     expect(site.see(BETA_DOWN, 20).see(HEALTHY, 60).see(BETA_DOWN, 55).see(HEALTHY, 600).events).toEqual([]);
   });
 
-  it("stays the same if its figures change, or if the other end of its path reports it", () => {
+  it("stays the same if its figures change, but each direction of a lossy path has its own", () => {
     const site = new VirtualSite();
     for (const percent of ["2", "20", "5"])
       site.see(cluster({ alpha: { faults: [fault("line_lossy", { peer_id: peerId("b"), percent })] } }), 40);
     site.see(cluster({ beta: { faults: [fault("line_lossy", { peer_id: peerId("a"), percent: "2" })] } }), 600);
-    expect(site.events).toEqual(["started line_lossy alpha"]);
+    expect(site.events).toEqual(["started line_lossy alpha", "ended line_lossy alpha", "started line_lossy beta"]);
+  });
+
+  it("stays the same if the other end of its path reports it", () => {
+    const noLinkTo = (letter: string) => ({ faults: [{ code: "no_link", facts: { peer_id: peerId(letter) } }] });
+    const site = new VirtualSite().see(cluster({ alpha: noLinkTo("b") }), 120);
+    expect(site.see(cluster({ beta: noLinkTo("a") }), 600).events).toEqual(["started no_link alpha"]);
   });
 
   it("stays the same if its host is renamed", () => {

@@ -12,7 +12,7 @@ const figuresSchema = z.object({
   /** In a point, the mean. In a summary, the median of the steps' means. */
   rtt_ms: amount.optional(),
   worst_rtt_ms: amount.optional(),
-  /** From 0 to 1: the share of TCP segments that the gateway retransmitted, or of its probes that went unanswered. */
+  /** From 0 to 1: the share of the gateway's TCP segments and probes that were lost. */
   loss: amount.optional(),
   /** Mean bits per second. An uplink's rates include other programs' traffic. */
   sent_bps: count.optional(),

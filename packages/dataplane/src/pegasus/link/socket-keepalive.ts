@@ -2,7 +2,8 @@ import type { Socket } from "node:net";
 import * as TIMERS from "../flows/timers.ts";
 import { WATCHED_PACE } from "../peers/keepalives.ts";
 import type { Keepalive, KeepalivePace } from "../peers/network.ts";
-import { measurePath, setKeepalivePace, setUserTimeout } from "./socket.ts";
+import { setKeepalivePace, setUserTimeout } from "./socket.ts";
+import { measurePath } from "./tcp-info.ts";
 
 /**
  * The keepalives and the timeout of a link's socket.

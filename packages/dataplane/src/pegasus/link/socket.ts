@@ -21,8 +21,6 @@ import {
 } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import type { KeepalivePace } from "../peers/network.ts";
-import type { FlightSample } from "./congestion/flight-meter.ts";
-import type { PathModel, PathSample } from "./congestion/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
 
 /**
@@ -180,91 +178,6 @@ export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): v
     setLinkOption(fd, SOL_SOCKET, SO_MAX_PACING_RATE, perSecond > 0 && perSecond < 2 ** 31 ? perSecond : -1);
 }
 
-/** Reads struct tcp_bbr_info. Undefined if the connection has ended or does not use BBR. */
-export function modelOf(socket: net.Socket): PathModel | undefined {
-  const fd = fdOf(socket);
-  infoLength.writeUInt32LE(info.length);
-  if (fd === undefined || libc().getsockopt(fd, IPPROTO_TCP, TCP_CC_INFO, info, infoLength) !== 0) return undefined;
-  if (infoLength.readUInt32LE() !== BBR_INFO_BYTES) return undefined;
-  return {
-    bytesPerMs: Number(info.readBigUInt64LE(0)) / 1000,
-    leastRoundTripMs: info.readUInt32LE(8) / 1000,
-    gain: info.readUInt32LE(12) / BBR_UNIT_GAIN,
-  };
-}
-
-const BBR_INFO_BYTES = 20;
-const BBR_UNIT_GAIN = 256;
-
-/** The kernel's measurements of a connection. */
-export interface PathMeasure extends PathSample, FlightSample {
-  /** The rate at which the kernel sends now. */
-  readonly bytesPerMs: number;
-  /** Whether the other side has acknowledged everything. */
-  readonly isIdle: boolean;
-  readonly unsentBytes: number;
-  /** The time since the last data was sent, and the retransmission timeout. */
-  readonly silentMs: number;
-  readonly timeoutMs: number;
-  /** The packets that have arrived out of order. */
-  readonly receivedOutOfOrder: number;
-  /** The segments that were sent, and how many of them were retransmissions. */
-  readonly segments: { readonly sent: number; readonly resent: number };
-}
-
-/** Undefined if the connection has ended or is not a TCP connection. */
-export function measurePath(socket: net.Socket): PathMeasure | undefined {
-  const fd = fdOf(socket);
-  if (fd === undefined) return undefined;
-  infoLength.writeUInt32LE(info.length);
-  if (libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, infoLength) !== 0) return undefined;
-  const notOnPath = info.readUInt32LE(SACKED_AT) + info.readUInt32LE(LOST_AT) - info.readUInt32LE(RETRANSMITTING_AT);
-  return {
-    roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
-    bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
-    deliveredPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
-    lostShare: info.readUInt32LE(LOST_AT) / Math.max(FEWEST_PACKETS, info.readUInt32LE(UNACKED_AT)),
-    isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
-    leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
-    unsentBytes: info.readUInt32LE(NOTSENT_AT),
-    segmentBytes: info.readUInt32LE(MSS_AT),
-    inFlightBytes: (info.readUInt32LE(UNACKED_AT) - notOnPath) * info.readUInt32LE(MSS_AT),
-    sentBytes: info.readUIntLE(BYTES_SENT_AT, 6) - info.readUIntLE(BYTES_RESENT_AT, 6),
-    acknowledgedBytes: info.readUIntLE(BYTES_ACKED_AT, 6),
-    deliveredSegments: info.readUInt32LE(DELIVERED_AT),
-    silentMs: info.readUInt32LE(LAST_SENT_AT),
-    timeoutMs: info.readUInt32LE(RTO_AT) / 1000,
-    receivedOutOfOrder: info.readUInt32LE(OUT_OF_ORDER_AT),
-    segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
-  };
-}
-
-/** The minimum denominator of the loss fraction, because one or two losses among a few packets are not meaningful. */
-const FEWEST_PACKETS = 30;
-
-/** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
-const info = Buffer.alloc(228);
-const infoLength = Buffer.alloc(4);
-const RTO_AT = 8;
-const MSS_AT = 16;
-const UNACKED_AT = 24;
-const SACKED_AT = 28;
-const LOST_AT = 32;
-const RETRANSMITTING_AT = 36;
-const LAST_SENT_AT = 44;
-const RTT_AT = 68;
-const RESENT_AT = 100;
-const PACING_AT = 104;
-const BYTES_ACKED_AT = 120;
-const SEGMENTS_AT = 136;
-const NOTSENT_AT = 144;
-const MIN_RTT_AT = 148;
-const DELIVERY_AT = 160;
-const DELIVERED_AT = 192;
-const BYTES_SENT_AT = 200;
-const BYTES_RESENT_AT = 208;
-const OUT_OF_ORDER_AT = 224;
-
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SO_REUSEADDR = 2;
@@ -283,10 +196,8 @@ const IPPROTO_TCP = 6;
 const TCP_KEEPIDLE = 4;
 const TCP_KEEPINTVL = 5;
 const TCP_KEEPCNT = 6;
-const TCP_INFO = 11;
 const TCP_USER_TIMEOUT = 18;
 const TCP_NOTSENT_LOWAT = 25;
-const TCP_CC_INFO = 26;
 
 /**
  * Documentation addresses (RFC 5737, RFC 3849). No host has them, so binding one works only with `ip_nonlocal_bind`.

@@ -11,17 +11,9 @@ import { FlightGate } from "./congestion/flight-gate.ts";
 import { RateLimit } from "./congestion/rate-limit.ts";
 import { StaleEstimate } from "./congestion/stale-estimate.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import {
-  limitRate,
-  limitUnsent,
-  measurePath,
-  modelOf,
-  type PathMeasure,
-  setPriority,
-  tuneLinkSocket,
-  withoutPacing,
-} from "./socket.ts";
+import { limitRate, limitUnsent, setPriority, tuneLinkSocket, withoutPacing } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
+import { measurePath, modelOf, type PathMeasure } from "./tcp-info.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -80,11 +72,10 @@ export class TlsLink implements PeerLink {
   /** Present if the link carries small flows. */
   #bursts: BurstAllowance | undefined;
   #leastRoundTripMs = 0;
-  /**
-   * The activity since the last sample: the bytes written, and whether any had to wait. `resent` is the kernel's
-   * retransmission count at that sample.
-   */
-  #sampled = { bytes: 0, isBacklogged: false, isInteractive: false, resent: 0 };
+  /** The activity since the last sample: the bytes written, and whether any had to wait. */
+  #sampled = { bytes: 0, isBacklogged: false, isInteractive: false };
+  /** The kernel's counts of segments at the last sample. */
+  #counted = { delivered: 0, resent: 0, duplicated: 0 };
   #isClosed = false;
 
   /** Takes over an authenticated socket that nothing has read from yet. */
@@ -155,8 +146,15 @@ export class TlsLink implements PeerLink {
     const path = this.localAddress === "127.0.0.1" ? undefined : measurePath(this.#socket);
     if (path?.isIdle !== false) busyLinks.delete(this);
     if (path === undefined || this.remoteAddress === undefined) return undefined;
-    const { bytes, isBacklogged, isInteractive, resent } = this.#sampled;
-    this.#sampled = { bytes: 0, isBacklogged: false, isInteractive: false, resent: path.segments.resent };
+    const { bytes, isBacklogged, isInteractive } = this.#sampled;
+    this.#sampled = { bytes: 0, isBacklogged: false, isInteractive: false };
+    const before = this.#counted;
+    const counted = {
+      delivered: path.deliveredSegments,
+      resent: path.segments.resent,
+      duplicated: path.duplicatedSegments,
+    };
+    this.#counted = counted;
     return {
       fingerprint: this.fingerprint,
       address: this.remoteAddress.replace(/%.*/, ""),
@@ -165,7 +163,9 @@ export class TlsLink implements PeerLink {
       baseMs: path.leastRoundTripMs,
       segmentBytes: path.segmentBytes,
       carriesSmallFlows: this.#bursts !== undefined,
-      resent: Math.max(0, path.segments.resent - resent),
+      delivered: Math.max(0, counted.delivered - before.delivered),
+      resent: Math.max(0, counted.resent - before.resent),
+      duplicated: Math.max(0, counted.duplicated - before.duplicated),
       isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#gate.isHolding,
       isInteractive,
     };

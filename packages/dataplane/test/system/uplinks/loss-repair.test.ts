@@ -47,6 +47,15 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     expect(await pair.ping(SERVER)).not.toContain("DUP");
   });
 
+  test("counts the loss of proxied TCP at the exit, which dials no link", async () => {
+    const lostAt = async (host: "a" | "b") => (await repairAt(host))?.packets?.lost ?? 0;
+    const before = await lostAt("b");
+    await setChain("a", "prerouting", "iifname", ["meta l4proto tcp numgen random mod 10 0 drop"]);
+    const transfer = () => pair.ask("tcp", SERVER, 100_000).then(() => lostAt("b"));
+    await expect.poll(transfer, WAIT).toBeGreaterThan(before);
+    await setChain("a", "prerouting", "iifname", []);
+  });
+
   test.each([
     ["ip", "10.71.2.1", "10.71.2.2"],
     ["ip6", "fd71:2::1", "fd71:2::2"],
@@ -134,7 +143,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await expect.poll(table, WAIT).toBe("");
   });
 
-  test("sends no probes and no duplicates to a metered peer", async () => {
+  test("measures the loss to a metered peer with few probes, and sends no duplicates", async () => {
     // Remove the policer first. If the new process found it, it would send no duplicates for three minutes.
     await setLine(RANDOM_LOSS);
     await pair.process("a").end("SIGKILL");
@@ -148,12 +157,15 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     await pair.client("a").apply(planOf(PEER_A, [peer], [routed("entry")]));
     await expect.poll(table, WAIT).toBe("");
     const request = `meta l4proto udp @th,64,16 1 @th,128,32 0x${LINE_PROBE_PREFIX}`;
-    await setChain("a", "postrouting", "oifname", [`${request} counter`, "meta priority 0:6171 counter"]);
-    await pair.world.inside("client", "sh", "-c", `ping -nq -c 200 -i 0.01 -W 1 ${SERVER} || true`);
-    expect((await pair.world.inside("a", "nft", "list table inet line")).match(/packets \d+/g)).toEqual([
-      "packets 0",
-      "packets 0",
-    ]);
+    const counters = [`${request} counter`, "meta l4proto udp @th,64,8 4 counter", "meta priority 0:6171 counter"];
+    await setChain("a", "postrouting", "oifname", counters);
+    const lost = async () => (await repairAt("a"))?.packets?.lost ?? 0;
+    const lostBefore = await lost();
+    await expect.poll(lost, WAIT).toBeGreaterThan(lostBefore + 5);
+    const listed = await pair.world.inside("a", "nft", "list table inet line");
+    const [probes = 0, tunnelled = 0, duplicates] = (listed.match(/(?<=packets )\d+/g) ?? []).map(Number);
+    expect(probes).toBeLessThan(tunnelled / 5);
+    expect(duplicates).toBe(0);
   });
 
   test("is turned off by one setting, and the loss is still measured", async () => {
