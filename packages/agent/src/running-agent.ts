@@ -35,6 +35,7 @@ import { LoopWatch } from "./metrics/loop-delay.ts";
 import { createMeters } from "./metrics/meters.ts";
 import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
 import { Notifier } from "./notifications/notifier.ts";
+import { followDataLinks } from "./peer/data-links.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
 import { watchMeteredPeers } from "./peer/metered-peers.ts";
 import { historyPath, linkHistoryPath, notificationsPath, ticketsPath } from "./state/agent-files.ts";
@@ -157,6 +158,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     recordHistory(peer, history, dependencies);
     notifier.onFailureChange = reportStates(peer, dependencies, tickets);
     watchMeteredPeers(peer, clock);
+    followDataLinks(peer, clock);
     linkHistory.start(peer);
     peer.start();
     notifier.start(notifierSource(peer, { tickets, clock }), config().webhookUrl);

@@ -17,6 +17,11 @@ export function timingRows(): readonly (readonly [what: string, value: string])[
       `${LIMITS.reportBurst} at once, then one every ${time(LIMITS.reportEveryMs)}`,
     ],
     ["a dial is tried", `${LIMITS.dialTries} times, then after about ${time(LIMITS.unreachableRetryMs)}`],
+    ["the addresses of one peer are dialled", `${time(LIMITS.nextAddressMs)} apart`],
+    [
+      "a peer without any link dials",
+      `every ${time(LIMITS.aloneRedialMs)}, or every ${time(LIMITS.meteredRedialMs)} on a metered path`,
+    ],
     ["a link that is not needed ends", `after ${time(LIMITS.unneededLinkMs)}`],
   ];
 }

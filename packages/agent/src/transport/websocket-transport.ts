@@ -16,6 +16,7 @@ import type { UplinkObservation } from "@arctic/dataplane";
 import { type ClientOptions, WebSocket, WebSocketServer } from "ws";
 import type { Clock } from "../host/clock.ts";
 import { type HostPort, hostPortText, isLoopback, parseHostPort, plainAddress, resolvePermitted } from "./address.ts";
+import { firstToConnect } from "./happy-eyeballs.ts";
 import { Traffic } from "./traffic.ts";
 
 /** If more bytes than this wait for a slow receiver, its link is dropped. Anti-entropy repairs the loss. */
@@ -24,7 +25,7 @@ const GOSSIP_PATH = "/v1/gossip";
 const SUBPROTOCOL = "arctic.gossip.v1";
 const DIAL_TIMEOUT_MS = 8_000;
 const CLOSE_TIMEOUT_MS = 1_000;
-/** If a name has several addresses, this many are tried in turn. */
+/** If a name has several addresses, this many are raced. */
 const DIAL_ADDRESSES = 3;
 
 const WIRE_LIMITS = {
@@ -171,16 +172,10 @@ export class WebSocketTransport implements Transport {
     const target = parseHostPort(request.address);
     if (target === undefined) throw new Error(`${request.address} is not host:port`);
     const hosts = await resolvePermitted(target.host, this.#options.allowLoopback);
-    let failure: unknown;
-    for (const host of hosts.slice(0, DIAL_ADDRESSES)) {
-      if (stopped.aborted) throw new Error("the agent is stopping");
-      try {
-        return await connect(hostPortText({ host, port: target.port }), request, stopped);
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure;
+    const attempts = hosts
+      .slice(0, DIAL_ADDRESSES)
+      .map((host) => (signal: AbortSignal) => connect(hostPortText({ host, port: target.port }), request, signal));
+    return firstToConnect(attempts, this.#options.clock, stopped);
   }
 
   #adoptDialled({ socket, tls }: DialledSocket, request: DialRequest): void {

@@ -81,6 +81,15 @@ export const unneededLinkMs = 10 * MINUTE_MS;
  * One of two neighbours dials first. The other neighbour waits between this time and twice this time before it dials.
  */
 export const dialledFirstMs = 2 * SECOND_MS;
+/** The delay between the dials of a peer's addresses that RFC 8305 recommends. */
+export const nextAddressMs = 250;
+/** How long a race waits for its last address once its first address has failed, and for a handshake's last message. */
+export const dialGraceMs = 3 * SECOND_MS;
+/** A link that ends sooner counts as a failed dial. */
+export const shortLinkMs = 10 * SECOND_MS;
+/** How often a peer without any link dials a few members: on ordinary paths, and on metered paths. */
+export const aloneRedialMs = 4 * SECOND_MS;
+export const meteredRedialMs = MINUTE_MS;
 export const dialTries = 4;
 export const dialBackoffMs = SECOND_MS;
 export const unreachableRetryMs = HOUR_MS;

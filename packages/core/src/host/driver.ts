@@ -50,6 +50,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   answer: false,
   sync: false,
   probe: false,
+  path_works: false,
   wake: false,
   opened: false,
   dial_failed: false,

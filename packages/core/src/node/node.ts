@@ -96,8 +96,10 @@ export class Node implements ClusterNode {
       onUnlinked: (link) => this.#unlinked(link),
       isVouched: (link) => this.#extras?.vouching.isVouched(link) === true,
       onProven: (link) => this.#duplicates.proven(link),
+      onKept: ({ peer }) => this.#failureDetector.probe(peer),
     });
     this.#handshakes = new Handshakes(state, this.#links, this.#extras, {
+      onAnswered: (dial) => this.#dialer.answered(dial),
       onReached: (dial, peer) => this.#dialer.reached(dial, peer),
       onFailed: (dial, rejection) => this.#dialer.failed(dial, rejection),
     });
@@ -105,7 +107,10 @@ export class Node implements ClusterNode {
       this.#dialer.neighboursChanged();
       this.#failureDetector.neighboursChanged();
     });
-    this.#dialer = new Dialer(state, this.#activeView, (peer, isReported) => this.#dialFailed(peer, isReported));
+    this.#dialer = new Dialer(state, this.#activeView, {
+      onMissed: (peer) => this.#missed(peer),
+      onFailed: (peer) => this.#extras?.calls.unreachable(peer),
+    });
     this.#reports = new ReachabilityReports(state, {
       onSuspected: (peer) => this.#failureDetector.probe(peer),
       onRefuted: (peer) => this.#dialer.reportedReachable(peer),
@@ -186,6 +191,9 @@ export class Node implements ClusterNode {
       case "probe":
         this.#failureDetector.probe(input.peer);
         return {};
+      case "path_works":
+        this.#dialer.pathWorks(input.peer);
+        return {};
       case "wake":
         return {};
       default:
@@ -237,10 +245,9 @@ export class Node implements ClusterNode {
     return written(deleted);
   }
 
-  #dialFailed(peer: PeerId, isReported: boolean): void {
-    this.#extras?.calls.unreachable(peer);
+  #missed(peer: PeerId): void {
     // Report a lost neighbour only. This peer may have dialled others just to check them.
-    if (isReported && this.#activeView.neighbours.targets.has(peer))
+    if (this.#activeView.neighbours.targets.has(peer))
       this.#reports.lost(peer, this.#state.book.get(peer)?.lastSeenAt ?? this.#state.now.wall);
   }
 

@@ -23,6 +23,8 @@ export interface Frame {
 export type Tap = (frame: Frame) => string | undefined;
 
 const INPUTS_PER_RUN = 50_000;
+/** As in the agent's transport. */
+const DIAL_TIMEOUT_MS = 8000;
 
 /**
  * Connects peers in memory. A dial opens a link with the same binding at both ends. Frames arrive in the order in
@@ -35,6 +37,9 @@ export class Network {
   tap: Tap = (frame) => frame.text;
   /** Picks the index of the connection that delivers next. By default, frames arrive in the order they were sent. */
   pick: (connections: number) => number = () => 0;
+  /** How a dial ends that would otherwise reach its address: it fails at once, or after a timeout. */
+  obstacle: (from: TestPeer, address: string) => "refused" | "silent" | undefined = () => undefined;
+  readonly #timeouts: (Delivery & { readonly at: Millis })[] = [];
   readonly #peerByAddress = new Map<string, TestPeer>();
   readonly #otherEndByLink = new Map<LinkId, End>();
   readonly #cuts = new Set<string>();
@@ -44,6 +49,22 @@ export class Network {
 
   add(...peers: readonly TestPeer[]): void {
     for (const peer of peers) this.#peerByAddress.set(peer.address, peer);
+  }
+
+  /** Gives a peer a further address. */
+  alias(peer: TestPeer, address: string): void {
+    this.#peerByAddress.set(address, peer);
+  }
+
+  /** Ends a peer's connections without notifying the other sides, as if the peer's address had changed. */
+  strand(peer: TestPeer): void {
+    for (const [link, end] of [...this.#otherEndByLink]) {
+      if (end.peer !== peer) continue;
+      this.#otherEndByLink.delete(link);
+      this.#otherEndByLink.delete(end.link);
+      this.enqueue(peer, { type: "closed", link: end.link });
+    }
+    this.run();
   }
 
   /** Closes the connections between two peers, and refuses new connections. */
@@ -71,6 +92,11 @@ export class Network {
     const step = this.#handle(peer, input);
     this.run();
     return step;
+  }
+
+  /** Performs effects that a test has held back. `run` delivers their consequences. */
+  perform(peer: TestPeer, effects: readonly Effect[]): void {
+    for (const effect of effects) this.#perform(peer, effect);
   }
 
   /** Adds an input to the queue; `run` delivers it. */
@@ -114,6 +140,13 @@ export class Network {
     for (let wakes = 0; ; wakes += 1) {
       if (wakes > INPUTS_PER_RUN) throw new Error("the peers wake without end");
       const [next] = peers.toSorted((a, b) => a.node.wakeAt - b.node.wakeAt);
+      const [timeout] = this.#timeouts;
+      if (timeout !== undefined && timeout.at <= Math.min(until, next?.node.wakeAt ?? until)) {
+        this.#timeouts.shift();
+        this.now = Math.max(this.now, timeout.at);
+        this.feed(timeout.to, timeout.input);
+        continue;
+      }
       if (next === undefined || next.node.wakeAt > until) break;
       this.now = Math.max(this.now, next.node.wakeAt);
       this.feed(next, { type: "wake" });
@@ -136,7 +169,7 @@ export class Network {
 
   #handle(peer: TestPeer, input: Input): Step {
     const step = peer.handle(input, this.now);
-    for (const effect of step.effects) this.#perform(peer, effect);
+    this.perform(peer, step.effects);
     return step;
   }
 
@@ -165,8 +198,13 @@ export class Network {
     this.transcript.push(
       `${peer.name} dials ${effect.address}${effect.voucher === undefined ? "" : " with a voucher"}`,
     );
-    if (other === undefined || this.#cuts.has(pairOf(peer, other)) || this.#silences.has(pairOf(peer, other))) {
-      this.#queue.push({ to: peer, input: { type: "dial_failed", dial: effect.dial, reason: "no answer" } });
+    const obstacle = this.obstacle(peer, effect.address);
+    const isCut =
+      other !== undefined && (this.#cuts.has(pairOf(peer, other)) || this.#silences.has(pairOf(peer, other)));
+    if (other === undefined || isCut || obstacle !== undefined) {
+      const failure: Delivery = { to: peer, input: { type: "dial_failed", dial: effect.dial, reason: "no answer" } };
+      if (obstacle === "silent") this.#timeouts.push({ ...failure, at: this.now + DIAL_TIMEOUT_MS });
+      else this.#queue.push(failure);
       return;
     }
     this.#links += 1;

@@ -176,7 +176,7 @@ export class Device {
     this.engine.tryFeed({ type: "merge", records: unknown });
     for (const record of unknown) {
       if (record.kind !== "peer" || !("body" in record) || !this.holds(record)) continue;
-      // Dial the new addresses explicitly. Otherwise the node would first try the addresses that worked before.
+      // Dial the new addresses explicitly. In a large cluster, the node by itself dials only its neighbours.
       for (const address of record.body.addresses as readonly string[]) this.engine.tryFeed({ type: "join", address });
     }
   }

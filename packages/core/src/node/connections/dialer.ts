@@ -7,44 +7,58 @@ import type { Dial, DialCause } from "../state/dial.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { ActiveView } from "./active-view.ts";
+import { AddressRace } from "./address-race.ts";
+import { PartitionHealing } from "./partition-healing.ts";
 
-/** The state of dialling a member that has no link yet. The timer for the next dial is named after the peer. */
+/** The state of dialling a member that has no link yet. Instants are monotonic. */
 interface Attempts {
+  /** The number of consecutive races that failed. An update about the peer resets it. */
   failed: number;
-  /** Which of the peer's addresses is next. An update about the peer resets `failed`, but not this index. */
-  addressAt: number;
-  isDialling: boolean;
-  /** The earliest time for the next dial. Monotonic. */
+  /** The number of all races. It selects the second address of a short race. */
+  races: number;
+  /** The race in progress. */
+  race: AddressRace | undefined;
+  racedAt: Millis;
+  /** When the peer last proved its identity on a dial. */
+  answeredAt: Millis;
+  /** The earliest time for the next race. */
   notBefore: Millis;
 }
 
+interface DialerEvents {
+  /** A member did not answer where it was expected. Other members should learn of that. */
+  onMissed(peer: PeerId): void;
+  /** No address of a member has answered. */
+  onFailed(peer: PeerId): void;
+}
+
 type Join = DialCause & { readonly type: "join" };
+
+const NEVER = Number.NEGATIVE_INFINITY;
 
 /** Dials neighbours and other needed peers, and decides when to try again. */
 export class Dialer {
   readonly #state: NodeState;
   readonly #activeView: ActiveView;
-  readonly #onFailed: (peer: PeerId, isReported: boolean) => void;
+  readonly #events: DialerEvents;
   readonly #dials = new Map<DialId, Dial>();
   readonly #attemptsByPeer = new Map<PeerId, Attempts>();
   readonly #failedJoinsByAddress = new Map<Address, number>();
   /** Peers to dial although they are not neighbours: for a call, or to check whether they are back. */
   readonly #wanted = new Set<PeerId>();
-  /** The number of consecutive links to each peer that ended within a minute. */
+  /** The number of consecutive links to each peer that ended within seconds. */
   readonly #shortLivedByPeer = new Map<PeerId, number>();
   /** When another member's report last caused a dial. Monotonic. */
   readonly #reportedAtByPeer = new Map<PeerId, Millis>();
-  #probeEveryMs = LIMITS.probeFirstMs;
+  readonly #healing: PartitionHealing;
 
-  /**
-   * @param onFailed called for each failed dial of a member; `isReported` says whether to report the failure to other
-   * members
-   */
-  constructor(state: NodeState, activeView: ActiveView, onFailed: (peer: PeerId, isReported: boolean) => void) {
+  constructor(state: NodeState, activeView: ActiveView, events: DialerEvents) {
     this.#state = state;
     this.#activeView = activeView;
-    this.#onFailed = onFailed;
-    this.#probeSoon();
+    this.#events = events;
+    this.#healing = new PartitionHealing(state, (peer, pauseMs) => {
+      if (state.now.monotonic >= (this.#attemptsByPeer.get(peer)?.racedAt ?? NEVER) + pauseMs) this.want(peer);
+    });
   }
 
   /** Dials the address of a peer that an operator adds. */
@@ -58,7 +72,18 @@ export class Dialer {
     if (this.#state.links.to(peer) !== undefined) return;
     this.#wanted.add(peer);
     const attempts = this.#attemptsOf(peer);
-    if (!attempts.isDialling) this.#dialLater(peer, attempts, 0);
+    if (attempts.race === undefined) this.#dialLater(peer, attempts, 0);
+  }
+
+  /** Dials a needed peer now, whatever the backoff, because the host has reached it by other means. */
+  pathWorks(peer: PeerId): void {
+    const attempts = this.#attemptsByPeer.get(peer);
+    const [first] = this.#addressesOf(peer);
+    if (attempts === undefined || first === undefined) return;
+    if (attempts.race === undefined) this.#race(peer, attempts, false);
+    // The race may date from the outage, and wait on a source address that this host no longer has.
+    else if (this.#state.now.monotonic >= attempts.racedAt + LIMITS.dialBackoffMs)
+      this.#dial({ type: "member", peer }, first);
   }
 
   /**
@@ -94,10 +119,23 @@ export class Dialer {
   /** Handles a failed dial, or a failed handshake on its connection. */
   failed(dial: Dial, rejection: Rejection): void {
     const { cause } = dial;
-    const isLinked = rejection.code === "handshake_duplicate";
-    if (cause.type === "join") this.#joinFailed(dial, cause, rejection, isLinked);
-    else if (isLinked) this.#giveUp(cause.peer);
-    else this.#memberFailed(dial, cause.peer, rejection);
+    if (cause.type === "join") this.#joinFailed(dial, cause, rejection);
+    else this.#attemptsByPeer.get(cause.peer)?.race?.failed(dial, rejection);
+  }
+
+  /**
+   * Handles the peer's proof of its identity on a dial. Returns false if the handshake should end, because another
+   * connection to that peer was faster.
+   */
+  answered(dial: Dial): boolean {
+    if (dial.cause.type === "join") return true;
+    const { links, now } = this.#state;
+    const attempts = this.#attemptsByPeer.get(dial.cause.peer);
+    if (attempts === undefined) return links.to(dial.cause.peer) === undefined;
+    if (now.monotonic < attempts.answeredAt + LIMITS.dialGraceMs && attempts.race !== undefined) return false;
+    attempts.answeredAt = now.monotonic;
+    attempts.race?.won(dial);
+    return true;
   }
 
   /** Records that a dial has reached its peer. */
@@ -111,29 +149,33 @@ export class Dialer {
 
   linked({ peer }: Link): void {
     this.#giveUp(peer);
+    // The first link may mean that this peer's own outage has ended.
+    if (this.#state.links.all().length === 1) this.changedAll();
   }
 
-  /**
-   * Handles the end of a link. Each consecutive link that lasts less than a minute increases the delay before the next
-   * dial.
-   */
+  /** Handles the end of a link. Each consecutive link that ends within seconds increases the delay before the next dial. */
   unlinked({ peer, openedAt }: Link): void {
     const { now, links } = this.#state;
     // Another link to the peer may have replaced this link.
     if (links.to(peer) !== undefined) return;
-    const isShort = now.monotonic - openedAt < MINUTE_MS;
+    const isShort = now.monotonic - openedAt < LIMITS.shortLinkMs;
     const shortLived = isShort ? (this.#shortLivedByPeer.get(peer) ?? 0) + 1 : 0;
     this.#shortLivedByPeer.set(peer, shortLived);
     const waitMs = shortLived === 0 ? LIMITS.dialBackoffMs * this.#state.random() : this.#backoffMs(shortLived);
     const attempts = this.#attemptsOf(peer);
     attempts.notBefore = now.monotonic + waitMs;
     this.#dialLater(peer, attempts, waitMs);
+    this.#healing.redialWhileAlone();
   }
 
   /** Tries a peer again soon, because something about it changed. */
   changed(peer: PeerId): void {
     const attempts = this.#attemptsByPeer.get(peer);
-    if (attempts === undefined || attempts.isDialling) return;
+    if (attempts === undefined) return;
+    if (attempts.race !== undefined) {
+      attempts.race.advance();
+      return;
+    }
     // Do not reschedule the first dial: the other side may be about to dial.
     if (attempts.failed === 0 && this.#state.timers.has(timerOf(peer))) return;
     attempts.failed = 0;
@@ -148,15 +190,15 @@ export class Dialer {
   reportedReachable(peer: PeerId): void {
     const { monotonic } = this.#state.now;
     if ((this.#attemptsByPeer.get(peer)?.failed ?? 0) < LIMITS.dialTries) return;
-    if (monotonic < (this.#reportedAtByPeer.get(peer) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS) return;
+    if (monotonic < (this.#reportedAtByPeer.get(peer) ?? NEVER) + MINUTE_MS) return;
     this.#reportedAtByPeer.set(peer, monotonic);
     this.changed(peer);
   }
 
-  /** Keeps the addresses of a peer that was revoked or left, because its record is dropped. See `#isUninformed`. */
+  /** Keeps the addresses of a peer that was revoked or left, because its record is dropped. See `PartitionHealing`. */
   ended(peer: PeerId): void {
     this.#state.updateBook(peer, { provenAddresses: this.#addressesOf(peer).slice(0, 4) });
-    this.#probeSoon();
+    this.#healing.probeSoon();
   }
 
   /** True if this peer should keep dialling the other peer. This includes dead former neighbours. */
@@ -166,7 +208,14 @@ export class Dialer {
   }
 
   #attemptsOf(peer: PeerId): Attempts {
-    const attempts = this.#attemptsByPeer.get(peer) ?? { failed: 0, addressAt: 0, isDialling: false, notBefore: 0 };
+    const attempts = this.#attemptsByPeer.get(peer) ?? {
+      failed: 0,
+      races: 0,
+      race: undefined,
+      racedAt: NEVER,
+      answeredAt: NEVER,
+      notBefore: 0,
+    };
     this.#attemptsByPeer.set(peer, attempts);
     return attempts;
   }
@@ -180,28 +229,43 @@ export class Dialer {
   #dialLater(peer: PeerId, attempts: Attempts, waitMs: number): void {
     const { timers, now } = this.#state;
     const leastMs = attempts.notBefore - now.monotonic;
-    timers.setSooner(timerOf(peer), Math.max(waitMs, leastMs), () => this.#dialMember(peer, attempts));
+    timers.setSooner(timerOf(peer), Math.max(0, waitMs, leastMs), () =>
+      this.#race(peer, attempts, attempts.failed > 0 && this.#isMeteredPath(peer)),
+    );
   }
 
-  #dialMember(peer: PeerId, attempts: Attempts): void {
+  /** @param isShort whether to dial two addresses only, to save bytes */
+  #race(peer: PeerId, attempts: Attempts, isShort: boolean): void {
     if (!this.#isNeeded(peer)) {
       this.#giveUp(peer);
       return;
     }
-    const addresses = this.#addressesOf(peer);
-    const address = addresses[attempts.addressAt % Math.max(1, addresses.length)];
     // Without an address, wait for the peer's record. See `changed`.
-    if (address === undefined) return;
-    attempts.isDialling = true;
-    this.#dial({ type: "member", peer }, address);
+    if (this.#addressesOf(peer).length === 0) return;
+    attempts.races += 1;
+    attempts.racedAt = this.#state.now.monotonic;
+    attempts.answeredAt = NEVER;
+    attempts.race = new AddressRace(this.#state, {
+      timer: timerOf(peer),
+      addresses: () => (isShort ? shortListOf(this.#addressesOf(peer), attempts.races) : this.#addressesOf(peer)),
+      dial: (address) => this.#dial({ type: "member", peer }, address),
+      onFirstFailed: () => this.#isMet(peer) && this.#events.onMissed(peer),
+      onFailed: (address, rejection) => this.#raceFailed(peer, attempts, address, rejection),
+    });
+    attempts.race.advance();
   }
 
-  #dial(cause: DialCause, address: Address): void {
-    const { outbox, book, flags } = this.#state;
+  #isMet(peer: PeerId): boolean {
+    return this.#state.book.get(peer)?.lastHandshakeAt !== undefined;
+  }
+
+  #dial(cause: DialCause, address: Address): Dial {
+    const { outbox, flags } = this.#state;
     const id = this.#state.randomText();
-    const isStranger = cause.type === "member" && book.get(cause.peer)?.lastHandshakeAt === undefined;
+    const isStranger = cause.type === "member" && !this.#isMet(cause.peer);
     const shown = isStranger && flags.voucher !== undefined ? { voucher: flags.voucher } : {};
-    this.#dials.set(id, { id, cause, address, ...shown });
+    const dial = { id, cause, address, ...shown };
+    this.#dials.set(id, dial);
     outbox.dial({
       type: "dial",
       dial: id,
@@ -209,9 +273,10 @@ export class Dialer {
       ...(cause.type === "member" ? { peer: cause.peer } : {}),
       ...shown,
     });
+    return dial;
   }
 
-  #joinFailed({ address, found }: Dial, cause: Join, rejection: Rejection, isLinked: boolean): void {
+  #joinFailed({ address, found }: Dial, cause: Join, rejection: Rejection): void {
     const failed = (this.#failedJoinsByAddress.get(address) ?? 0) + 1;
     this.#failedJoinsByAddress.set(address, failed);
     // Do not retry after a refusal. Retry after a broken connection: the other side may already have moved into this
@@ -222,66 +287,34 @@ export class Dialer {
       return;
     }
     this.#failedJoinsByAddress.delete(address);
-    if (isLinked) return;
+    if (rejection.code === "handshake_duplicate") return;
     const newcomer = found === undefined ? {} : { found };
     this.#state.outbox.notify({ type: "join_failed", address, rejection, ...newcomer });
   }
 
-  #memberFailed({ address }: Dial, peer: PeerId, rejection: Rejection): void {
-    const attempts = this.#attemptsByPeer.get(peer);
-    if (attempts === undefined) return;
+  #raceFailed(peer: PeerId, attempts: Attempts, address: Address, rejection: Rejection): void {
+    const { timers, now } = this.#state;
+    timers.cancel(timerOf(peer));
     attempts.failed += 1;
-    attempts.addressAt += 1;
-    attempts.isDialling = false;
+    attempts.race = undefined;
     this.#wanted.delete(peer);
+    this.#events.onFailed(peer);
     // A failed first dial to a peer that was never reached does not mean that the peer is down.
-    const isMet = this.#state.book.get(peer)?.lastHandshakeAt !== undefined;
-    this.#onFailed(peer, isMet || attempts.failed >= LIMITS.dialTries);
+    if (this.#isMet(peer) || attempts.failed >= LIMITS.dialTries) this.#events.onMissed(peer);
     if (attempts.failed < LIMITS.dialTries) {
-      this.#dialLater(peer, attempts, this.#backoffMs(attempts.failed));
+      // The pause counts from the start of the race, which takes several seconds if addresses are silent.
+      this.#dialLater(peer, attempts, attempts.racedAt + this.#backoffMs(attempts.failed) - now.monotonic);
       return;
     }
     this.#dialLater(peer, attempts, LIMITS.unreachableRetryMs * (0.5 + this.#state.random()));
     if (attempts.failed > LIMITS.dialTries) return;
-    this.#probeSoon();
+    this.#healing.probeSoon();
     this.#state.updateBook(peer, { reachability: "unreachable" });
     this.#state.outbox.notify({ type: "peer_unreachable", peer, address, reason: rejection.message });
   }
 
-  #probeSoon(): void {
-    this.#probeEveryMs = LIMITS.probeFirstMs;
-    this.#state.timers.setSooner("probe", this.#probeEveryMs * (0.5 + this.#state.random()), () => this.#probe());
-  }
-
-  /**
-   * Dials one random peer that no member reaches, with exponential backoff. After a partition, some pair of peers
-   * eventually connects, and their reports reconnect the others.
-   */
-  #probe(): void {
-    const { authority, links, self, timers } = this.#state;
-    const gone = [...authority.admitted()].filter(
-      (peer) => peer !== self && links.to(peer) === undefined && (this.#isGone(peer) || this.#isUninformed(peer)),
-    );
-    const [one] = this.#state.someOf(gone, 1);
-    if (one === undefined) return;
-    this.want(one);
-    this.#probeEveryMs = Math.min(2 * this.#probeEveryMs, LIMITS.unreachableRetryMs);
-    timers.set("probe", this.#probeEveryMs * (0.5 + this.#state.random()), () => this.#probe());
-  }
-
-  #isGone(peer: PeerId): boolean {
-    const { book, deadPeers } = this.#state;
-    return this.#state.isMember(peer) && (deadPeers.has(peer) || book.get(peer)?.reachability === "unreachable");
-  }
-
-  /**
-   * True if a peer was revoked and has not connected since. Normally it learns of its revocation when it dials a
-   * member. But if the two sides of a partition revoked each other, neither side would dial.
-   */
-  #isUninformed(peer: PeerId): boolean {
-    const ending = this.#state.authority.endingOf(peer);
-    if (ending === undefined || ending.at < this.#state.now.wall - LIMITS.retentionMs) return false;
-    return (this.#state.book.get(peer)?.lastHandshakeAt ?? 0) < ending.at;
+  #isMeteredPath(peer: PeerId): boolean {
+    return this.#state.isMetered(this.#state.self) || this.#state.isMetered(peer);
   }
 
   /** Returns a peer's addresses: first the addresses that have worked, then the addresses in its record. */
@@ -297,6 +330,13 @@ export class Dialer {
   }
 }
 
+/** Returns the first address, and one of the others in turn. */
+function shortListOf(addresses: readonly Address[], turn: number): readonly Address[] {
+  const second = 1 + (turn % Math.max(1, addresses.length - 1));
+  return addresses.filter((_, at) => at === 0 || at === second);
+}
+
+/** The timer for a peer's next race, or for the next step of its race. */
 function timerOf(peer: PeerId): string {
   return `dial ${peer}`;
 }

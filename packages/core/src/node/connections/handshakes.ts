@@ -54,7 +54,9 @@ interface Participants {
 }
 
 interface HandshakeEvents {
-  /** A dialled peer has proven its identity. */
+  /** A dialled peer has proven its identity. Returns false if another connection to that peer was faster. */
+  onAnswered(dial: Dial): boolean;
+  /** A dialled peer has accepted this peer. */
   onReached(dial: Dial, peer: Greeting["peer_id"]): void;
   /** A dialled connection ended before its handshake finished. */
   onFailed(dial: Dial, rejection: Rejection): void;
@@ -172,6 +174,7 @@ export class Handshakes {
     const rejection = checkAnswering(this.#state, theirs, dial);
     if (rejection?.code === "admission_needed") dial.found = { peer: theirs.peer_id, publicKey: theirs.public_key };
     if (rejection !== undefined) return rejection;
+    if (!this.#events.onAnswered(dial)) return rejectionOf("handshake_duplicate");
     const admission = admissionOf(this.#state, dial, theirs);
     const invitation = admission && this.#extras?.takeover.invite(theirs.peer_id, admission);
     outbox.send(connection.id, {

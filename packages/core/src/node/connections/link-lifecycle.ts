@@ -7,6 +7,8 @@ import type { NodeState } from "../state/state.ts";
 interface LinkEvents {
   /** A handshake has finished. The link may still be rejected in favour of another link to the same peer. */
   onProven(link: Link): void;
+  /** A second link was rejected in favour of this link. The other side may have dialled because this link is half-open. */
+  onKept(link: Link): void;
   /** `isFirstContact`: one of the two peers has just moved into the other's cluster. */
   onLinked(link: Link, isFirstContact: boolean): void;
   onUnlinked(link: Link): void;
@@ -31,7 +33,10 @@ export class LinkLifecycle {
   add(link: Link, isFirstContact: boolean): Rejection | undefined {
     this.#events.onProven(link);
     const before = this.#state.links.to(link.peer);
-    if (before !== undefined && !this.#doesNewStay(before, link)) return rejectionOf("handshake_duplicate");
+    if (before !== undefined && !this.#doesNewStay(before, link)) {
+      this.#events.onKept(before);
+      return rejectionOf("handshake_duplicate");
+    }
     if (before !== undefined) this.#replace(before, link);
     this.#state.links.add(link);
     this.#events.onLinked(link, isFirstContact);

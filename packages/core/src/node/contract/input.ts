@@ -75,6 +75,11 @@ export type Input =
   | { readonly type: "sync" }
   /** The host has a reason to doubt that a linked peer is alive. The node pings it now. */
   | { readonly type: "probe"; readonly peer: PeerId }
+  /**
+   * The host has reached a peer by other means. If the node needs a link to that peer, it dials now, whatever its
+   * backoff. The host limits how often it says so.
+   */
+  | { readonly type: "path_works"; readonly peer: PeerId }
   /** The monotonic clock reached `wakeAt`. */
   | { readonly type: "wake" };
 

@@ -248,7 +248,9 @@ describe("links", () => {
   });
 
   it("a dial is tried four times, then the peer is unreachable until something changes or a longer pause has passed", () => {
-    const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });
+    // alice keeps her link to carol. A peer without any link dials more often.
+    const { network, alice, bob, carol } = clusterOf({ alice: {}, bob: {}, carol: {} });
+    network.cut(carol, bob);
     network.cut(alice, bob);
     network.transcript.length = 0;
     const dials = () => network.transcript.filter((line) => line.startsWith("alice dials")).length;
@@ -265,7 +267,8 @@ describe("links", () => {
   });
 
   it("an unreachable peer is tried again after about an hour", () => {
-    const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });
+    // Both keep their link to carol, because a peer without any link dials more often.
+    const { network, alice, bob } = clusterOf({ alice: {}, bob: {}, carol: {} });
     network.cut(alice, bob);
     network.advance(5 * MINUTE_MS);
     network.heal(alice, bob);
