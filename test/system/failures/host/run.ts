@@ -160,11 +160,18 @@ async function play(
   await both(({ interfaces }) => interfaces.begin(event));
   const during = witness?.during?.(stage);
   const rule = `access allow --name port-${rulePort} --from entry --to exit --ports tcp/${rulePort}`;
-  await allOrThrow([sleep(awayS * 1000), cluster.arctic("exit", rule), during]);
+  const ruleAdded = cluster.arctic("exit", rule);
+  // On a busy machine, the CLI may outlast the event. Its failure is thrown below.
+  ruleAdded.catch(() => {});
+  await allOrThrow([sleep(awayS * 1000), during]);
   await both(({ interfaces }) => interfaces.end(event));
   incident.endedAt = Date.now();
 
-  const [ofRouters = [], ofArctic = []] = await both(({ traffic }) => traffic.check(toleranceS + MARGIN_S, rulePort));
+  const limitS = toleranceS + MARGIN_S;
+  const [ofRouters = [], ofArctic = []] = await both(async ({ traffic }) => {
+    const checks = [traffic.check(limitS), ruleAdded.then(() => traffic.reach(limitS, rulePort))];
+    return (await allOrThrow(checks)).flat();
+  });
   const after = await witness?.after?.(stage);
   const leaks = (await stage.takeLeaks()).map((packet) => `left unencrypted: ${packet}`);
   return {

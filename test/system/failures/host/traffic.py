@@ -5,11 +5,13 @@
 
 A client takes commands on standard input, one a line:
 
-    open ID                   opens the flows that are missing or have failed, and waits until all of them work
-    check ID SECONDS [PORT]   reports when each flow works again, and gives each this long. The first path also
-                              connects to PORT
+    ID open                   opens the flows that are missing or have failed, and waits until all of them work
+    ID check SECONDS          reports when each flow works again and when each path takes a new connection
+    ID reach SECONDS PORT     reports when the first path takes a connection to this port
 
-It prints an observation as a line of JSON, and "done ID" after each command. Each message carries the time at which it
+Commands run side by side. SECONDS is the time limit.
+
+After a command, the client prints "done ID" and the observations as JSON. Each message carries the time at which it
 was sent, from CLOCK_MONOTONIC, which all namespaces share. So data from a buffer does not count as progress.
 """
 
@@ -222,29 +224,41 @@ async def first_success(flow, limit_s):
 async def observe(state, waiting):
     since = time.monotonic()
     outcome = await waiting
-    seconds = time.monotonic() - since
-    print(json.dumps({"state": state, "observer": "client", "outcome": outcome, "seconds": seconds}), flush=True)
+    return {"state": state, "observer": "client", "outcome": outcome, "seconds": time.monotonic() - since}
 
 
-async def obey(port, paths):
-    port = int(port)
-    paths = json.loads(paths)
-    flows = {f"{path['name']}, {name}": kind(path, port) for path in paths for name, kind in KINDS.items()}
+class Client:
+    def __init__(self, port, paths):
+        self.port = port
+        self.paths = paths
+        self.flows = {f"{path['name']}, {name}": kind(path, port) for path in paths for name, kind in KINDS.items()}
+
+    async def open(self):
+        await asyncio.gather(*map(establish, self.flows.values()))
+        return []
+
+    async def check(self, limit_s):
+        new = {f"{path['name']}, new TCP": Connection(path, self.port) for path in self.paths}
+        return await asyncio.gather(
+            *(observe(state, flow.outcome(limit_s)) for state, flow in self.flows.items()),
+            *(observe(state, first_success(flow, limit_s)) for state, flow in new.items()),
+        )
+
+    async def reach(self, limit_s, port):
+        return [await observe("new rule", first_success(Connection(self.paths[0], port), limit_s))]
+
+    async def obey(self, command_id, command, *numbers):
+        observations = await getattr(self, command)(*map(json.loads, numbers))
+        print(f"done {command_id} {json.dumps(observations)}", flush=True)
+
+
+async def run_client(port, paths):
+    client = Client(int(port), json.loads(paths))
     print("done start", flush=True)
-    while line := await asyncio.to_thread(sys.stdin.readline):
-        command, command_id, *numbers = line.split()
-        if command == "open":
-            await asyncio.gather(*map(establish, flows.values()))
-        else:
-            limit_s = float(numbers[0])
-            new = {f"{path['name']}, new TCP": Connection(path, port) for path in paths}
-            new |= {"new rule": Connection(paths[0], int(rule_port)) for rule_port in numbers[1:]}
-            await asyncio.gather(
-                *(observe(state, flow.outcome(limit_s)) for state, flow in flows.items()),
-                *(observe(state, first_success(flow, limit_s)) for state, flow in new.items()),
-            )
-        print(f"done {command_id}", flush=True)
+    async with asyncio.TaskGroup() as commands:
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            commands.create_task(client.obey(*line.split()))
 
 
 role, *arguments = sys.argv[1:]
-asyncio.run(serve(*arguments) if role == "server" else obey(*arguments))
+asyncio.run(serve(*arguments) if role == "server" else run_client(*arguments))
