@@ -42,7 +42,7 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
    * are devices.
    */
   readonly returnPath: TableParts | undefined;
-  /** The networks that exits lead into. The caller stores them for the next run. */
+  /** The networks that Arctic delivers packets into. The caller stores them for the next run. */
   readonly exitNetworks: readonly string[];
   readonly routes: RouteTable;
   readonly site: Site;
@@ -79,7 +79,9 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
   }));
   const site = { ...kernel.site, faults: reported };
   const captures = capturesFrom(plan, routes, hostInfo, config);
-  const facts = hostFactsOf({ ...site, exit_policy: config.exitPolicy });
+  // A lost route outdates no flow. The ruleset holds the flow's packets back until the route returns.
+  const lasting = reported.filter(({ code }) => code !== "no_route");
+  const facts = hostFactsOf({ ...site, faults: lasting, exit_policy: config.exitPolicy });
   const shared = {
     tunnel: kernel.tunnel,
     limits: kernel.limits,

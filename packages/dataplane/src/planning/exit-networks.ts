@@ -5,22 +5,21 @@ import type { NetworkFaultCode } from "../contract/gateway-report.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
-import type { HostConfig, HostInfo, HostRoute } from "./host-info.ts";
+import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./host-info.ts";
 import { connectedNetworksOf, type HostLink } from "./host-links.ts";
 import { unroutedNetworks } from "./site.ts";
 
 /**
- * Tracks the host's own networks that its exits and devices lead into. If the route to such a network disappears, the
- * exit's traffic would take the default route unencrypted. The data plane therefore remembers these networks as long as
- * a leg leads there.
+ * Tracks the host's own networks that Arctic delivers packets into: the servers of its exits and devices, and the
+ * clients of its entries. If the route to such a network disappears, those packets would take the default route
+ * unencrypted. The data plane therefore remembers these networks as long as a leg leads there or starts there.
  */
 
 const MAX_REMEMBERED = 4096;
 
-/**
- * Merges the host's current networks with the remembered networks, and drops networks that no exit leads into. Pure.
- */
-export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetworks }: HostInfo): Cidr[] {
+/** Merges the host's current networks with the remembered networks, and drops networks that no leg uses. Pure. */
+export function exitNetworksFrom(table: RouteTable, host: HostInfo): Cidr[] {
+  const { routes, links, exitNetworks } = host;
   const usable = routes.filter(({ network, links }) => network.prefix > 0 && links.length > 0);
   const forAll = usable.filter(({ selectors }) => selectors === undefined);
   const present = [...connectedNetworksOf(links), ...forAll].map(({ network }) => network);
@@ -34,7 +33,7 @@ export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetwork
   const ofExits = table
     .legsBy("exit")
     .flatMap((leg) => [...realDestinations(leg, table), ...(leg.interface ? [everything(4), everything(6)] : [])]);
-  const destinations = [...ofExits, ...lansOfDevices(table)];
+  const destinations = [...ofExits, ...clientsOfEntries(table, host), ...lansOfDevices(table)];
   const served = new Prefixes(destinations);
   const own = new Prefixes(known);
   const around = new Set(destinations.flatMap((one) => own.longestAround(one) ?? []).map(formatCidr));
@@ -42,6 +41,24 @@ export function exitNetworksFrom(table: RouteTable, { routes, links, exitNetwork
     .filter((network) => served.longestAround(network) !== undefined || around.has(formatCidr(network)))
     .slice(0, MAX_REMEMBERED)
     .sort((a, b) => a.family - b.family || Number(a.network - b.network) || a.prefix - b.prefix);
+}
+
+/** The networks that entries send replies to. If a service does not name its clients, they may be in any LAN. */
+function clientsOfEntries(table: RouteTable, host: HostInfo): Cidr[] {
+  const entries = table.legsBy("entry");
+  const sources = entries.flatMap((leg) => [
+    ...leg.routes.map(({ source_cidr = "" }) => parseCidr(source_cidr)),
+    ...(leg.interface === undefined ? [] : [undefined]),
+  ]);
+  const named = sources.flatMap((source) => (source === undefined || source.prefix === 0 ? [] : source));
+  if (named.length === sources.length) return named;
+  const uplinks = uplinksOf(host);
+  const lans = connectedNetworksOf(host.links).filter(({ link }) => !uplinks.has(link.name));
+  return [
+    ...named,
+    ...lans.map(({ network }) => network),
+    ...host.exitNetworks.flatMap((text) => parseCidr(text) ?? []),
+  ];
 }
 
 /** The host's own networks, if its devices may send to them. */

@@ -45,7 +45,7 @@ export interface HostInfo {
   readonly foreignRulePriorities: Readonly<Record<4 | 6, readonly number[]>>;
   /** The priority of the rule that delivers packets to the host itself, if it is not 0. */
   readonly localRulePriorities?: Readonly<Partial<Record<4 | 6, number | undefined>>> | undefined;
-  /** The host's networks that exits have led into before. */
+  /** The host's networks that Arctic has delivered packets into before. */
   readonly exitNetworks: readonly string[];
   /** Whether former workers have connections in the host's namespace. */
   readonly hasWorkersInHostNamespace: boolean;

@@ -179,7 +179,10 @@ function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portFor
     ...ipv4In("daddr", [...FORBIDDEN_NETWORKS, ...unrouted]),
     ...outsideOf("saddr", policy.sources),
   ];
+  const isUnrouted = [...ipv4In("saddr", unrouted), ...ipv4In("daddr", unrouted)];
   return [
+    // Do not reset an open connection, because the route may return.
+    ...isUnrouted.map((match) => `ct state established ${match} drop`),
     ...refused.map((match) => `${match} return`),
     "fib daddr type local accept",
     ...outsideOf("daddr", policy.allow).map((match) => `${match} return`),

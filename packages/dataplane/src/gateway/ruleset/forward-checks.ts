@@ -10,14 +10,15 @@ import { step } from "./stages.ts";
 
 /**
  * Refuses three kinds of forwarded packets: packets in a routing loop, packets to a LAN that the host has lost, and
- * packets that the host forwards only because Arctic has enabled forwarding.
+ * packets that the host forwards only because Arctic has enabled forwarding. A lost LAN gets no reset, because its route
+ * may return.
  */
 
 export interface ForwardChecks {
   /** The interfaces of services. */
   readonly serviceLinks: readonly string[];
   readonly openedLinks: OpenedLinks;
-  /** The host's networks that exits lead into. */
+  /** The host's networks that Arctic delivers packets into. */
   readonly exitNetworks: readonly Cidr[];
   readonly routes: readonly HostRoute[];
   /** The networks of the interfaces without a peer on them. */
@@ -27,6 +28,13 @@ export interface ForwardChecks {
 
 /** The name of the set of destinations whose packets were recently in a routing loop. */
 export const routingLoopSet = (family: 4 | 6): string => `routing_loop${family}`;
+
+/** The packets with which the kernel refuses another packet. */
+const ERRORS = [
+  "icmp type { destination-unreachable, time-exceeded, parameter-problem }",
+  "icmpv6 type { destination-unreachable, packet-too-big, time-exceeded, parameter-problem }",
+  "tcp flags & rst == rst",
+];
 
 export function forwardCheckParts({
   serviceLinks,
@@ -76,6 +84,12 @@ export function forwardCheckParts({
       name: "to_exit_networks",
       rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
     },
+    // The host's own errors about a packet from a lost network would follow the default route too.
+    step("own_errors", [
+      `oifname ${OUR_LINKS} return`,
+      'oifname "lo" return',
+      ...ERRORS.map((match) => `${match} goto to_exit_networks`),
+    ]),
     step("forwarded", [
       `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto loop_check`,
       `oifname ${OUR_LINKS} return`,

@@ -108,7 +108,15 @@ export const STAGES = [
     hook: "output",
     type: "route",
     priority: LAST,
-    steps: [BYSTANDERS, "device_shared_address", "own_outside", "own_sent", "veth_own_return", "own_untracked_return"],
+    steps: [
+      BYSTANDERS,
+      "device_shared_address",
+      "own_outside",
+      "own_sent",
+      "veth_own_return",
+      "own_untracked_return",
+      "own_errors",
+    ],
   },
   {
     name: "postrouting_first",

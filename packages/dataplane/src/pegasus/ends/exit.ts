@@ -37,6 +37,8 @@ export interface ExitOptions {
 interface ExitFlow {
   readonly request: OpenRequest;
   readonly linkFingerprint: string;
+  /** The state of the host when the flow was admitted. */
+  readonly site: PegasusPlan["site"];
   readonly splice: Splice;
 }
 
@@ -46,6 +48,7 @@ export class Exit {
   /** The number of open flows, by the fingerprint of the peer that opened them. */
   readonly #countByPeer = new Map<string, number>();
   #filter: FlowFilter;
+  #site: PegasusPlan["site"];
   #isStopping = false;
 
   constructor(options: ExitOptions) {
@@ -57,11 +60,15 @@ export class Exit {
     return this.#flows.size;
   }
 
-  /** Applies a plan. Resets the open flows that it does not allow. */
+  /**
+   * Applies a plan. Resets the open flows that its policy does not allow. Each flow is judged with the host's state at
+   * its admission, so a lost address or route only pauses the flow.
+   */
   apply(plan: PegasusPlan): void {
     this.#filter = createFlowFilter(plan, this.#options.host);
-    for (const flow of [...this.#flows]) {
-      if (this.#filter(flow.request, flow.linkFingerprint).type !== "carried") flow.splice.resetBoth("not_admitted");
+    this.#site = plan.site;
+    for (const { request, linkFingerprint, site, splice } of [...this.#flows]) {
+      if (this.#filter(request, linkFingerprint, site).type !== "carried") splice.resetBoth("not_admitted");
     }
   }
 
@@ -135,7 +142,7 @@ export class Exit {
         },
       }),
     });
-    open = { request, linkFingerprint, splice };
+    open = { request, linkFingerprint, site: this.#site, splice };
     this.#flows.add(open);
     this.#count(open, 1);
   }

@@ -222,3 +222,16 @@ test("an exit remembers its network, and says so when only the default route is 
   ]);
   expect(desiredState(plan([]), hostInfoFor(plan([]), { exitNetworks }), CONFIG).exitNetworks).toEqual([]);
 });
+
+test.each([
+  ["names its clients", { source_cidr: "10.71.1.0/25", dest_cidr: "10.71.3.0/24" }],
+  ["takes any client", { dest_cidr: "10.71.3.0/24" }],
+])("an entry that %s keeps its replies off the default route after it has lost their LAN", (_, ends) => {
+  const of = plan([service(ROUTED, "entry", { routes: [{ route_id: 1, priority: 0, ...ends }] })]);
+  const { exitNetworks } = desiredState(of, hostInfoFor(of, GATEWAY), CONFIG);
+  const lost = { links: [link("wan0", ["10.71.2.1/24"])], routes: [route("0.0.0.0/0", "wan0")], exitNetworks };
+  const { chains = [] } = desiredState(of, hostInfoFor(of, lost), CONFIG).host.table?.() ?? {};
+  expect(chains.find(({ name }) => name === "to_exit_networks")?.rules).toContain(
+    "ip daddr { 10.71.1.0/24 } goto lost_network",
+  );
+});

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
 import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
-import { PEER_B } from "../support/example.ts";
+import { link, PEER_B } from "../support/example.ts";
 import { gatewayPlan, IN, ip, leg, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
@@ -173,4 +173,19 @@ test.each<[string, "host" | "inner", TrackedFlow, string]>([
 ])("a device's flow %s lasts only under the plans that would translate it the same", (_, namespace, flow, expected) => {
   const keeping = Object.entries(DEVICE_PLANS).filter(([, plan]) => !stateOf(plan).outdatedFlows()[namespace](flow));
   expect(keeping.map(([name]) => name).join(" ")).toBe(expected);
+});
+
+test.each([
+  ["from the LAN", OUT, entry("10.1.0.7 10.2.0.9", [LABEL.captured])],
+  ["into the LAN", IN, entry("10.2.0.9 10.1.0.7", [LABEL.fromVeth])],
+])("a flow %s is kept while the host has lost that LAN, unless its rule is deleted", (_, id, flow) => {
+  const lost = { links: [link("wan0", ["203.0.113.2/24"])], exitNetworks: stateOf(LAN).exitNetworks };
+  const mark = stateOf(LAN).markByService.get(id) ?? 0;
+  const isOutdatedUnder = (plan: NetworkPlan) => {
+    const { host, inner } = stateOf(plan, lost).outdatedFlows();
+    return [host(flow), inner({ ...flow, mark })];
+  };
+  expect(stateOf(LAN, lost).site.faults).toMatchObject([{ code: "no_route" }]);
+  expect(isOutdatedUnder(LAN)).toEqual([false, false]);
+  expect(isOutdatedUnder(WITHOUT_RULES)).toEqual([true, true]);
 });

@@ -266,15 +266,7 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   onTestFinished(() => spy.mockRestore());
   const routes = [{ route_id: 1, priority: 0, source_cidr: "11.0.0.0/8", dest_cidr: "10.71.3.0/24" }];
   const { plan, host } = context([exit({ routes }), exit({ routes, peerId: OTHER_PEER, serviceId: OTHER })]);
-  const own = new Exit({
-    hasInnerNamespace: true,
-    endpoints: new EndpointWatch(new Time(), ENDPOINT_KERNEL),
-    halfOpen: new HalfOpenResets(new Time(), () => {}),
-    metrics: new FlowMetrics(),
-    shares: new FairShares({ descriptors: 4 * MAX_FLOWS, memoryBytes: 0, divert: () => {}, now: () => 0 }),
-    host,
-    limitOf: () => undefined as unknown as Limiter,
-  });
+  const own = exitOn(host);
   own.apply(plan);
   let clients = 0n;
   const open = (fingerprint: string, serviceId = SERVICE) => {
@@ -293,3 +285,64 @@ test("one peer cannot use up the descriptors of a worker, however many sessions 
   jobs[0]?.watcher.finished(undefined);
   expect(open("aa")).toEqual([]);
 });
+
+describe("an open flow at an exit", () => {
+  const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "0.0.0.0/0" }];
+  const access = {
+    address_sets: [["10.71.1.0/24"], ["0.0.0.0/0"]],
+    matches: [{ sources: 0, destinations: 1 }],
+    captured: [],
+    networks: [{ cidr: "10.71.3.0/24" }],
+  };
+  const site = { links: [], lans: ["10.71.3.0/24"], port_forwards: ["203.0.113.2"], faults: [] };
+  const healthy: PegasusPlan = { ...context([exit({ routes, byRules: true })]).plan, access, site };
+  const lostLan = { ...site, faults: [{ cidr: "10.71.3.0/24", code: "no_route" as const, reason: "it is lost" }] };
+  const lostUplink = { ...site, lans: [...site.lans, "203.0.113.0/24"], port_forwards: [] };
+
+  /** Opens a flow under the healthy plan. Returns the exit, and the resets of its flows. */
+  function openFlow(to: string) {
+    const resets: string[] = [];
+    class SpliceWithoutSocket {
+      resetBoth = (code: string) => resets.push(`open: ${code}`);
+    }
+    const spy = vi.spyOn(splices, "Splice", "get").mockReturnValue(SpliceWithoutSocket as never);
+    onTestFinished(() => spy.mockRestore());
+    const own = exitOn({ isHostAddress: (one) => formatAddress(one) === "203.0.113.2", isNeighbour: () => false });
+    const open = () =>
+      own.open({ reset: (code: string) => resets.push(`new: ${code}`) } as unknown as Flow, flow({ to }), "aa");
+    own.apply(healthy);
+    open();
+    return { own, open, resets };
+  }
+
+  test.each([
+    ["the host loses the server's LAN", "10.71.3.2", lostLan],
+    ["the uplink beside the server loses its default route", "203.0.113.9", lostUplink],
+    ["the uplink of a port forward loses its default route", "203.0.113.2", lostUplink],
+  ])("stays open while %s, and ends if its rule is deleted meanwhile", (_, to, faulty) => {
+    const { own, open, resets } = openFlow(to);
+    own.apply({ ...healthy, site: faulty });
+    open();
+    expect(resets).toEqual(["new: not_admitted"]);
+    own.apply({ ...healthy, site: faulty, access: { ...access, matches: [] } });
+    expect(resets).toEqual(["new: not_admitted", "open: not_admitted"]);
+  });
+
+  test("ends if the exit policy no longer allows it", () => {
+    const { own, resets } = openFlow("10.71.3.2");
+    own.apply({ ...healthy, exitPolicy: { allowHost: [], allow: ["10.71.4.0/24"], sources: [] } });
+    expect(resets).toEqual(["open: not_admitted"]);
+  });
+});
+
+function exitOn(host: HostAddresses): Exit {
+  return new Exit({
+    hasInnerNamespace: true,
+    endpoints: new EndpointWatch(new Time(), ENDPOINT_KERNEL),
+    halfOpen: new HalfOpenResets(new Time(), () => {}),
+    metrics: new FlowMetrics(),
+    shares: new FairShares({ descriptors: 4 * MAX_FLOWS, memoryBytes: 0, divert: () => {}, now: () => 0 }),
+    host,
+    limitOf: () => undefined as unknown as Limiter,
+  });
+}
