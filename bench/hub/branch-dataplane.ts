@@ -93,6 +93,7 @@ export async function startBranchDataplane(number: number, folder: string): Prom
       exit_policy: EXIT_POLICY,
     }),
     repairs: () => [],
+    activity: () => ({ peers: [], dropped_values: 0 }),
     agentSeen: () => {},
     rotateTunnelKey: unsupported,
     trace: unsupported,

@@ -157,7 +157,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
     notifier.onFailureChange = reportStates(peer, dependencies, tickets);
-    watchMeteredPeers(peer, clock);
+    watchMeteredPeers(peer);
     followDataLinks(peer, clock);
     linkHistory.start(peer);
     peer.start();

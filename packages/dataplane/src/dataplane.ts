@@ -1,5 +1,8 @@
 import { join } from "node:path";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
+import { ActivityMeter } from "./activity/activity-meter.ts";
+import type { ActivityReport } from "./activity/contract.ts";
+import { PathChecks } from "./activity/path-checks.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
@@ -24,7 +27,6 @@ import { TwinWatch } from "./reconcile/twin-watch.ts";
 import { LossRepair } from "./repair/loss-repair.ts";
 import { noObservation } from "./report/observation.ts";
 import { Observer } from "./report/observer.ts";
-import { RestingPeers } from "./report/resting-peers.ts";
 import { type FoundWireguard, findWireguard } from "./tempest/find-wireguard.ts";
 import { Tunnels } from "./tunnels.ts";
 
@@ -60,7 +62,11 @@ export class Dataplane {
   readonly #bulkYield: BulkYield;
   /** The plan in force. */
   #plan = EMPTY_PLAN;
-  readonly #resting = new RestingPeers();
+  readonly #activity: ActivityMeter;
+  readonly #checks = new PathChecks({
+    checkLinks: (peerId) => this.pegasus.checkLinks(this.#plan, peerId),
+    askPeer: (peerId) => this.#tunnels.tempest.ask(peerId),
+  });
   readonly #queue = new OperationQueue();
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
@@ -79,7 +85,12 @@ export class Dataplane {
     this.missingWireguard = found.missing;
     this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
+    const activity = new ActivityMeter(inner?.within ?? HERE);
+    this.#activity = activity;
     this.#tunnels = new Tunnels(options, found, {
+      activity,
+      onAsked: (peerId) => this.#checks.check(peerId, "peer_asks", performance.now()),
+      onMoved: (peerId) => this.#doubt(peerId),
       onChange: () => void (this.#queue.isClosed || this.#tick()),
       onPollDue: () => this.#queue.add(() => this.#pollTunnel()).catch(this.#failed("tunnel_key_failed")),
     });
@@ -96,8 +107,8 @@ export class Dataplane {
       enqueue: (work) => void this.#queue.add(work).catch(this.#failed("reconcile_failed")),
     });
     const { uplinks } = options;
-    this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, within: inner?.within ?? HERE, tunnel });
-    this.#bulkYield = new BulkYield(inner?.within ?? HERE, (peers) => this.pegasus.running?.yieldToward?.(peers));
+    this.lossRepair = uplinks && new LossRepair({ ...options, uplinks, activity, tunnel });
+    this.#bulkYield = new BulkYield(activity);
     this.observer = new Observer(options);
     this.modules = new KernelModules(options.runner);
     this.#leases = new LeasedAddresses({
@@ -141,6 +152,10 @@ export class Dataplane {
     return this.#plan;
   }
 
+  get activity(): ActivityReport {
+    return { peers: this.#checks.counts, dropped_values: this.pegasus.running?.droppedValues?.() ?? 0 };
+  }
+
   /** The route table in force. Undefined until the kernel has a plan. */
   get routes(): KernelReport["desired"]["routes"] | undefined {
     return this.#desired?.routes;
@@ -151,6 +166,7 @@ export class Dataplane {
     await this.#tunnels.start();
     await this.#options.uplinks?.start({
       tunnel: this.#tunnels.tempest,
+      activity: this.#activity,
       onChange: () => void this.#applyAgain("uplinks"),
     });
     await this.lossRepair?.start();
@@ -163,10 +179,13 @@ export class Dataplane {
       this.#options.onKernelReady?.();
       await this.pegasus.start({
         onExits: () => void this.#applyAgain("exits"),
-        onLinks: (samples) => {
+        onLinks: (samples, traffic) => {
+          this.#activity.noteProxied(traffic, performance.now());
           this.lossRepair?.noteLinks(samples);
-          this.#bulkYield.noteLinks(samples);
+          const yielding = this.#bulkYield.decide(samples, performance.now());
+          if (yielding.length > 0) this.pegasus.running?.yieldToward?.(yielding);
         },
+        onDoubt: (fingerprint) => this.#doubt(this.#activity.peerIdOf(fingerprint)),
         onFormerWorkerEnded: () => void this.#tick(),
       });
     };
@@ -175,6 +194,12 @@ export class Dataplane {
     else await this.#queue.add(() => this.#makeCurrent(plan, startPegasus));
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
     this.#guard.start();
+    this.#activity.start({
+      onResting: () =>
+        void this.#queue.add(() => this.#applyPegasus(this.#plan)).catch(this.#failed("rest_not_followed")),
+      onSilent: (peerId) => this.#doubt(peerId),
+      onFailed: this.#failed("activity_not_measured"),
+    });
   }
 
   get #isIdle(): boolean {
@@ -227,6 +252,7 @@ export class Dataplane {
     const drained = this.#queue.close();
     clearInterval(this.#timer);
     this.#guard.stop();
+    this.#activity.stop();
     this.#twins.stop();
     this.#tunnels.stopTimers();
     this.#limits.stop();
@@ -244,13 +270,14 @@ export class Dataplane {
 
   /** @param startPegasus given only at startup. It runs as soon as the host has its safeguards. */
   async #makeCurrent(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
+    this.#activity.follow(plan);
+    this.#checks.keepOnly((peerId) => this.#activity.of(peerId) !== undefined);
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
     await this.#applyPegasus(plan);
     this.#plan = plan;
     // Release leases first, because the interface still needs its address while the DHCP client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
     const report = await this.#applyKernel(plan, startPegasus);
-    this.#bulkYield.follow(plan);
     this.#limits.setLimits(bandwidthLimits(plan, report.desired.limits));
     this.#tunnels.schedulePoll();
     const observation = await this.#observationOf(report);
@@ -296,11 +323,6 @@ export class Dataplane {
 
   async #observationOf(kernel: KernelReport): Promise<Observation> {
     const observation = this.observer.observe(this.#plan, kernel, await this.pegasus.report());
-    if (this.#resting.update(this.#plan, observation.services, performance.now())) {
-      this.pegasus.exits.restingIds = this.#resting.ids;
-      this.#options.uplinks?.setResting(this.#resting.ids);
-      await this.#applyPegasus(this.#plan);
-    }
     return { ...observation, uplinks: this.#options.uplinks?.observe() };
   }
 
@@ -315,6 +337,7 @@ export class Dataplane {
 
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
     const allocations = await this.#reconciler.allocationsFor(plan);
+    this.pegasus.exits.restingIds = this.#activity.restingIds;
     await this.pegasus.apply(this.#twins.shared.amend(plan), allocations);
   }
 
@@ -338,10 +361,7 @@ export class Dataplane {
     if (this.#stored.plan === undefined) return;
     await this.#stored.retry();
     this.#reconciler.forgetObserved();
-    const report = await this.#applyKernel(this.#plan);
-    // The agent's polls usually detect that traffic has started, but the agent may be down, so check here too.
-    if (this.#resting.ids.size > 0) await this.#observationOf(report);
-    const { restored } = report;
+    const { restored } = await this.#applyKernel(this.#plan);
     if (restored.length === 0) return;
     const reason = "these were missing in the kernel: another program removed them, or an interface came up";
     this.#options.log.warn({ reason, count: restored.length, first: restored.slice(0, 3) }, "kernel_restored");
@@ -358,6 +378,10 @@ export class Dataplane {
   async #pollTunnel(): Promise<void> {
     await this.#tunnels.tempest.poll();
     if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
+  }
+
+  #doubt(peerId: string | undefined): void {
+    if (peerId !== undefined) this.#checks.check(peerId, "own_doubt", performance.now());
   }
 
   /** Returns a handler that logs the failure of background work. */

@@ -1,3 +1,4 @@
+export type { ActivityReport } from "./activity/contract.ts";
 export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
 export { connectDataplane, type ObservedChange } from "./compat/exports/watch.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";

@@ -100,7 +100,7 @@ async function run(config: Config): Promise<void> {
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
   const access = withDenialLog(withPacketLog(await optionsFrom(config, log)));
-  const options = { ...access, uplinks: new Uplinks({ ...config, ...access, within: access.inner?.within ?? HERE }) };
+  const options = { ...access, uplinks: new Uplinks({ ...config, ...access }) };
   options.inner?.keep();
   const traffic: TrafficMeter = new TrafficMeter({
     ...config,
@@ -161,6 +161,7 @@ function handlerFrom(
     rotateTunnelKey: () => dataplane.rotateTunnelKey(),
     agentSeen: () => dataplane.agentSeen(),
     gateway: (twins) => dataplane.gateway(twins),
+    activity: () => dataplane.activity,
     repairs: () => dataplane.lossRepair?.report() ?? [],
     devices: (privateKey) => dataplane.devices(privateKey),
     faults: () => dataplane.faults(),

@@ -36,7 +36,7 @@ export class PegasusControl {
     this.#options = options;
   }
 
-  async start(events: Pick<PegasusOptions, "onExits" | "onLinks" | "onFormerWorkerEnded">): Promise<void> {
+  async start(events: Pick<PegasusOptions, "onExits" | "onLinks" | "onDoubt" | "onFormerWorkerEnded">): Promise<void> {
     const { state, host, log, startPegasus, pegasusPort, workers, flowLog, drainLimitMs, packetLog } = this.#options;
     this.running = await startPegasus({
       ...events,
@@ -85,6 +85,11 @@ export class PegasusControl {
     } catch (error) {
       return { type: "failed", fault: fault("pegasus_failed", { cause: "no_answer", error: messageOf(error) }) };
     }
+  }
+
+  checkLinks({ peers }: NetworkPlan, peerId: string): void {
+    const fingerprint = peers.find(({ peer_id }) => peer_id === peerId)?.pegasus?.tls_fingerprint;
+    if (fingerprint !== undefined) this.running?.checkLinks?.(fingerprint);
   }
 
   probe(...flow: Parameters<Pegasus["probe"]>): ReturnType<Pegasus["probe"]> {

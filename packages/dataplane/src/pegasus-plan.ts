@@ -12,7 +12,7 @@ export interface ExitStates {
   reports: ExitReports;
   /** This host's own exit services whose networks it cannot reach. */
   lostServiceIds: ReadonlySet<string>;
-  /** The peers on metered paths without traffic. */
+  /** The peers on metered paths with little or no traffic. */
   restingIds?: ReadonlySet<string>;
   /** Until the host has been read, every address is assumed to be in one of its LANs. */
   site: Site;

@@ -7,9 +7,9 @@ import type { HostAccess } from "./reconcile/reconciler.ts";
 import { DeviceTunnel } from "./tempest/device-tunnel.ts";
 import { type FoundWireguard, openWireguard } from "./tempest/find-wireguard.ts";
 import { KeyRotation } from "./tempest/key-rotation.ts";
-import { TunnelController } from "./tempest/tunnel-controller.ts";
+import { TunnelController, type TunnelControllerOptions } from "./tempest/tunnel-controller.ts";
 
-export interface TunnelEvents {
+export interface TunnelEvents extends Required<Pick<TunnelControllerOptions, "activity" | "onAsked" | "onMoved">> {
   /** An interface needs to be set up again. */
   onChange(): void;
   /** Polls Tempest's peers. The next poll is scheduled when this poll has finished. */
@@ -42,6 +42,9 @@ export class Tunnels {
       state,
       within: inner?.within ?? HERE,
       tunnelKey: () => this.rotation.current,
+      activity: events.activity,
+      onAsked: events.onAsked,
+      onMoved: events.onMoved,
     });
     const cause = inner === undefined ? "no_namespace" : found.missing;
     const missing = cause && fault("devices_failed", { cause });

@@ -177,6 +177,7 @@ export const METRICS = {
     },
   }),
   service_limit_drops_total: counter("Packets other than TCP that the bandwidth limit dropped", SERVICE),
+  dataplane_dropped_values_total: counter("Implausible values that were dropped from reports of the data plane"),
   access_denied_packets_total: counter("Packets that no access rule allowed"),
   flows_at_most: gauge("TCP flows that the host has file descriptors for"),
 } as const satisfies Record<string, Metric>;

@@ -1,6 +1,7 @@
 import type { PeerId } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type {
+  ActivityReport,
   DataplaneClient,
   DataplaneIdentity,
   GatewayReport,
@@ -31,7 +32,7 @@ type PeerObservation = Observation["peers"][number];
 /** The part of the control socket's client that the rounds use. */
 export type DataplaneLink = Pick<
   DataplaneClient,
-  "identity" | "apply" | "observe" | "gateway" | "repairs" | "faults" | "devices" | "onClose" | "close"
+  "identity" | "apply" | "observe" | "gateway" | "repairs" | "activity" | "faults" | "devices" | "onClose" | "close"
 >;
 
 export interface DataplaneSyncOptions {
@@ -86,6 +87,8 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
+  /** The data plane's last report on its checks of paths and its dropped values. A 0.5 data plane has none. */
+  activity: ActivityReport | undefined;
   #lossByPeer = new Map<string, RecentLoss>();
   readonly #faults = new LastingFaults();
   #traffic = new PeerTrafficMeter();
@@ -237,6 +240,7 @@ export class DataplaneSync {
       this.#updateObservation(await this.#applyOrObserve(link, plan, text).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
+      this.activity = await link.activity?.().catch(() => undefined);
       const faults = this.#capabilities.reportsSite ? await link.faults().catch(() => []) : [];
       this.#faults.update(faults, this.#options.clock.elapsedMs());
     } catch (error) {

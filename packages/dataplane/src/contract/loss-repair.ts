@@ -38,7 +38,5 @@ export const linkSampleSchema = z.object({
   baseMs: z.number().min(0),
   /** Whether the link had more to send than the path accepted. */
   isBacklogged: z.boolean(),
-  /** Whether the link carried data of an interactive flow. */
-  isInteractive: z.boolean().optional(),
 });
 export type LinkSample = z.infer<typeof linkSampleSchema>;

@@ -1,10 +1,11 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
+import type { ActivityReport } from "../activity/contract.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
-import { DroppedValues } from "../contract/plausible.ts";
+import { DroppedValues } from "../linux/plausible.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
@@ -35,8 +36,11 @@ export interface DataplaneClient {
   top(request: TopRequest): Promise<TopReport>;
   /** Searches the flow log. Refused before 0.5. */
   flows(query: FlowQuery): Promise<FlowSearch>;
-  /** The number of implausible values that were dropped from the replies on this connection. */
-  droppedValues?(): number;
+  /**
+   * The checks of paths, and the number of implausible values that the data plane and this connection have dropped.
+   * Refused before 0.6.
+   */
+  activity?(): Promise<ActivityReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -64,7 +68,10 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     devices: (request) => connection.call("devices", request),
     top: (request) => connection.call("top", request),
     flows: (query) => connection.call("flows", query),
-    droppedValues: () => connection.dropped.total,
+    activity: async () => {
+      const report = await connection.call("activity");
+      return { ...report, dropped_values: report.dropped_values + connection.dropped.total };
+    },
     onClose: (listener) => connection.onClose(listener),
     close: () => void socket.destroy(),
   };

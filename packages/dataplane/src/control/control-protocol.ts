@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import * as z from "zod";
+import { activityReportSchema } from "../activity/contract.ts";
 import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
 import {
   hostFaultSchema,
@@ -27,6 +28,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("observe") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("rotate_tunnel_key") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("repairs") }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("activity") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("faults") }),
   z.strictObject({ id: z.int().min(0), method: z.literal("trace"), params: traceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("inspect"), params: inspectRequestSchema }),
@@ -56,6 +58,7 @@ export const resultSchemas = {
   observe: observationSchema,
   rotate_tunnel_key: dataplaneIdentitySchema,
   repairs: z.array(pathRepairSchema),
+  activity: activityReportSchema,
   faults: z.array(hostFaultSchema),
   devices: deviceReportSchema,
   trace: traceSchema,

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { chmod, chown, lstat, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
+import type { ActivityReport } from "../activity/contract.ts";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
@@ -30,6 +31,7 @@ export interface ControlHandler {
   /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
   repairs(): PathRepair[];
+  activity(): ActivityReport;
   devices(privateKey: string | undefined): Promise<DeviceReport>;
   faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
@@ -135,6 +137,8 @@ async function perform(
       return { id, result: dataplane.gateway(request.params.twins) };
     case "repairs":
       return { id, result: dataplane.repairs() };
+    case "activity":
+      return { id, result: dataplane.activity() };
     case "faults":
       return { id, result: await dataplane.faults() };
     case "devices":

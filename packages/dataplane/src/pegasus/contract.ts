@@ -1,3 +1,4 @@
+import type { LinkTraffic } from "../activity/contract.ts";
 import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExcessClient } from "../contract/excess.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
@@ -30,7 +31,7 @@ export interface PegasusPeer {
   readonly isRelay?: boolean;
   /** Whether either end pays for the bytes between the two hosts. */
   readonly isMetered?: boolean;
-  /** Whether the path is metered, and users have not sent anything over it recently. */
+  /** Whether the path is metered, and has little or no traffic. */
   readonly isResting?: boolean;
   /** The peer's number in packet marks. */
   readonly index?: number;
@@ -43,8 +44,11 @@ export interface PegasusPeer {
 /** An event on the links to a peer, which one worker passes to the other workers of its host. */
 export interface LinkAlert {
   readonly fingerprint: string;
-  /** `link_wanted`: the peer has used a reverse link for a session that another worker serves. */
-  readonly cause: "link_failed" | "link_wanted";
+  /**
+   * - `link_wanted`: the peer has used a reverse link for a session that another worker serves.
+   * - `path_doubted`: a client waits in vain, or the parent asks for a check.
+   */
+  readonly cause: "link_failed" | "link_wanted" | "path_doubted";
 }
 
 /** At an exit, `isOut` says that this host cannot reach the leg's networks. */
@@ -111,8 +115,10 @@ export interface PegasusOptions {
   /** A file that names the namespace for the connections of clients and servers. Default: the host's, where the links are. */
   readonly namespacePath?: string | undefined;
   readonly log: PegasusLog;
-  /** Called a few times per second with samples of the links that have sent data. */
-  readonly onLinks?: (samples: readonly LinkSample[]) => void;
+  /** Called a few times per second with samples of the direct links that have sent, and with the traffic of all links. */
+  readonly onLinks?: (samples: readonly LinkSample[], traffic: readonly LinkTraffic[]) => void;
+  /** Called when a link to the peer with this certificate has failed, or when a client waits for that peer in vain. */
+  readonly onDoubt?: (fingerprint: string) => void;
   readonly onFormerWorkerEnded?: () => void;
   /** Called when the state of exits has changed, with all exits that share networks with other exits. */
   readonly onExits?: (reports: readonly ExitReport[]) => void;
@@ -194,6 +200,8 @@ export interface Pegasus {
   takeUse(): readonly LimitedUse[];
   /** Changes the rate limit of a service, in bits per second, until the next plan. */
   setRate(service: ServiceEnd, bitsPerSecond: number): void;
+  /** Probes all links to the peer with this certificate now, and dials the links that are missing. */
+  checkLinks?(fingerprint: string): void;
   /** For the next few seconds, bulk data toward the peers with these certificates keeps the path's queue short. */
   yieldToward?(fingerprints: readonly string[]): void;
   /**

@@ -1,44 +1,37 @@
 /**
- * Tells Pegasus for which peers bulk data must yield to interactive traffic. Supplies {@link InteractivePeers} with the
- * clock and the tunnel's counters.
+ * Decides for which peers bulk data yields: the peers to which this host also sends a call or an interactive flow. A
+ * worker cannot decide this alone, because the tunnel carries calls, and another worker may carry the interactive flow.
  */
 
+import type { ActivityMeter } from "../activity/activity-meter.ts";
+import type { PathActivity } from "../activity/path-activity.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
-import type { NetworkPlan } from "../contract/plan.ts";
-import type { Within } from "../linux/namespace.ts";
-import { type MaxAge, TunnelCounters } from "../uplinks/tunnel-counters.ts";
-import { InteractivePeers } from "./interactive-peers.ts";
 
-/** A single read returns the counters of all tunnels. Cache the counters for longer as the number of tunnels grows. */
-const COUNTERS_MAX_AGE: MaxAge = { leastMs: 150, perInterfaceMs: 5 };
+type Sample = Pick<LinkSample, "fingerprint" | "carriesSmallFlows" | "isBacklogged">;
+
+/** The workers forget a decision unless it is repeated. */
+const REPEAT_EVERY_MS = 1000;
 
 export class BulkYield {
-  readonly #counters: TunnelCounters;
-  readonly #yieldToward: (fingerprints: readonly string[]) => void;
-  readonly #peers = new InteractivePeers((fingerprint) => this.#tunnelPacketsTo(fingerprint));
-  #peerIdByFingerprint = new Map<string, string>();
+  readonly #meter: Pick<ActivityMeter, "of" | "peerIdOf" | "refresh">;
+  readonly #decidedAtByPath = new WeakMap<PathActivity, number>();
 
-  /** @param within enters the namespace of the tunnel's interfaces. */
-  constructor(within: Within, yieldToward: (fingerprints: readonly string[]) => void) {
-    this.#counters = new TunnelCounters(within);
-    this.#yieldToward = yieldToward;
+  constructor(meter: Pick<ActivityMeter, "of" | "peerIdOf" | "refresh">) {
+    this.#meter = meter;
   }
 
-  follow({ peers }: NetworkPlan): void {
-    this.#peerIdByFingerprint = new Map(
-      peers.flatMap(({ pegasus, peer_id }) => (pegasus ? [[pegasus.tls_fingerprint, peer_id]] : [])),
-    );
-    this.#peers.keepOnly(this.#peerIdByFingerprint);
-  }
-
-  noteLinks(samples: readonly LinkSample[]): void {
-    const fingerprints = this.#peers.noteLinks(samples, performance.now());
-    if (fingerprints.length > 0) this.#yieldToward(fingerprints);
-  }
-
-  #tunnelPacketsTo(fingerprint: string): number | undefined {
-    const peerId = this.#peerIdByFingerprint.get(fingerprint);
-    if (peerId === undefined) return undefined;
-    return this.#counters.get(peerId, COUNTERS_MAX_AGE, performance.now())?.packetsOut;
+  /** Takes a worker's latest samples. Returns the certificate fingerprints of the peers whose bulk links must yield. */
+  decide(samples: readonly Sample[], nowMs: number): string[] {
+    const yielding: string[] = [];
+    for (const { fingerprint, carriesSmallFlows, isBacklogged } of samples) {
+      const path = this.#meter.of(this.#meter.peerIdOf(fingerprint));
+      if (path === undefined || carriesSmallFlows || !isBacklogged) continue;
+      if (nowMs - (this.#decidedAtByPath.get(path) ?? Number.NEGATIVE_INFINITY) < REPEAT_EVERY_MS) continue;
+      this.#meter.refresh(nowMs);
+      if (!path.isInteractive(nowMs)) continue;
+      this.#decidedAtByPath.set(path, nowMs);
+      yielding.push(fingerprint);
+    }
+    return yielding;
   }
 }

@@ -1,16 +1,16 @@
+import type { ActivityMeter } from "../activity/activity-meter.ts";
+import type { InterfaceCounters } from "../activity/interface-counters.ts";
+import type { MaxAge } from "../activity/tunnel-counters.ts";
 import { formatAddress, type IpAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
-import type { Within } from "../linux/namespace.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
-import type { LinkCounters } from "../uplinks/link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
-import { TunnelCounters } from "../uplinks/tunnel-counters.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
 import { duplicationRules } from "./duplicates.ts";
 import { type DuplicatedPath, Duplicator } from "./duplicator.ts";
@@ -29,8 +29,7 @@ export interface LossRepairOptions extends QuickTableAccess {
   /** If false, this host sends no duplicates. It still measures the loss, and answers its peers' probes. */
   readonly lossRepair?: boolean;
   readonly uplinks: Pick<Uplinks, "measure" | "isBackup" | "countTunnelBy">;
-  /** Enters the namespace of the tunnel's interface. */
-  readonly within: Within;
+  readonly activity: Pick<ActivityMeter, "of" | "counters">;
   readonly tunnel: Pick<TunnelController, "endpoints" | "wake">;
 }
 
@@ -47,17 +46,13 @@ interface Path {
 }
 
 const SURVEY_EVERY_MS = 500;
-/**
- * The tunnels' counters are read all at once, so they are cached for longer as the number of interfaces grows. A probe counts
- * single packets and needs fresher counters than the survey.
- */
-const COUNTERS_MAX_AGE = { probe: { perInterfaceMs: 0.25 }, survey: { perInterfaceMs: 5 } } as const;
+/** A probe counts single packets, so it needs fresh counters. A read costs more as the number of interfaces grows. */
+const COUNTERS_MAX_AGE: MaxAge = { perInterfaceMs: 0.25 };
 const FORGET_AFTER_MS = 600_000;
 
 export class LossRepair {
   readonly #options: LossRepairOptions;
   readonly #table: QuickTable;
-  readonly #counters: TunnelCounters;
   readonly #duplicator = new Duplicator({ pathOf: (source, destination) => this.#duplicatedPath(source, destination) });
   readonly #pathByAddress = new Map<string, Path>();
   readonly #duplicateBytesByPeer = new Map<string, number>();
@@ -73,8 +68,7 @@ export class LossRepair {
   constructor(options: LossRepairOptions) {
     this.#options = options;
     this.#table = new QuickTable(options, REPAIR_TABLE, REPAIR_HOOK);
-    this.#counters = new TunnelCounters(options.within);
-    options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerIdAt(from), "probe")?.packetsIn ?? 0);
+    options.uplinks.countTunnelBy((from) => this.#tunnelCounters(this.#peerIdAt(from))?.packetsIn ?? 0);
   }
 
   /** Removes the table that a killed data plane may have left. */
@@ -174,7 +168,7 @@ export class LossRepair {
   /** @param watchesTunnel whether to compare the answer with the number of packets that the tunnel has sent. */
   #send(path: Path, { number, paddedBytes }: Probe, watchesTunnel: boolean): void {
     const { repair, peerId, to } = path;
-    const tunnelSent = watchesTunnel ? this.#tunnelCounters(peerId, "probe")?.packetsOut : undefined;
+    const tunnelSent = watchesTunnel ? this.#tunnelCounters(peerId)?.packetsOut : undefined;
     const sentAt = performance.now();
     this.#options.uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
       const now = performance.now();
@@ -199,19 +193,18 @@ export class LossRepair {
 
   #survey(now: number): void {
     this.#surveyedAt = now;
-    const countersByPath = new Map<Path, LinkCounters | undefined>();
+    const tunnelled = new Set<Path>();
     for (const [peerId, endpoint] of this.#options.tunnel.endpoints) {
       const path = this.#pathTo(peerId, endpoint, now);
-      if (path === undefined) continue;
+      if (path?.peerId !== peerId) continue;
       // The tunnel knows the port that a NAT has given the peer. A link knows only the announced port.
-      path.peerId = peerId;
       path.to = { address: path.to.address, port: endpoint.port };
-      countersByPath.set(path, this.#tunnelCounters(peerId, "survey"));
+      tunnelled.add(path);
     }
     for (const [address, path] of this.#pathByAddress) {
       const isGone = now - path.usedAt > FORGET_AFTER_MS || !this.#peerIds.has(path.peerId);
       if (isGone) this.#pathByAddress.delete(address);
-      else path.repair.survey(countersByPath.get(path), now);
+      else path.repair.survey(tunnelled.has(path), now);
     }
     this.#updateRules();
   }
@@ -268,13 +261,20 @@ export class LossRepair {
   /** Finds or creates a path. Returns undefined if the address is malformed. */
   #pathTo(peerId: string, { address: text, port }: WireguardEndpoint, now: number): Path | undefined {
     const address = this.#pathByAddress.has(text) ? text : canonicalAddress(text);
-    if (address === undefined) return undefined;
+    const activity = this.#options.activity.of(peerId);
+    if (address === undefined || activity === undefined) return undefined;
     const path = this.#pathByAddress.get(address) ?? {
-      repair: new RepairedPath(now),
+      repair: new RepairedPath(activity, now),
       peerId,
       to: { address, port },
       usedAt: now,
     };
+    // Peers behind one NAT share the path. The peer with traffic gets the probes, and pays for them.
+    if (path.peerId !== peerId && !path.repair.loss.isBusy(now)) {
+      path.peerId = peerId;
+      path.to = { address, port };
+      path.repair.follow(activity);
+    }
     path.usedAt = now;
     this.#pathByAddress.set(address, path);
     return path;
@@ -285,9 +285,9 @@ export class LossRepair {
     return path?.to.port === port ? path.peerId : undefined;
   }
 
-  #tunnelCounters(peerId: string | undefined, use: keyof typeof COUNTERS_MAX_AGE): LinkCounters | undefined {
+  #tunnelCounters(peerId: string | undefined): InterfaceCounters | undefined {
     if (peerId === undefined) return undefined;
-    return this.#counters.get(peerId, COUNTERS_MAX_AGE[use], performance.now());
+    return this.#options.activity.counters.get(peerId, COUNTERS_MAX_AGE, performance.now());
   }
 }
 

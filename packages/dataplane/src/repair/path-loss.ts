@@ -1,6 +1,7 @@
+import type { PathActivity } from "../activity/path-activity.ts";
+import { PROBE_BYTES, type ProbeBudget } from "../activity/probe-budget.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 import { HeadroomTest, TRAIN_BYTES } from "./headroom-test.ts";
-import { PROBE_BYTES, ProbeBudget } from "./probe-budget.ts";
 import { type ProbeAnswer, ProbeHistory, type ProbeSpan, sizeOf } from "./probe-history.ts";
 import { TunnelLoss } from "./tunnel-loss.ts";
 
@@ -68,7 +69,7 @@ export interface Probe {
   readonly paddedBytes: number;
 }
 
-export type LinkTraffic = Omit<LinkSample, "fingerprint" | "address" | "segmentBytes">;
+export type LinkMeasure = Omit<LinkSample, "fingerprint" | "address" | "segmentBytes">;
 
 /** The shortest intervals between probes. The probe budget lengthens those of routine probes. */
 const PROBE_EVERY_MS = { burst: 10, unansweredBurst: 100, lossy: 50, otherwise: 500 } as const;
@@ -92,27 +93,32 @@ const TYPICAL_LOSS = 0.01;
 /** How long these phases last without new evidence of random loss. */
 const LIFETIME_MS = { lossy: 300_000, unprobed: 60_000 } as const;
 const MOST_EXCESS_RESENT = 4;
-/** A path counts as busy for this long after its last packet. */
-const BUSY_MS = 3_000;
+/** A link's sample shows for this long that the links use this address, and whether they carry a download. */
+const SAMPLE_LASTS_MS = 3_000;
 /** A download that fills a queue of this length overflows it at times, and yields to the duplicates. */
 const DOWNLOAD_QUEUE_MS = 10;
-/** A link's sample excludes packet headers. Each sample covers at least one packet, so this much is added. */
-const TCP_HEADER_BYTES = 60;
 
 export class PathLoss {
+  /** Whether the tunnel's endpoint has this address. */
+  carriesTunnel = false;
+  /** The traffic with the peer, at all of its addresses. */
+  activity: PathActivity;
   readonly #history = new ProbeHistory();
-  readonly #budget = new ProbeBudget();
   readonly #headroom = new HeadroomTest();
   #phase: Phase = clean();
   #pause: Backoff = NO_BACKOFF;
   #ceiling: Ceiling = { ...NO_BACKOFF, bytesPerMs: 0, settlesAt: 0 };
   #lastProbe = { number: 0, at: 0 };
-  /** When each kind of traffic was last seen. */
-  readonly #seenAt = {
-    any: Number.NEGATIVE_INFINITY,
-    tunnel: Number.NEGATIVE_INFINITY,
-    download: Number.NEGATIVE_INFINITY,
-  };
+  /** When a link to this address was last sampled, and last carried a download. */
+  readonly #seenAt = { link: Number.NEGATIVE_INFINITY, download: Number.NEGATIVE_INFINITY };
+
+  constructor(activity: PathActivity) {
+    this.activity = activity;
+  }
+
+  get #budget(): ProbeBudget {
+    return this.activity.budget;
+  }
 
   get phase(): Phase["name"] {
     return this.#phase.name;
@@ -129,22 +135,23 @@ export class PathLoss {
     return this.#history;
   }
 
+  /** Whether the users' traffic to the peer takes this address. */
   isBusy(now: number): boolean {
-    return now - this.#seenAt.any < BUSY_MS;
+    const hasLinks = now - this.#seenAt.link < SAMPLE_LASTS_MS;
+    return this.#isTunnelBusy(now) || (hasLinks && this.activity.isBusy("links", now));
   }
 
-  /** Records the bytes that the tunnel has sent, including all headers. */
-  noteTunnel(bytes: number, now: number): void {
-    this.#seenAt.tunnel = now;
-    this.#noteTraffic(bytes, now);
+  /** Records whether the tunnel's endpoint has this address. */
+  noteTunnel(carriesTunnel: boolean, now: number): void {
+    this.carriesTunnel = carriesTunnel;
     // If the peer does not count the tunnel's packets, only a burst can find their loss.
     const { latest } = this.#history;
-    if (latest !== undefined && latest.counts === undefined) this.#suspect(now);
+    if (latest !== undefined && latest.counts === undefined && this.#isTunnelBusy(now)) this.#suspect(now);
   }
 
-  noteLink(link: LinkTraffic, now: number): void {
+  noteLink(link: LinkMeasure, now: number): void {
     if (link.isBacklogged && !link.carriesSmallFlows) this.#seenAt.download = now;
-    this.#noteTraffic(link.bytes === 0 ? 0 : link.bytes + TCP_HEADER_BYTES, now);
+    this.#seenAt.link = now;
     this.#history.noteDelay(link.baseMs, now);
     if (link.resent > 0) this.#suspect(now);
     if (!link.carriesSmallFlows) return;
@@ -223,13 +230,12 @@ export class PathLoss {
     return typical;
   }
 
-  #noteTraffic(bytes: number, now: number): void {
-    this.#seenAt.any = now;
-    this.#budget.earn(bytes, now);
+  #isTunnelBusy(now: number): boolean {
+    return this.carriesTunnel && this.activity.isBusy("tunnel", now);
   }
 
   #hasDownload(now: number): boolean {
-    return now - this.#seenAt.download < BUSY_MS;
+    return now - this.#seenAt.download < SAMPLE_LASTS_MS;
   }
 
   #trainDueAt(now: number): number {
@@ -248,7 +254,7 @@ export class PathLoss {
     switch (phase.name) {
       case "clean":
         // TCP reports its own loss. The tunnel's loss shows only in the answers to probes.
-        return isAffordable && now - this.#seenAt.tunnel < BUSY_MS ? PROBE_EVERY_MS.otherwise : never;
+        return isAffordable && this.#isTunnelBusy(now) ? PROBE_EVERY_MS.otherwise : never;
       case "measuring":
         if (phase.probesLeft <= 0) return never;
         return phase.denseFrom === undefined ? PROBE_EVERY_MS.unansweredBurst : PROBE_EVERY_MS.burst;
@@ -351,7 +357,7 @@ export class PathLoss {
 const clean = (): Phase => ({ name: "clean", tunnel: new TunnelLoss() });
 
 /** Whether the link's round-trip time shows no queue. */
-const isCalmLink = ({ roundTripMs, baseMs }: LinkTraffic): boolean => roundTripMs - baseMs <= 1.5 + baseMs / 20;
+const isCalmLink = ({ roundTripMs, baseMs }: LinkMeasure): boolean => roundTripMs - baseMs <= 1.5 + baseMs / 20;
 
 interface Backoff {
   readonly durationMs: number;

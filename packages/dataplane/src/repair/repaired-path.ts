@@ -1,29 +1,33 @@
-import type { LinkCounters } from "../uplinks/link-traffic.ts";
+import type { PathActivity } from "../activity/path-activity.ts";
 import { DuplicateBudget } from "./duplicate-budget.ts";
-import { type LinkTraffic, PathLoss } from "./path-loss.ts";
+import { type LinkMeasure, PathLoss } from "./path-loss.ts";
 import { SparseProbes } from "./sparse-probes.ts";
 
 /** The state of loss repair for one address of a peer: its traffic, its loss, and its duplicates. Pure. */
 
-/** The bytes that VXLAN, WireGuard and the outer headers add to a frame of the tunnel's interface. */
-const TUNNEL_HEADER_BYTES = 100;
 /** A duplicate follows within a tenth of the round trip. TCP waits a quarter of a round trip for a missing segment (RFC 8985). */
 const DELAY = { shareOfRoundTrip: 0.1, longestMs: 10 } as const;
 
-export type TunnelCounters = Pick<LinkCounters, "packetsOut" | "bytesOut">;
-
 export class RepairedPath {
-  readonly loss = new PathLoss();
+  readonly loss: PathLoss;
   /** Replaces the probes of `loss` on a metered path. */
-  readonly sparseProbes = new SparseProbes();
+  sparseProbes: SparseProbes;
   readonly #budget = new DuplicateBudget();
   #segmentBytes = 1_200;
-  #tunnel: TunnelCounters | undefined;
   #sinceSurvey: { readonly at: number; downloadBytes: number; duplicateBytes: number };
   #duplicateBitsPerSecond = 0;
 
-  constructor(now: number) {
+  /** @param activity the traffic with the peer, at all of its addresses. */
+  constructor(activity: PathActivity, now: number) {
+    this.loss = new PathLoss(activity);
+    this.sparseProbes = new SparseProbes(activity);
     this.#sinceSurvey = { at: now, downloadBytes: 0, duplicateBytes: 0 };
+  }
+
+  /** Continues with another peer that has the same address. */
+  follow(activity: PathActivity): void {
+    this.loss.activity = activity;
+    this.sparseProbes = new SparseProbes(activity);
   }
 
   /** The TCP payload of a full-size packet. */
@@ -43,10 +47,10 @@ export class RepairedPath {
 
   /** Whether the next probe should be compared with the number of packets that the tunnel has sent. */
   get watchesTunnel(): boolean {
-    return this.#tunnel !== undefined && this.loss.phase === "clean";
+    return this.loss.carriesTunnel && this.loss.phase === "clean";
   }
 
-  noteLink(sample: LinkTraffic & { readonly segmentBytes: number }, now: number): void {
+  noteLink(sample: LinkMeasure & { readonly segmentBytes: number }, now: number): void {
     this.loss.noteLink(sample, now);
     if (sample.carriesSmallFlows) this.#segmentBytes = sample.segmentBytes;
     else if (sample.isBacklogged) this.#sinceSurvey.downloadBytes += sample.bytes;
@@ -54,17 +58,10 @@ export class RepairedPath {
 
   /**
    * Updates the rates. Call it twice a second.
-   * @param tunnel the counters of the tunnel's interface, or undefined if the tunnel takes another path.
+   * @param carriesTunnel whether the tunnel's endpoint has this address.
    */
-  survey(tunnel: TunnelCounters | undefined, now: number): void {
-    const before = this.#tunnel;
-    this.#tunnel = tunnel;
-    if (tunnel !== undefined && before !== undefined && tunnel.packetsOut > before.packetsOut) {
-      const packets = tunnel.packetsOut - before.packetsOut;
-      const headerBytes = packets * TUNNEL_HEADER_BYTES;
-      this.sparseProbes.noteTunnel(packets);
-      this.loss.noteTunnel(Math.max(0, tunnel.bytesOut - before.bytesOut) + headerBytes, now);
-    }
+  survey(carriesTunnel: boolean, now: number): void {
+    this.loss.noteTunnel(carriesTunnel, now);
     const { at, downloadBytes, duplicateBytes } = this.#sinceSurvey;
     const elapsedMs = Math.max(1, now - at);
     const { standingQueueMs } = this.loss.measured;

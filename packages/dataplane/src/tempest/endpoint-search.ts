@@ -3,6 +3,7 @@ import {
   endpointText,
   HANDSHAKE_FRESH_MS,
   isOverLinks,
+  METERED_KEEPALIVE_S,
   type WireguardEndpoint,
   type WireguardPeerStatus,
 } from "./wireguard.ts";
@@ -59,6 +60,8 @@ const SEARCHING_POLL_MS = 200;
 const SETTLED_POLL_MS = 3_000;
 /** WireGuard answers data within ten seconds, if only with an empty packet. Handshakes and keepalives are not answered. */
 const SILENT_MS = 12_000;
+/** A metered peer that has a new address reveals it with its next keepalive, which needs the present session. */
+const METERED_SILENT_MS = (METERED_KEEPALIVE_S + 4) * 1_000;
 const UNANSWERED_BYTES = 1_000;
 
 export class EndpointSearch {
@@ -231,5 +234,5 @@ function isAnswering(search: Search, status: WireguardPeerStatus | undefined, no
   const answeredBytes = hasReceived ? bytesOut : before.bytesOut;
   if (hasReceived || bytesOut - answeredBytes < UNANSWERED_BYTES)
     search.activity = { at: now, bytesIn, bytesOut: answeredBytes };
-  return now - (search.activity?.at ?? now) < SILENT_MS;
+  return now - (search.activity?.at ?? now) < (search.isMetered ? METERED_SILENT_MS : SILENT_MS);
 }

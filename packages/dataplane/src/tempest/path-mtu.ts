@@ -1,5 +1,4 @@
 import { INNER_MTUS } from "../planning/tunnel.ts";
-import type { WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Discovers the path MTU of the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer echoes each probe. A
@@ -21,6 +20,8 @@ const HOUR_MS = 3_600_000;
 export const IDLE_PACES = {
   /** `largeMs` is the PMTU_RAISE_TIMER of RFC 8899. */
   usual: { smallMs: PROBE_EVERY_MS, largeMs: 600_000 },
+  /** A metered path that does not rest. */
+  meteredInUse: { smallMs: PROBE_EVERY_MS, largeMs: 12 * HOUR_MS },
   metered: { smallMs: 105_000, largeMs: 12 * HOUR_MS },
   /** The links have their own keepalives. */
   meteredOverLinks: { smallMs: 900_000, largeMs: 12 * HOUR_MS },
@@ -95,10 +96,14 @@ export class PathMtu {
 
   /** Records the number of bytes that users have sent through the tunnel within the last few seconds. */
   noteTraffic(bytes: number): void {
-    if (bytes > 0) this.#probeBy(this.#checkedAt + PROBE_EVERY_MS);
     if (bytes < LARGE_BYTES) return;
     this.#measureAt = Math.min(this.#measureAt, this.#measuredAt + PROBE_EVERY_MS);
     this.#probeBy(this.#measureAt);
+  }
+
+  /** Makes a round due at once. */
+  check(): void {
+    this.#probeBy(0);
   }
 
   /** Evaluates the last round, and starts the next round if it is due. */
@@ -148,34 +153,5 @@ export class PathMtu {
     this.#measureAt = now + this.#pace.largeMs;
     this.dueAt = now + this.#pace.smallMs;
     return isNarrow;
-  }
-}
-
-/** WireGuard pads a packet to a multiple of 16 bytes, and adds 32. */
-const wireBytes = (packetBytes: number): number => Math.ceil(packetBytes / 16) * 16 + 32;
-/** Two keepalives: a persistent keepalive, and a keepalive that confirms a handshake or answers data. */
-const KEEPALIVES_BYTES = 2 * wireBytes(0);
-const HANDSHAKE_BYTES = 148;
-
-type Counted = Pick<WireguardPeerStatus, "bytesOut" | "handshakeAt">;
-
-/** Separates user traffic from the tunnel's own overhead in WireGuard's byte counter for one peer. */
-export class UserTraffic {
-  #last: Counted | undefined;
-  #ownBytes = 0;
-
-  /** Notes that the data plane has sent an IP packet of this size through the tunnel. */
-  noteOwn(packetBytes: number): void {
-    this.#ownBytes += wireBytes(packetBytes);
-  }
-
-  /** Returns about how many bytes users have sent since the last call, which should be at most a few seconds ago. */
-  take(status: Counted): number {
-    const last = this.#last ?? status;
-    const overhead =
-      this.#ownBytes + KEEPALIVES_BYTES + (status.handshakeAt === last.handshakeAt ? 0 : HANDSHAKE_BYTES);
-    this.#last = status;
-    this.#ownBytes = 0;
-    return Math.max(0, status.bytesOut - last.bytesOut - overhead);
   }
 }

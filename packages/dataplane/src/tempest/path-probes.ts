@@ -1,11 +1,12 @@
 import { createSocket, type Socket } from "node:dgram";
+import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
 import type { Within } from "../linux/namespace.ts";
 import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";
 import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { NFT_TABLE, PATH_PROBE_PORT } from "../planning/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../planning/tunnel.ts";
-import { IDLE_PACES, type IdlePace, PathMtu, SMALL, UserTraffic } from "./path-mtu.ts";
+import { IDLE_PACES, type IdlePace, PathMtu, SMALL } from "./path-mtu.ts";
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
@@ -13,25 +14,35 @@ import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from ".
  * fragments counts as lost.
  */
 
-/** Returns the peer's UDP endpoint, or undefined if it has none. */
-type EndpointOf = (peerId: string) => WireguardEndpoint | undefined;
+export interface PathProbesOptions {
+  /** Enters the namespace of the tunnel's interface. */
+  readonly within: Within;
+  /** Without it, every path counts as idle. */
+  readonly activity?: Pick<ActivityMeter, "of" | "restingIds">;
+  /** Returns the peer's UDP endpoint, or undefined if it has none. */
+  endpointOf(peerId: string): WireguardEndpoint | undefined;
+  /** Called when a peer asks this host to check its side of the path. */
+  onAsked?(peerId: string): void;
+}
 
 const PROBE = 1;
 const ANSWER = 2;
+/** A probe of this length also asks the receiver for a check. Every peer echoes it, like any other probe. */
+const ASKING_BYTES = 2;
 /** The headers of IPv6 and UDP. */
 const HEADER_BYTES = 48;
 const LONGEST_DELAY_MS = 15_000;
 
 const bytesOf = (size: number): number => (size === SMALL ? 1 : tunnelBytes(size) - HEADER_BYTES);
-const sizeOf = (bytes: number): number => (bytes === 1 ? SMALL : bytes - bytesOf(1) + 1);
+const sizeOf = (bytes: number): number => (bytes <= ASKING_BYTES ? SMALL : bytes - bytesOf(1) + 1);
 
 export class PathProbes {
-  readonly #within: Within;
-  readonly #endpointOf: EndpointOf;
+  readonly #options: PathProbesOptions;
   readonly #isInSet = kernelSetLookup();
   #pathByPeer = new Map<string, PathMtu>();
   #peerIdByAddress = new Map<string, string>();
-  #trafficByAddress = new Map<string, UserTraffic>();
+  /** The users' bytes in the tunnel at the last call of `advance`. */
+  readonly #bytesSentByPath = new WeakMap<PathMtu, number>();
   /**
    * The peers with a session. Other peers are not probed, because WireGuard would queue their probes, using 64 kB each.
    */
@@ -40,10 +51,8 @@ export class PathProbes {
   readonly #overLinks = new Set<string>();
   #socket: Socket | undefined;
 
-  /** @param within enters the namespace of the tunnel's interface. */
-  constructor(within: Within, endpointOf: EndpointOf) {
-    this.#endpointOf = endpointOf;
-    this.#within = within;
+  constructor(options: PathProbesOptions) {
+    this.#options = options;
   }
 
   /** The paths by peer id. */
@@ -61,8 +70,6 @@ export class PathProbes {
   setPeers({ peers }: DesiredTunnel): void {
     this.#pathByPeer = new Map(peers.map(({ peerId }) => [peerId, this.#pathByPeer.get(peerId) ?? new PathMtu()]));
     this.#peerIdByAddress = new Map(peers.map(({ overlayAddress, peerId }) => [overlayAddress, peerId]));
-    const known = this.#trafficByAddress;
-    this.#trafficByAddress = new Map(peers.map(({ overlayAddress: to }) => [to, known.get(to) ?? new UserTraffic()]));
   }
 
   /**
@@ -89,7 +96,11 @@ export class PathProbes {
     this.#reachable = reachable;
     return peers.flatMap(({ peerId, overlayAddress: address }) => {
       const { sizes = [], isNarrow = false } = this.#pathByPeer.get(peerId)?.advance(now) ?? {};
-      if (reachable.has(peerId)) for (const size of sizes) this.#send(Buffer.alloc(bytesOf(size), PROBE), address);
+      for (const size of reachable.has(peerId) ? sizes : []) {
+        this.#send(Buffer.alloc(bytesOf(size), PROBE), address);
+        // The answer is as large as the probe.
+        this.#options.activity?.of(peerId)?.budget.spendOnCheck(2 * size);
+      }
       return isNarrow ? [peerId] : [];
     });
   }
@@ -99,23 +110,33 @@ export class PathProbes {
     for (const { overlayAddress } of peers) this.#send(Buffer.of(PROBE), overlayAddress);
   }
 
+  /** Asks a peer with a session to check its side of the path, and probes the tunnel at the next call of `advance`. */
+  ask({ peerId, overlayAddress }: DesiredTunnelPeer): void {
+    if (!this.#reachable.has(peerId)) return;
+    this.#send(Buffer.alloc(ASKING_BYTES, PROBE), overlayAddress);
+    this.#pathByPeer.get(peerId)?.check();
+  }
+
   close(): void {
     this.#socket?.close();
     this.#socket = undefined;
     this.#pathByPeer.clear();
     this.#peerIdByAddress.clear();
-    this.#trafficByAddress.clear();
   }
 
   /** Adapts the probes of a peer with a session to its path and its traffic. */
   #follow(peer: DesiredTunnelPeer, status: WireguardPeerStatus): void {
     const path = this.#pathByPeer.get(peer.peerId);
+    if (path === undefined) return;
     const wasOverLinks = this.#overLinks.delete(peer.peerId);
     if (isOverLinks(status.endpoint)) this.#overLinks.add(peer.peerId);
     const isNewPath = !this.#reachable.has(peer.peerId) || wasOverLinks !== isOverLinks(status.endpoint);
-    if (isNewPath) path?.restart();
-    path?.setPace(paceFor(peer, status));
-    path?.noteTraffic(this.#trafficByAddress.get(peer.overlayAddress)?.take(status) ?? 0);
+    if (isNewPath) path.restart();
+    const { activity } = this.#options;
+    path.setPace(paceFor(peer, status, activity?.restingIds.has(peer.peerId) ?? true));
+    const { tunnelBytesSent = 0, budget } = activity?.of(peer.peerId) ?? {};
+    if (budget?.hasCheck) path.noteTraffic(tunnelBytesSent - (this.#bytesSentByPath.get(path) ?? 0));
+    this.#bytesSentByPath.set(path, tunnelBytesSent);
   }
 
   /**
@@ -126,7 +147,7 @@ export class PathProbes {
     const socket = createSocket({
       type: "udp6",
       // Node creates the socket in the lookup's callback, so run the callback in the tunnel's namespace.
-      lookup: (address, _options, done) => process.nextTick(() => this.#within(() => done(null, address, 6))),
+      lookup: (address, _options, done) => process.nextTick(() => this.#options.within(() => done(null, address, 6))),
     });
     socket.on("message", (packet, { address }) => this.#receive(packet, address));
     socket.on("error", () => {
@@ -141,8 +162,12 @@ export class PathProbes {
     const peerId = this.#peerIdByAddress.get(address);
     const size = sizeOf(packet.length);
     if (peerId === undefined || this.#wasFragmented(peerId, size)) return;
-    if (packet[0] === PROBE) this.#send(Buffer.alloc(packet.length, ANSWER), address);
-    else this.#pathByPeer.get(peerId)?.receive(size, performance.now());
+    if (packet[0] !== PROBE) {
+      this.#pathByPeer.get(peerId)?.receive(size, performance.now());
+      return;
+    }
+    this.#send(Buffer.alloc(packet.length, ANSWER), address);
+    if (packet.length === ASKING_BYTES) this.#options.onAsked?.(peerId);
   }
 
   /**
@@ -150,7 +175,7 @@ export class PathProbes {
    * gateway/ruleset/tunnel-port.ts fills.
    */
   #wasFragmented(peerId: string, size: number): boolean {
-    const endpoint = this.#endpointOf(peerId);
+    const endpoint = this.#options.endpointOf(peerId);
     if (endpoint === undefined || !UNFRAGMENTED_MTUS.includes(size)) return false;
     const address = parseSocketAddress(endpoint.address);
     if (address === undefined) return false;
@@ -160,12 +185,12 @@ export class PathProbes {
   }
 
   #send(packet: Buffer, address: string): void {
-    this.#trafficByAddress.get(address)?.noteOwn(HEADER_BYTES + packet.length);
     this.#socket?.send(packet, PATH_PROBE_PORT, address, () => {});
   }
 }
 
-function paceFor({ metered }: DesiredTunnelPeer, { endpoint }: WireguardPeerStatus): IdlePace {
+function paceFor({ metered }: DesiredTunnelPeer, { endpoint }: WireguardPeerStatus, isResting: boolean): IdlePace {
   if (metered === undefined) return IDLE_PACES.usual;
+  if (!isResting) return IDLE_PACES.meteredInUse;
   return isOverLinks(endpoint) ? IDLE_PACES.meteredOverLinks : IDLE_PACES.metered;
 }

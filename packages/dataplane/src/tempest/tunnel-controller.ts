@@ -2,11 +2,10 @@ import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
 import { messageOf } from "../linux/log.ts";
-import type { Within } from "../linux/namespace.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
-import { PathProbes } from "./path-probes.ts";
+import { PathProbes, type PathProbesOptions } from "./path-probes.ts";
 import { type LocatedPeer, type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
 import { SteadyClock } from "./steady-clock.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
@@ -19,14 +18,14 @@ import {
   type WireguardPeerStatus,
 } from "./wireguard.ts";
 
-export interface TunnelControllerOptions {
+export interface TunnelControllerOptions extends Omit<PathProbesOptions, "endpointOf"> {
   /** Undefined if the host has no WireGuard. */
   readonly wireguard: Wireguard | undefined;
   /** The tunnel's current key. */
   readonly tunnelKey: () => TunnelKey;
   readonly state: StateDir;
-  /** Enters the namespace of the tunnel's interface. */
-  readonly within: Within;
+  /** Called when a peer's packets arrive from another endpoint, or arrive again after the session was lost. */
+  onMoved?(peerId: string): void;
 }
 
 export interface TunnelPeerStatus extends WireguardPeerStatus {
@@ -57,6 +56,8 @@ export class TunnelController {
   readonly #endpoints = new EndpointSearch();
   readonly #probes: PathProbes;
   #directEndpoints: ReadonlyMap<string, WireguardEndpoint> = new Map();
+  /** The endpoint of each peer's session, or an empty text if the peer has lost its session. */
+  #sessionEndpoints: ReadonlyMap<string, string> = new Map();
   #ownKey: OwnKey | undefined;
   /** The peers that are absent in WireGuard's current configuration. */
   #absent: ReadonlySet<string> = NONE;
@@ -65,7 +66,7 @@ export class TunnelController {
 
   constructor(options: TunnelControllerOptions) {
     this.#options = options;
-    this.#probes = new PathProbes(options.within, (peerId) => this.#directEndpoints.get(peerId));
+    this.#probes = new PathProbes({ ...options, endpointOf: (peerId) => this.#directEndpoints.get(peerId) });
   }
 
   /** Why the tunnel is not as desired. Undefined if it is. */
@@ -99,6 +100,12 @@ export class TunnelController {
   greetPeers(): void {
     const present = this.#tunnel?.peers.filter(({ peerId }) => !this.#endpoints.absent.has(peerId)) ?? [];
     for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(present), delayMs).unref();
+  }
+
+  /** Asks a peer to check its side of the path, and probes the tunnel. May be called at any time. */
+  ask(peerId: string): void {
+    const peer = this.#tunnel?.peers.find((one) => one.peerId === peerId);
+    if (peer !== undefined) this.#probes.ask(peer);
   }
 
   /**
@@ -161,6 +168,7 @@ export class TunnelController {
     // A key that is being tried has no session, but that does not mean that the peer's endpoint has failed.
     const statusOf = (peerId: string) => peerKeys.statusOf(peerId, status);
     const narrow = new Set(this.#probes.advance(tunnel, statusOf, performance.now()));
+    this.#noteSessions(tunnel, statusOf);
     const moved = this.#endpoints.advance(statusOf, narrow, now);
     const haveKeepalivesChanged = this.#chooseKeepalives(tunnel, statusOf, moved);
     // The peer may have roamed away from the endpoint that the search chose. Its other key has to start on the path that works.
@@ -214,6 +222,18 @@ export class TunnelController {
     const located = { ...peer, endpoint: this.#endpoints.endpointOf(peer) };
     if (this.#withoutKeepalive.has(peer.peerId)) return { ...located, keepaliveS: 0 };
     return peer.metered === "here" ? { ...located, keepaliveS: METERED_KEEPALIVE_S } : located;
+  }
+
+  #noteSessions({ peers }: DesiredTunnel, statusOf: (peerId: string) => WireguardPeerStatus | undefined): void {
+    const endpoints = new Map<string, string>();
+    for (const { peerId } of peers) {
+      const { handshakeAt, endpoint = "" } = statusOf(peerId) ?? {};
+      const before = this.#sessionEndpoints.get(peerId);
+      if (handshakeAt === undefined && before === undefined) continue;
+      endpoints.set(peerId, handshakeAt === undefined ? "" : endpoint);
+      if (handshakeAt !== undefined && before !== undefined && before !== endpoint) this.#options.onMoved?.(peerId);
+    }
+    this.#sessionEndpoints = endpoints;
   }
 
   #noteEndpoints(status: ReadonlyMap<string, WireguardPeerStatus>): void {

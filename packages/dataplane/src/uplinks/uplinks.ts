@@ -1,11 +1,12 @@
+import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 import { STEERING_HOOK } from "../gateway/ruleset/stages.ts";
 import { routesBy, routeTo } from "../gateway/uplink-routing.ts";
 import { messageOf } from "../linux/log.ts";
-import type { Within } from "../linux/namespace.ts";
 import type { ProbeCounts } from "../pegasus/paths/stun.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { UPLINKS_TABLE } from "../planning/names.ts";
@@ -13,27 +14,29 @@ import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
 import { type HostLine, hostLine, sourceFor, type Target, tcpTargets, udpTargets } from "./host-lines.ts";
 import type { Probe } from "./line-health.ts";
+import { UDP_PACE } from "./line-monitor.ts";
 import { LineSelector } from "./line-selector.ts";
-import { LinkTraffic } from "./link-traffic.ts";
 import { QuickTable, type QuickTableAccess } from "./quick-table.ts";
 import { askByTcp } from "./tcp-probe.ts";
 import { type Steering, steeringRules } from "./tunnel-steering.ts";
 import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
+import { UplinkRates } from "./uplink-rates.ts";
 
 export interface UplinksOptions extends QuickTableAccess {
   readonly uplinkSettings: readonly UplinkSetting[];
   readonly host: HostConfig;
-  /** Enters the namespace of the tunnel's interface. */
-  readonly within: Within;
 }
 
 export interface UplinksUser {
   readonly tunnel: Pick<TunnelController, "endpoints" | "greetPeers">;
+  readonly activity: Pick<ActivityMeter, "of" | "refresh" | "restingIds">;
   /** Called when {@link Uplinks.usable} has changed. */
   readonly onChange: () => void;
 }
 
 const SURVEY_EVERY_MS = 250;
+/** A probe and its answer on the wire. */
+const PROBE_BYTES = 188;
 const INVITE_EVERY_MS = 5_000;
 /** Above this loss rate, even peers that answer no probes are moved off an uplink, unless it is the best uplink. */
 const POOR_LOSS = 0.03;
@@ -54,7 +57,7 @@ export class Uplinks {
   readonly #selector: LineSelector;
   readonly #probes: UdpProbes;
   readonly #table: QuickTable;
-  readonly #traffic: LinkTraffic;
+  readonly #traffic = new UplinkRates();
   #user: UplinksUser | undefined;
   #known: { readonly plan: NetworkPlan; readonly hostInfo: HostInfo } | undefined;
   #lineByName: ReadonlyMap<string, HostLine> = new Map();
@@ -71,6 +74,8 @@ export class Uplinks {
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
   #isMetered = false;
+  /** Whether the traffic pays for the fast probes, and the peers that are spared the probes of the present pace. */
+  #isBusy = false;
   #restingIds: ReadonlySet<string> = new Set();
   #countTunnel: (from: WireguardEndpoint) => number = () => 0;
 
@@ -85,7 +90,6 @@ export class Uplinks {
       countsFor: (from) => ({ tunnel: this.#countTunnel(from), isBackup: this.isBackup() || this.#isMetered }),
     });
     this.#table = new QuickTable(options, UPLINKS_TABLE, STEERING_HOOK);
-    this.#traffic = new LinkTraffic(this.#names, options.within);
   }
 
   /** The names of all uplinks, best first. Empty after `stop`. */
@@ -118,12 +122,6 @@ export class Uplinks {
     this.#endpoints = undefined;
     this.#surveyedAt = Number.NEGATIVE_INFINITY;
     this.#schedule(0);
-  }
-
-  /** Sets the resting peers: the peers on metered paths without traffic. */
-  setResting(peerIds: ReadonlySet<string>): void {
-    this.#restingIds = peerIds;
-    this.#markResting();
   }
 
   /**
@@ -214,7 +212,7 @@ export class Uplinks {
     const isSurveyDue = now - this.#surveyedAt >= SURVEY_EVERY_MS;
     if (isSurveyDue) this.#survey(now);
     const present = [...this.#lineByName.values()].flatMap((line) => (line.fault === undefined ? line.name : []));
-    const { udp, tcp } = this.#selector.advance(new Set(present), this.#traffic.isBusy(now), now);
+    const { udp, tcp } = this.#selector.advance(new Set(present), this.#isBusy, now);
     for (const probe of udp) this.#sendUdp(probe);
     for (const probe of tcp) this.#sendTcp(probe);
     this.#logStates();
@@ -238,9 +236,25 @@ export class Uplinks {
       this.#selector.udp.setTargets([...this.#udpTargets.keys()]);
       this.#markResting();
     }
+    this.#followActivity(now);
     this.#traffic.sample(now);
     this.#table.repair();
     if (now - this.#invitedAt >= INVITE_EVERY_MS) this.#invite(now);
+  }
+
+  /** Probes fast if the traffic with some peer pays for it. A metered peer gets only the probes that it has paid for. */
+  #followActivity(now: number): void {
+    const activity = this.#user?.activity;
+    if (activity === undefined) return;
+    activity.refresh(now);
+    const fastBytesPerMs = ((this.#names.length - this.#standby.length) * PROBE_BYTES) / UDP_PACE.fastMs;
+    const peerIds = (this.#known?.plan.peers ?? []).map(({ peer_id }) => peer_id);
+    const quiet = peerIds.filter((id) => (activity.of(id)?.budget.uplinkAllowance(now) ?? 0) < fastBytesPerMs);
+    this.#isBusy = quiet.length < peerIds.length;
+    const resting = this.#isBusy ? new Set(quiet.filter((id) => activity.of(id)?.isMetered)) : activity.restingIds;
+    if (isDeepStrictEqual(resting, this.#restingIds)) return;
+    this.#restingIds = resting;
+    this.#markResting();
   }
 
   #markResting(): void {

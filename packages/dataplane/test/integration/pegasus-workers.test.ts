@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, expect, test } from "vitest";
-import { DroppedValues } from "../../src/contract/plausible.ts";
+import { DroppedValues } from "../../src/linux/plausible.ts";
 import { FormerWorkers } from "../../src/pegasus/workers/former-workers.ts";
 import { workerCommand } from "../../src/pegasus/workers/worker-command.ts";
 import { WorkerPool, type WorkerPoolOptions } from "../../src/pegasus/workers/worker-pool.ts";
@@ -40,6 +40,7 @@ async function startPool(name: string, source: string, options: Partial<WorkerPo
     onExits: () => {},
     onLinks: () => {},
     onFlow: () => {},
+    onDoubt: () => {},
     former: await FormerWorkers.find(folder, log),
     settings: {} as WorkerPoolOptions["settings"],
     ...options,
@@ -79,7 +80,7 @@ process.on("message", ({ type, request }) => {
   }
   if (type !== "apply") return;
   plans += 1;
-  process.send({ type: "links", samples: [{ ...sample, segmentBytes: 36 }, sample, { ...sample, bytes: -1 }] });
+  process.send({ type: "links", samples: [{ ...sample, segmentBytes: 36 }, sample, { ...sample, bytes: -1 }], traffic: [] });
   process.send({ type: "exits", reports: [] });
   process.send({ type: "from_the_future" });
   process.send(null);

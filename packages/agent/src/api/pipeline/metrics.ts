@@ -189,6 +189,8 @@ function measureServices(peer: LocalPeer, { gauge, counter }: Readings): void {
   const connects = counter("service_connects_total");
   const drops = counter("service_limit_drops_total");
   if (peer.dataplane.flowsAtMost !== undefined) gauge("flows_at_most").set(peer.dataplane.flowsAtMost);
+  if (peer.dataplane.activity !== undefined)
+    counter("dataplane_dropped_values_total").inc(peer.dataplane.activity.dropped_values);
   if (peer.dataplane.deniedPackets !== undefined)
     counter("access_denied_packets_total").inc(peer.dataplane.deniedPackets);
   for (const { service_id: id, name } of peer.dataplane.planned) {

@@ -43,6 +43,8 @@ export interface EntryOptions extends EntryRoutesOptions {
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
   limitOf(service: ServiceEnd): Limiter;
+  /** Called for each new client, with the peer whose links the client needs. */
+  onClientWaits?(peerId: string): void;
 }
 
 interface EntryFlow {
@@ -241,6 +243,7 @@ export class Entry {
    */
   #findMux(service: PegasusService, take: (mux: Mux | undefined, reason: string) => void): void {
     const links = this.#options.linksOf(service.peerId);
+    this.#options.onClientWaits?.(service.peerId);
     if (links === undefined) take(undefined, `${service.peerId} is not in the plan or does not run Pegasus`);
     else if (links.mux !== undefined) take(links.mux, "");
     else

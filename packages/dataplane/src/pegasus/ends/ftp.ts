@@ -70,5 +70,6 @@ const sameAs = (flow: Flow): Omit<Flow, "write"> => ({
   consume: (bytes) => flow.consume(bytes),
   farEndpoint: () => flow.farEndpoint(),
   reportEndpoint: (report) => flow.reportEndpoint(report),
-  checkPath: (nowMs, withinMs, idleMs) => flow.checkPath(nowMs, withinMs, idleMs),
+  checkPath: (nowMs, withinMs) => flow.checkPath(nowMs, withinMs),
+  isPathResting: () => flow.isPathResting(),
 });

@@ -24,8 +24,11 @@ export interface PeerLink extends ByteSink {
   readonly writeBytes: number;
   /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
-  /** Called after a write with data of an interactive flow. */
-  noteInteractive?(): void;
+  /** Counts the data of flows, without control frames. */
+  readonly traffic?: {
+    addSent(bytes: number, isInteractive: boolean): void;
+    addReceived(bytes: number): void;
+  };
   write(bytes: Buffer, written?: () => void): void;
   /** Ends this side's direction after the written bytes. */
   end(): void;
@@ -100,8 +103,12 @@ export class Lane implements MuxChannel {
     this.channel.write(pieces, bytes);
   }
 
-  noteInteractive(): void {
-    (this.carrier ?? this).link?.noteInteractive?.();
+  noteData(bytes: number, isInteractive: boolean): void {
+    (this.carrier ?? this).link?.traffic?.addSent(bytes, isInteractive);
+  }
+
+  noteReceivedData(bytes: number): void {
+    (this.carrier ?? this).link?.traffic?.addReceived(bytes);
   }
 
   /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */

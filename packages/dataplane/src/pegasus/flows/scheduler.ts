@@ -24,8 +24,8 @@ export interface MuxChannel {
   readonly writeBytes: number;
   /** Copies the pieces and sends them in order. `bytes` is their total length. */
   write(pieces: readonly Buffer[], bytes: number): void;
-  /** Called after a write with data of an interactive flow. */
-  noteInteractive?(): void;
+  /** Called after a write with data of flows. `isInteractive`: one of the flows is interactive. */
+  noteData?(bytes: number, isInteractive: boolean): void;
 }
 
 export interface SchedulerOptions {
@@ -199,6 +199,7 @@ export class Scheduler {
     const pieces = channel === this.#first ? this.#takeControl() : [];
     let bytes = 0;
     for (const piece of pieces) bytes += piece.length;
+    const controlBytes = bytes;
     const served = new Set<MuxFlow>();
     const borrowed: (() => void)[] = [];
     const flows = this.#queueOf(channel);
@@ -216,11 +217,13 @@ export class Scheduler {
     if (bytes === 0) return;
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
+    let isInteractive = false;
     for (const flow of served) {
-      if (flow.isInteractive) channel.noteInteractive?.();
+      isInteractive ||= flow.isInteractive;
       flow.notifyWritable();
       if (flow.waitsIn !== undefined && flow.waitsIn !== flows) this.wake(flow);
     }
+    if (bytes > controlBytes) channel.noteData?.(bytes - controlBytes, isInteractive);
     this.#scheduleBulk();
   }
 

@@ -300,7 +300,10 @@ export class Session {
     const lane: Lane = new Lane(at, {
       clock: this.#options.clock,
       memory: this.#options.memory,
-      onFrame: (frame) => this.mux.receive(frame),
+      onFrame: (frame) => {
+        if (frame.type === "data") lane.noteReceivedData(frame.bytes.length);
+        this.mux.receive(frame);
+      },
       onReady: () => {
         this.mux.resume(lane);
         if (this.#options.isKept === true && this.#options.isMetered?.() !== true) lane.warmUp();

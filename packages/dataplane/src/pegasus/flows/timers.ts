@@ -124,6 +124,8 @@ export const exitPingMs = 1000;
 // Connections of clients and servers.
 /** If no link is up after this time, the client is reset. */
 export const clientLinkWaitMs = 5000;
+/** If a new client has heard nothing from the exit for this time plus three round trips, the path gets a PING. */
+export const clientPatienceMs = 500;
 export const serverConnectMs = 10_000;
 /** How long the client may take to answer once the exit has connected. */
 export const clientAnswerMs = 5000;

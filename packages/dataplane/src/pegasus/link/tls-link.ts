@@ -10,6 +10,7 @@ import { BurstAllowance, SHORTEST_PATH_MS } from "./congestion/burst-allowance.t
 import { FlightGate } from "./congestion/flight-gate.ts";
 import { RateLimit } from "./congestion/rate-limit.ts";
 import { StaleEstimate } from "./congestion/stale-estimate.ts";
+import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { limitRate, limitUnsent, setPriority, tuneLinkSocket, withoutPacing } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
@@ -57,6 +58,7 @@ export class TlsLink implements PeerLink {
   readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
   readonly isRelayed: boolean;
+  readonly traffic: TrafficCounter;
   readonly #options: LinkOptions;
   readonly #socket: TLSSocket;
   #preface: Buffer = Buffer.alloc(0);
@@ -73,7 +75,7 @@ export class TlsLink implements PeerLink {
   #bursts: BurstAllowance | undefined;
   #leastRoundTripMs = 0;
   /** The activity since the last sample: the bytes written, and whether any had to wait. */
-  #sampled = { bytes: 0, isBacklogged: false, isInteractive: false };
+  #sampled = { bytes: 0, isBacklogged: false };
   /** The kernel's counts of segments at the last sample. */
   #counted = { delivered: 0, resent: 0, duplicated: 0 };
   #isClosed = false;
@@ -81,6 +83,7 @@ export class TlsLink implements PeerLink {
   /** Takes over an authenticated socket that nothing has read from yet. */
   constructor(options: LinkOptions) {
     this.fingerprint = options.fingerprint;
+    this.traffic = new TrafficCounter(options.fingerprint);
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
@@ -133,10 +136,6 @@ export class TlsLink implements PeerLink {
     setPriority(this.#socket, SMALL_FLOWS_PRIORITY);
   }
 
-  noteInteractive(): void {
-    this.#sampled.isInteractive = true;
-  }
-
   yieldToInteractive(): void {
     if (this.#bursts === undefined) this.#gate.activate();
   }
@@ -146,8 +145,8 @@ export class TlsLink implements PeerLink {
     const path = this.localAddress === "127.0.0.1" ? undefined : measurePath(this.#socket);
     if (path?.isIdle !== false) busyLinks.delete(this);
     if (path === undefined || this.remoteAddress === undefined) return undefined;
-    const { bytes, isBacklogged, isInteractive } = this.#sampled;
-    this.#sampled = { bytes: 0, isBacklogged: false, isInteractive: false };
+    const { bytes, isBacklogged } = this.#sampled;
+    this.#sampled = { bytes: 0, isBacklogged: false };
     const before = this.#counted;
     const counted = {
       delivered: path.deliveredSegments,
@@ -167,7 +166,6 @@ export class TlsLink implements PeerLink {
       resent: Math.max(0, counted.resent - before.resent),
       duplicated: Math.max(0, counted.duplicated - before.duplicated),
       isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#gate.isHolding,
-      isInteractive,
     };
   }
 

@@ -14,6 +14,7 @@ import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { systemNetwork } from "../link/system-network.ts";
+import { WaitingClients } from "../liveness/waiting-clients.ts";
 import { Keepalives } from "../peers/keepalives.ts";
 import { LinksByPeer } from "../peers/links-by-peer.ts";
 import { isDialError, type Network } from "../peers/network.ts";
@@ -52,6 +53,7 @@ export class PeerNetwork {
   readonly #options: PeerNetworkOptions;
   readonly #network: Network;
   readonly #keepalives: Keepalives;
+  readonly #waitingClients: WaitingClients;
   readonly #relay: LinkRelay;
   readonly #served: ServedLinks;
   /** The links to the exits of this host's entries. */
@@ -84,6 +86,10 @@ export class PeerNetwork {
       isMetered,
       isResting,
       onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
+    });
+    this.#waitingClients = new WaitingClients(network.clock, (peerId) => {
+      const peer = this.#plan.peers.find((one) => one.peerId === peerId);
+      if (peer !== undefined) this.#alert({ fingerprint: peer.tlsFingerprint, cause: "path_doubted" });
     });
     this.#served = new ServedLinks({
       clock: network.clock,
@@ -186,8 +192,14 @@ export class PeerNetwork {
   }
 
   handleAlert({ fingerprint, cause }: LinkAlert): void {
-    if (cause === "link_failed") this.#keepalives.check(fingerprint);
-    else for (const dialer of this.#reverseDialers.values()) if (dialer.fingerprint === fingerprint) dialer.wake();
+    if (cause === "link_wanted") for (const dialer of this.#dialersTo(fingerprint)) dialer.wake();
+    else this.#keepalives.check(fingerprint);
+    if (cause === "path_doubted") this.#dialMissing(fingerprint);
+  }
+
+  /** Notes that a new client needs the path to this peer. */
+  clientWaits(peerId: string): void {
+    this.#waitingClients.note(peerId, this.#links.linksTo(peerId)?.session);
   }
 
   /** Leaves new sessions to the other workers on the port. Serves the open sessions until they end. */
@@ -216,6 +228,17 @@ export class PeerNetwork {
   #alert(alert: LinkAlert): void {
     this.handleAlert(alert);
     this.#options.onAlert?.(alert);
+  }
+
+  #dialersTo(fingerprint: string): ReverseDialer[] {
+    return [...this.#reverseDialers.values()].filter((dialer) => dialer.fingerprint === fingerprint);
+  }
+
+  /** Ends the backoff of the dials to a peer. */
+  #dialMissing(fingerprint: string): void {
+    const peerId = this.#peersByFingerprint.get(fingerprint)?.peerId ?? "";
+    for (const links of [this.#links, this.#relayLinks]) links.redial(peerId);
+    if (!this.#served.isLinkedTo(fingerprint)) for (const dialer of this.#dialersTo(fingerprint)) dialer.hurry();
   }
 
   #withKeepalives(network: Network): Network {
@@ -296,7 +319,7 @@ export class PeerNetwork {
   }
 
   #lost(fingerprint: string): void {
-    for (const dialer of this.#reverseDialers.values()) if (dialer.fingerprint === fingerprint) dialer.lost();
+    for (const dialer of this.#dialersTo(fingerprint)) dialer.lost();
     if (!this.#served.isLinkedTo(fingerprint)) this.#relay.lost(fingerprint);
   }
 }

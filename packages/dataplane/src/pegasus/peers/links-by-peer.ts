@@ -73,6 +73,11 @@ export class LinksByPeer {
     else for (const peer of peersById.values()) this.#dialIfResting(peer);
   }
 
+  /** Dials the peer at once if its session has no link. Links that were closed because they were idle stay closed. */
+  redial(peerId: string): void {
+    this.#currentByPeer.get(peerId)?.whenUp(0, () => {}, this.#peersById.size > KEPT_PEERS);
+  }
+
   /** Handles a reverse link. Prefers a session that has lost all its links. */
   offer(connection: AuthenticatedSocket): void {
     const { fingerprint } = connection;

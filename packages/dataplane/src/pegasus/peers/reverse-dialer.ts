@@ -71,6 +71,11 @@ export class ReverseDialer {
   lost(): void {
     this.#failures = 0;
     this.#relayedFailures = 0;
+    this.hurry();
+  }
+
+  /** Makes the next dial soon. If that dial fails too, the backoff continues. */
+  hurry(): void {
     if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
   }
 

@@ -93,6 +93,7 @@ export class DataPath {
       shares: this.#shares,
       flowLog: this.#flowLog,
       linksOf: (peerId) => this.#network?.linksTo(peerId),
+      onClientWaits: (peerId) => this.#network?.clientWaits(peerId),
       limitOf: (service) => this.#limitOf(service),
     });
     this.#exit = new Exit({

@@ -1,7 +1,7 @@
 import net from "node:net";
-import { DroppedValues } from "../../contract/plausible.ts";
 import { hasBbr } from "../../linux/bbr.ts";
 import { messageOf } from "../../linux/log.ts";
+import { DroppedValues } from "../../linux/plausible.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { flowsAtMost } from "../shares/descriptors.ts";
 import { FormerWorkers } from "./former-workers.ts";
@@ -38,6 +38,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     packetLog: options.packetLog,
     onExits: options.onExits ?? (() => {}),
     onLinks: options.onLinks ?? (() => {}),
+    onDoubt: options.onDoubt ?? (() => {}),
     onFlow: options.onFlow ?? ((flow) => log.info(flow, "flow")),
     settings: {
       identity,
@@ -71,6 +72,7 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
     droppedValues: () => dropped.total,
     takeUse: () => pool.takeUse(),
     setRate: (service, bitsPerSecond) => pool.setRate(service, bitsPerSecond),
+    checkLinks: (fingerprint) => pool.checkLinks(fingerprint),
     yieldToward: (fingerprints) => pool.yieldToward(fingerprints),
     leave: async (drainMs) => (options.drainLimitMs === 0 ? pool.stop(drainMs) : pool.leave()),
     probe: (peerId, request, limitMs) => pool.probe(peerId, request, limitMs),

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { linkTrafficSchema } from "../../activity/contract.ts";
 import { linkSampleSchema } from "../../contract/loss-repair.ts";
 import type { LinkAlert, PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
@@ -86,11 +87,11 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("applied"), request: count, error: text.optional() }),
   /** The state of an exit has changed. */
   z.object({ type: z.literal("exits"), reports: z.array(exitReportSchema) }),
-  z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema) }),
+  z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema), traffic: z.array(linkTrafficSchema) }),
   /** An alert to pass on to the other workers. */
   z.object({
     type: z.literal("alert"),
-    alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted"]) }),
+    alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted", "path_doubted"]) }),
   }),
   /** The worker could not take a measurement or write a report. */
   z.object({ type: z.literal("unreported"), reason: text }),

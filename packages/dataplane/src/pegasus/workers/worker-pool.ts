@@ -1,6 +1,6 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
-import type { DroppedValues } from "../../contract/plausible.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
+import type { DroppedValues } from "../../linux/plausible.ts";
 import {
   type LimitedUse,
   NO_PLAN,
@@ -40,6 +40,7 @@ export interface WorkerPoolOptions {
   readonly packetLog: PacketLog | undefined;
   readonly onExits: (reports: readonly ExitReport[]) => void;
   readonly onLinks: WorkerProcess["onLinks"];
+  readonly onDoubt: (fingerprint: string) => void;
   readonly onFlow: (flow: LoggedFlow) => void;
 }
 
@@ -108,6 +109,10 @@ export class WorkerPool {
 
   setRate(service: ServiceEnd, bitsPerSecond: number): void {
     this.#limits.setRate(service, bitsPerSecond);
+  }
+
+  checkLinks(fingerprint: string): void {
+    for (const worker of this.#running()) worker.alert({ fingerprint, cause: "path_doubted" });
   }
 
   yieldToward(fingerprints: readonly string[]): void {
@@ -188,6 +193,7 @@ export class WorkerPool {
     worker.onLinks = this.#options.onLinks;
     worker.onAlert = (alert) => {
       for (const other of this.#running()) if (other !== worker) other.alert(alert);
+      if (alert.cause !== "link_wanted") this.#options.onDoubt(alert.fingerprint);
     };
     const startedAt = performance.now();
     void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));

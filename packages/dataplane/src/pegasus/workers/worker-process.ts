@@ -3,13 +3,14 @@ import { rm } from "node:fs/promises";
 import { getCompileCacheDir } from "node:module";
 import { basename, dirname } from "node:path";
 import type * as z from "zod";
+import type { LinkTraffic } from "../../activity/contract.ts";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
-import type { DroppedValues } from "../../contract/plausible.ts";
 import { HUNG, makesProgress, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
 import { libc } from "../../linux/libc.ts";
 import { messageOf } from "../../linux/log.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
+import type { DroppedValues } from "../../linux/plausible.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
 import { type LinkAlert, type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";
@@ -69,7 +70,7 @@ export class WorkerProcess {
   readonly exited: Promise<string>;
   /** Called when the state of an exit has changed. */
   onExits: (reports: readonly ExitReport[]) => void = () => {};
-  onLinks: (samples: readonly LinkSample[]) => void = () => {};
+  onLinks: (samples: readonly LinkSample[], traffic: readonly LinkTraffic[]) => void = () => {};
   onAlert: (alert: LinkAlert) => void = () => {};
 
   private constructor({ command, socketPath, packetLogFd, dropped }: WorkerOptions) {
@@ -288,7 +289,7 @@ export class WorkerProcess {
         this.#send({ type: "socket_returned" });
         return;
       case "links":
-        this.onLinks(message.samples);
+        this.onLinks(message.samples, message.traffic);
         return;
       case "alert":
         this.onAlert(message.alert);

@@ -11,6 +11,7 @@ import { openRawSockets } from "../ends/syn-packet.ts";
 import { buffers } from "../flows/buffer-pool.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { lendSocketsBy, socketReturned } from "../link/link-socket.ts";
+import { takeLinkTraffic } from "../link/link-traffic.ts";
 import { checkTransparent } from "../link/socket.ts";
 import { takeLinkSamples, yieldToward } from "../link/tls-link.ts";
 import { DataPath } from "./data-path.ts";
@@ -106,7 +107,8 @@ function reportUse(): void {
 
 function reportLinks(): void {
   const samples = takeLinkSamples();
-  if (samples.length > 0) send({ type: "links", samples });
+  const traffic = takeLinkTraffic();
+  if (samples.length + traffic.length > 0) send({ type: "links", samples, traffic });
 }
 
 /** Reports the connections that have ended, if the parent logs them. */

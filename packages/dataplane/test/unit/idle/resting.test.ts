@@ -1,33 +1,7 @@
 import { expect, test } from "vitest";
-import type { NetworkPlan, ServiceObservation } from "../../../src/contract/plan.ts";
-import { RestingPeers } from "../../../src/report/resting-peers.ts";
 import { type SimulatedLine, SimulatedLines, type SimulatedPeer } from "../uplinks/simulated-lines.ts";
 
 const MINUTE_MS = 60_000;
-
-test("a metered peer rests without traffic, and wakes with the first packet", () => {
-  const plan = {
-    peers: [{ peer_id: "branch", is_metered: true }, { peer_id: "hq" }],
-    services: [{ service_id: "to branch", peer_id: "branch" }],
-  } as NetworkPlan;
-  const observed = (bytes: number) =>
-    [
-      {
-        service_id: "to branch",
-        pegasus: { flows_total: 0, bytes_in: 0, bytes_out: 0 },
-        tempest: { bytes_in: bytes, bytes_out: 0 },
-      },
-    ] as ServiceObservation[];
-  const resting = new RestingPeers();
-  expect(resting.update(plan, observed(0), 0)).toBe(false);
-  expect(resting.update(plan, observed(0), MINUTE_MS)).toBe(true);
-  expect([...resting.ids]).toEqual(["branch"]);
-  expect(resting.update(plan, observed(84), MINUTE_MS + 1000)).toBe(true);
-  expect([...resting.ids]).toEqual([]);
-  resting.update({ ...plan, is_metered: true }, observed(84), 2 * MINUTE_MS);
-  resting.update({ ...plan, is_metered: true }, observed(84), 3 * MINUTE_MS);
-  expect([...resting.ids]).toEqual(["branch", "hq"]);
-});
 
 /** Simulates two uplinks of a busy host. The host's first peer is resting. */
 function linesWith(peers: readonly SimulatedPeer[]) {

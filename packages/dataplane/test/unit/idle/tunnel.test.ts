@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
 import { EndpointSearch } from "../../../src/tempest/endpoint-search.ts";
-import { IDLE_PACES, type IdlePace, PathMtu, SMALL, UserTraffic } from "../../../src/tempest/path-mtu.ts";
+import { IDLE_PACES, type IdlePace, PathMtu, SMALL } from "../../../src/tempest/path-mtu.ts";
 import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 
 describe("the probes of a tunnel", () => {
@@ -49,11 +49,18 @@ describe("the probes of a tunnel", () => {
   });
 
   test("return to the usual pace with small packets, but stay small", () => {
-    const { path, wire, run } = pathWith(IDLE_PACES.metered);
+    const { path, wire, run } = pathWith(IDLE_PACES.meteredInUse);
     wire.userBytes = 600;
     expect(run(300).large).toBe(0);
     wire.largest = -1;
     expect(run(600, () => path.answeredAt === undefined).seconds).toBeLessThanOrEqual(21);
+  });
+
+  test("find a dead metered path within seconds of a check", () => {
+    const { path, wire, run } = pathWith(IDLE_PACES.metered);
+    wire.largest = -1;
+    path.check();
+    expect(run(600, () => path.answeredAt === undefined).seconds).toBeLessThanOrEqual(6);
   });
 
   test("find a lower MTU within seconds of the first large packets", () => {
@@ -70,17 +77,6 @@ describe("the probes of a tunnel", () => {
     wire.roundTripS = roundTripS;
     run(3600, () => path.mtu !== 1350);
     expect([path.mtu, wire.wasNarrow]).toEqual([1350, false]);
-  });
-
-  test("and WireGuard's own messages do not count as the users' traffic", () => {
-    const traffic = new UserTraffic();
-    expect(traffic.take({ bytesOut: 5000, handshakeAt: 1 })).toBe(0);
-    traffic.noteOwn(49);
-    traffic.noteOwn(1420);
-    const bytesOut = 5000 + 96 + 1452 + 148 + 32;
-    expect(traffic.take({ bytesOut, handshakeAt: 2 })).toBe(0);
-    expect(traffic.take({ bytesOut: bytesOut + 144, handshakeAt: 2 })).toBeGreaterThan(0);
-    expect(traffic.take({ bytesOut: 0, handshakeAt: 3 })).toBe(0);
   });
 });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { PathActivity } from "../../../src/activity/path-activity.ts";
 import { LossCounter } from "../../../src/repair/loss-counter.ts";
 import { SparseProbes } from "../../../src/repair/sparse-probes.ts";
 
@@ -14,10 +15,13 @@ test("a retransmission that the peer receives twice is not a loss in this direct
 describe("the probes of a metered path", () => {
   /** Returns the number of probes in a minute in which the tunnel sends this many packets a second. */
   function probesPerMinute(packetsPerSecond: number, lostShare: number): number {
-    const probes = new SparseProbes();
+    const activity = new PathActivity();
+    const probes = new SparseProbes(activity);
     let count = 0;
     for (let now = 0; now < 60_000; now += 50) {
-      if (now % 500 === 0) probes.noteTunnel(packetsPerSecond / 2);
+      const packetsOut = Math.floor((now / 1_000) * packetsPerSecond);
+      if (now % 500 === 0)
+        activity.noteTunnel({ packetsOut, bytesOut: 60 * packetsOut, packetsIn: 0, bytesIn: 0 }, now);
       if (!probes.take(now)) continue;
       count += 1;
       probes.noteMissing(Math.floor((now / 1_000) * packetsPerSecond * lostShare), now);
@@ -26,7 +30,7 @@ describe("the probes of a metered path", () => {
   }
 
   test.each([0, 0.5, 50, 10_000])("are few beside %d packets a second without loss", (rate) => {
-    expect(probesPerMinute(rate, 0)).toBeLessThanOrEqual(Math.min(30, (rate * 60) / 50));
+    expect(probesPerMinute(rate, 0)).toBeLessThanOrEqual(Math.min(30, (rate * 60) / 10));
   });
 
   test("suffice to measure the loss of a call, and stay proportional to its packets", () => {

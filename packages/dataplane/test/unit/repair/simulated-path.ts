@@ -1,3 +1,4 @@
+import { PathActivity } from "../../../src/activity/path-activity.ts";
 import { RepairedPath } from "../../../src/repair/repaired-path.ts";
 import { randomFrom } from "../pegasus/lines/simulated-network.ts";
 
@@ -58,12 +59,13 @@ const TCP_HEADER_BYTES = 60;
 const SMALL_PACKET_BYTES = 1_000;
 
 export class SimulatedPath {
-  readonly path = new RepairedPath(0);
+  readonly #activity = new PathActivity();
+  readonly path = new RepairedPath(this.#activity, 0);
   readonly #seed: number;
   readonly #hasRepair: boolean;
   readonly #randomByPurpose = new Map<string, (below: number) => number>();
   readonly #tasksByTime = new Map<number, (() => void)[]>();
-  readonly #tunnel = { packetsOut: 0, bytesOut: 0 };
+  readonly #tunnel = { packetsOut: 0, bytesOut: 0, packetsIn: 0, bytesIn: 0 };
   readonly #peerCounts = { probes: 0, tunnel: 0 };
   #link = { bytes: 0, resent: 0, queueMs: 0 };
   #wan: Wan = { roundTripMs: 0 };
@@ -128,11 +130,13 @@ export class SimulatedPath {
     if (now % SAMPLE_EVERY_MS === 0 && bytes + resent > 0) {
       const baseMs = this.#wan.roundTripMs;
       const kind = { carriesSmallFlows: true, isBacklogged: false, segmentBytes: 1_400 };
+      this.#activity.noteProxied({ sent: bytes, received: 0, isInteractive: false }, now);
       path.noteLink({ ...kind, bytes, resent, baseMs, roundTripMs: baseMs + queueMs }, now);
       this.#link = { bytes: 0, resent: 0, queueMs };
     }
     if (now % SURVEY_EVERY_MS === 0) {
-      path.survey({ ...this.#tunnel }, now);
+      this.#activity.noteTunnel({ ...this.#tunnel }, now);
+      path.survey(true, now);
       this.#isLogging = path.loss.needsDuplicates;
     }
     for (const { number, paddedBytes } of path.loss.advance(now)) this.#sendProbe(number, paddedBytes);

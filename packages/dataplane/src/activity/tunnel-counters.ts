@@ -2,7 +2,7 @@
 
 import type { Within } from "../linux/namespace.ts";
 import { vxlanName } from "../planning/names.ts";
-import { type LinkCounters, LinkReading } from "./link-traffic.ts";
+import { type InterfaceCounters, InterfaceReading } from "./interface-counters.ts";
 
 /** How old the counters may be. The limit grows with the number of interfaces, as does the cost of a read. */
 export interface MaxAge {
@@ -13,7 +13,7 @@ export interface MaxAge {
 
 export class TunnelCounters {
   readonly #within: Within;
-  #cached: { readonly atMs: number; readonly reading: LinkReading } | undefined;
+  #cached: { readonly atMs: number; readonly reading: InterfaceReading } | undefined;
 
   /** @param within enters the namespace of the tunnel's interfaces. */
   constructor(within: Within) {
@@ -21,12 +21,14 @@ export class TunnelCounters {
   }
 
   /** Returns the counters of the tunnel to a peer, or undefined if the peer has no tunnel. */
-  get(peerId: string, { perInterfaceMs, leastMs = 0 }: MaxAge, nowMs: number): LinkCounters | undefined {
-    if (
-      this.#cached === undefined ||
-      nowMs - this.#cached.atMs > Math.max(leastMs, perInterfaceMs * this.#cached.reading.size)
-    )
-      this.#cached = { atMs: nowMs, reading: this.#within(() => new LinkReading()) };
+  get(peerId: string, maxAge: MaxAge, nowMs: number): InterfaceCounters | undefined {
+    if (this.#cached === undefined || nowMs - this.#cached.atMs > this.limitMs(maxAge))
+      this.#cached = { atMs: nowMs, reading: this.#within(() => new InterfaceReading()) };
     return this.#cached.reading.get(vxlanName(peerId));
+  }
+
+  /** How old the counters may be with the present number of interfaces. */
+  limitMs({ perInterfaceMs, leastMs = 0 }: MaxAge): number {
+    return Math.max(leastMs, perInterfaceMs * (this.#cached?.reading.size ?? 0));
   }
 }

@@ -1,19 +1,27 @@
 import { expect, test } from "vitest";
-import { InteractivePeers } from "../../src/qos/interactive-peers.ts";
+import { PathActivity } from "../../src/activity/path-activity.ts";
+import { BulkYield } from "../../src/qos/bulk-yield.ts";
 
 const download = { fingerprint: "hq", carriesSmallFlows: false, isBacklogged: true };
-const keystroke = { fingerprint: "hq", carriesSmallFlows: true, isBacklogged: false, isInteractive: true };
+const keystroke = { fingerprint: "hq", sent: 20, received: 0, isInteractive: true };
 
 /** The times at which the download is told to yield, within 20 s of samples. */
 function yieldsAt(
   tunnelPackets: (nowMs: number) => number,
   others: (nowMs: number) => (typeof keystroke)[] = () => [],
 ) {
-  let nowMs = 0;
-  const peers = new InteractivePeers(() => tunnelPackets(nowMs));
+  const paths: Record<string, PathActivity> = { hq: new PathActivity(), branch: new PathActivity() };
+  const bulk = new BulkYield({
+    of: (peerId = "") => paths[peerId],
+    peerIdOf: (fingerprint) => fingerprint,
+    refresh: (nowMs) =>
+      paths.hq?.noteTunnel({ packetsOut: tunnelPackets(nowMs), bytesOut: 0, packetsIn: 0, bytesIn: 0 }, nowMs),
+  });
   const times = [];
-  for (; nowMs < 20_000; nowMs += 100)
-    if (peers.noteLinks([...others(nowMs), download], nowMs).includes("hq")) times.push(nowMs);
+  for (let nowMs = 0; nowMs < 20_000; nowMs += 100) {
+    for (const traffic of others(nowMs)) paths[traffic.fingerprint]?.noteProxied(traffic, nowMs);
+    if (bulk.decide([download], nowMs).includes("hq")) times.push(nowMs);
+  }
   return times;
 }
 
