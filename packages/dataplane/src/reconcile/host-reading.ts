@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
+import { formatAddress } from "../addresses/cidr.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { hasDhcpClient } from "../dhcp/dhcp-client.ts";
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
-import { disableIpv6Path, type HostInfo } from "../planning/host-info.ts";
-import type { HostLink } from "../planning/host-links.ts";
+import { disableIpv6Path, type HostInfo, uplinksOf } from "../planning/host-info.ts";
+import { addressesOn, type HostLink } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import { CONNTRACK_EVENTS, RESERVED_PORTS, TCP_MIGRATION, TCP_MTU_PROBING, UDP_TIMEOUT } from "../planning/names.ts";
 import type { KernelAccess } from "./namespace-writer.ts";
@@ -45,6 +46,16 @@ export function hasHostChanged(before: HostReading, { links, foreign }: Observed
     [others(before.links), before.routes, before.localRulePriorities],
     [others(links), foreign.routes, foreign.localRulePriorities],
   );
+}
+
+/** Whether the host has an uplink, and its uplinks' addresses differ from those in an earlier reading. */
+export function haveUplinksChanged(before: HostReading, now: HostReading): boolean {
+  const addressesOf = (host: HostReading) => {
+    const uplinks = uplinksOf(host);
+    return new Set(host.links.flatMap((link) => (uplinks.has(link.name) ? addressesOn(link).map(formatAddress) : [])));
+  };
+  const current = addressesOf(now);
+  return current.size > 0 && !isDeepStrictEqual(addressesOf(before), current);
 }
 
 export function isSameHostInfo(one: HostInfo, other: HostInfo): boolean {

@@ -20,7 +20,7 @@ import type { DeviceTunnel } from "../tempest/device-tunnel.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
 import { announceAddresses, findAddressOwners } from "./address-owners.ts";
 import { classChanges } from "./changes.ts";
-import { hasHostChanged, isSameHostInfo, readHost } from "./host-reading.ts";
+import { hasHostChanged, haveUplinksChanged, isSameHostInfo, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
 import type { ReturnPathKeeper } from "./return-path-keeper.ts";
 import {
@@ -141,7 +141,9 @@ export class Reconciler {
     if (desired.returnPath !== undefined) await returnPath.set(desired.returnPath);
     await this.#removeOrphanedVeth(hostInfo);
     if (desired.inner === undefined) await tunnel.start(desired.tunnel);
-    await this.#options.devices?.follow(plan.access?.devices);
+    const hasMoved = before !== undefined && haveUplinksChanged(before.hostInfo, hostInfo);
+    await this.#options.devices?.follow(plan.access?.devices, hasMoved);
+    if (hasMoved) await tunnel.followUplinks();
     // Delete outdated entries before removing the table. Without the table, nothing stops a flow whose conntrack entry
     // skips the site's NAT.
     const wasGuarded = before ? hasTraffic(before.plan) : this.#options.generation.hasTable(NFT_TABLE) === true;

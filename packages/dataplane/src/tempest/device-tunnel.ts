@@ -5,7 +5,7 @@ import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { HandshakeLog } from "./devices/handshake-log.ts";
-import type { Wireguard } from "./wireguard.ts";
+import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
 
 export const DEVICE_KEY_FILE = "device-key.json";
 export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
@@ -61,8 +61,11 @@ export class DeviceTunnel {
     return isNew;
   }
 
-  /** Makes the interface serve these devices, except those that have expired. Failures are in `fault`. */
-  async follow(devices: PlanDevices | undefined): Promise<void> {
+  /**
+   * Makes the interface serve these devices, except those that have expired. Failures are in `fault`.
+   * @param haveUplinksChanged whether to contact the devices, so that they roam to the host's current address.
+   */
+  async follow(devices: PlanDevices | undefined, haveUplinksChanged = false): Promise<void> {
     const { wireguard, missing, state, port, onDue } = this.#options;
     const ends = ({ expires_at }: PlanDevices["peers"][number]) => (expires_at ? Date.parse(expires_at) : Infinity);
     const now = Date.now();
@@ -89,10 +92,9 @@ export class DeviceTunnel {
       if (isNew && this.#hasPeers) this.#handshakes.markGap();
       // Do not initiate with a shared key: a device contacted from this host's own address would stop dialling the
       // address that the gateways share.
-      const mayCall = isNew && devices.is_shared !== true;
-      const last = mayCall
-        ? await state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema))
-        : undefined;
+      const mayCall = (isNew || haveUplinksChanged) && devices.is_shared !== true;
+      if (mayCall) await wireguard.forgetSources?.();
+      const last = mayCall ? await this.#lastEndpoints(status) : undefined;
       const peers = live.map(
         ({ public_key: publicKey, cidrs }) =>
           ({ type: "roaming", publicKey, allowedIps: withIpv6(cidrs), lastEndpoint: last?.[publicKey] }) as const,
@@ -131,6 +133,14 @@ export class DeviceTunnel {
   async leave(): Promise<void> {
     clearTimeout(this.#timer);
     await this.#remove();
+  }
+
+  /** The devices' endpoints by public key: from the interface or, if it is new, from the previous process. */
+  async #lastEndpoints(
+    status: ReadonlyMap<string, WireguardPeerStatus>,
+  ): Promise<Record<string, string | undefined> | undefined> {
+    if (status.size > 0) return Object.fromEntries([...status].map(([key, { endpoint }]) => [key, endpoint]));
+    return this.#options.state.recall(DEVICE_ENDPOINTS_FILE, z.record(z.string(), endpointSchema));
   }
 
   #save(): Promise<void> {

@@ -137,6 +137,13 @@ export class TunnelController {
     }
   }
 
+  /** Moves the tunnel to the uplinks' current addresses, and tells the peers. After a failure, the next handshake does that. */
+  async followUplinks(): Promise<void> {
+    if (this.#state !== "up") return;
+    await this.#options.wireguard?.forgetSources?.().catch(() => {});
+    this.greetPeers();
+  }
+
   /** Removes the tunnel if none is desired. Returns true if a tunnel was removed. */
   async stopIfUnwanted(tunnel: DesiredTunnel | undefined): Promise<boolean> {
     if (tunnel !== undefined || this.#state === "down") return false;

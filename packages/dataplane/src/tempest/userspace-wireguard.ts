@@ -12,7 +12,7 @@ import {
   type WireguardPeerStatus,
   type WireguardPlace,
 } from "./wireguard.ts";
-import { plannedEndpoints, type WireguardDevice, wireguardChanges } from "./wireguard-changes.ts";
+import { plannedEndpoints, rewrittenEndpoints, type WireguardDevice, wireguardChanges } from "./wireguard-changes.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
 const START_LIMIT_MS = 60_000;
@@ -99,6 +99,12 @@ export class UserspaceWireguard implements Wireguard {
     const changes = wireguardChanges(await this.#device(), config, this.#plannedEndpoints);
     if (changes !== undefined) await uapiRequest(this.#socketPath, uapiSetRequest(changes));
     this.#plannedEndpoints = plannedEndpoints(config);
+  }
+
+  async forgetSources(): Promise<void> {
+    if (this.#child === undefined) return;
+    const changes = rewrittenEndpoints(await this.#device());
+    if (changes.peers.length > 0) await uapiRequest(this.#socketPath, uapiSetRequest(changes));
   }
 
   async status(): Promise<ReadonlyMap<string, WireguardPeerStatus>> {

@@ -77,6 +77,14 @@ export function wireguardChanges(
   };
 }
 
+/** Writes each peer's current endpoint again, so that WireGuard forgets the local address that it answers from. */
+export function rewrittenEndpoints(device: WireguardDevice): WireguardChanges {
+  const peers = device.peers.flatMap(({ publicKey, endpoint }) =>
+    endpoint === undefined ? [] : { publicKey, endpoint, keepaliveS: undefined, allowedIps: undefined },
+  );
+  return { privateKey: undefined, listenPort: undefined, removed: [], peers };
+}
+
 /** Each peer's endpoint in a configuration, by public key. */
 export function plannedEndpoints({ peers }: WireguardConfig): Map<string, string> {
   return new Map(

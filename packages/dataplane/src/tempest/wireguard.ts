@@ -22,6 +22,11 @@ export interface Wireguard {
   up(): Promise<number>;
   /** Sets the key, port and peers, if they differ. Sessions of unchanged peers continue. Needs `up`. */
   configure(config: WireguardConfig): Promise<void>;
+  /**
+   * Lets the host's routes choose the source address for each peer again. `wireguard-go` keeps sending from an address
+   * that the host has lost, until its next handshake. The kernel's WireGuard needs no help.
+   */
+  forgetSources?(): Promise<void>;
   /** The status by public key, base64url. Empty while the interface is down. */
   status(): Promise<ReadonlyMap<string, WireguardPeerStatus>>;
   /** Deletes the interface, even if a killed predecessor left it. Another program's interface stays. Idempotent. */

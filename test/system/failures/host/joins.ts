@@ -1,6 +1,7 @@
 /** Builds the sites for host events, and joins their networks and devices by plain routers or by Arctic. */
 import { readFile } from "node:fs/promises";
-import type { Cluster, Gateways } from "../gateways.ts";
+import type { Child } from "../../../../packages/dataplane/test/system/support/world.ts";
+import { type Cluster, type Gateways, plainRouters } from "../gateways.ts";
 import type { Gateway } from "../matrix.ts";
 import { addressOf, GATEWAYS, LANS, macOf, type Place, type Sites, shell, wireUp } from "../sites.ts";
 import { Interfaces } from "./interfaces.ts";
@@ -41,38 +42,50 @@ export async function buildSites(sites: Sites, gateways: Gateways, hasTwoUplinks
   return interfaces;
 }
 
-/** The subnets and devices that the provider routes to a plain router. */
-export const routedTo = (gateway: Gateway): string[] => [
-  ...subnetsAt(gateway).map((subnet) => `${subnet}.0/24`),
-  DEVICES[gateway].address,
-];
+/** Plain routers, each of which terminates its device's tunnel with stock WireGuard. */
+export function routersWithDevices(sites: Sites): Gateways {
+  const routers = plainRouters(sites, (gateway) => [
+    ...subnetsAt(gateway).map((subnet) => `${subnet}.0/24`),
+    DEVICES[gateway].address,
+  ]);
+  const tunnels = new Map<Gateway, Child>();
+  return {
+    ...routers,
+    connect: async () => {
+      await routers.connect();
+      for (const gateway of GATEWAYS) tunnels.set(gateway, await joinDevice(sites, gateway));
+    },
+    reroute: async (gateway, address) => {
+      await routers.reroute(gateway, address);
+      tunnels.get(gateway)?.process.stdin?.write("\n");
+    },
+  };
+}
 
-/** Each router terminates its device's tunnel with stock WireGuard. */
-export async function joinByRouters(sites: Sites, routers: Gateways): Promise<void> {
-  await routers.connect();
-  for (const gateway of GATEWAYS) {
-    const { name, address } = DEVICES[gateway];
-    const ofRouter = await makeKeys(sites);
-    const ofDevice = await makeKeys(sites);
-    await startTunnel(sites, gateway, [
-      "[Interface]",
-      `PrivateKey = ${ofRouter.privateKey}`,
-      `ListenPort = ${WIREGUARD_PORT}`,
-      "[Peer]",
-      `PublicKey = ${ofDevice.publicKey}`,
-      `AllowedIPs = ${address}/32`,
-    ]);
-    await startTunnel(sites, name, [
-      "[Interface]",
-      `PrivateKey = ${ofDevice.privateKey}`,
-      `Address = ${address}/32`,
-      "[Peer]",
-      `PublicKey = ${ofRouter.publicKey}`,
-      `AllowedIPs = ${LANS.exit}.0/24`,
-      `Endpoint = ${addressOf(gateway)}:${WIREGUARD_PORT}`,
-      "PersistentKeepalive = 25",
-    ]);
-  }
+/** Returns the router's end of the tunnel. */
+async function joinDevice(sites: Sites, gateway: Gateway): Promise<Child> {
+  const { name, address } = DEVICES[gateway];
+  const ofRouter = await makeKeys(sites);
+  const ofDevice = await makeKeys(sites);
+  const tunnel = await startTunnel(sites, gateway, [
+    "[Interface]",
+    `PrivateKey = ${ofRouter.privateKey}`,
+    `ListenPort = ${WIREGUARD_PORT}`,
+    "[Peer]",
+    `PublicKey = ${ofDevice.publicKey}`,
+    `AllowedIPs = ${address}/32`,
+  ]);
+  await startTunnel(sites, name, [
+    "[Interface]",
+    `PrivateKey = ${ofDevice.privateKey}`,
+    `Address = ${address}/32`,
+    "[Peer]",
+    `PublicKey = ${ofRouter.publicKey}`,
+    `AllowedIPs = ${LANS.exit}.0/24`,
+    `Endpoint = ${addressOf(gateway)}:${WIREGUARD_PORT}`,
+    "PersistentKeepalive = 25",
+  ]);
+  return tunnel;
 }
 
 /**
@@ -134,7 +147,15 @@ async function makeKeys(sites: Sites): Promise<{ privateKey: string; publicKey: 
   return { privateKey, publicKey };
 }
 
-async function startTunnel(sites: Sites, place: Place, lines: readonly string[]): Promise<void> {
-  const path = await sites.file(`wg-${place}.conf`, `${lines.join("\n")}\n`);
-  await sites.start(place, "sh", "-ec", `wg-quick up ${path}; echo is up; read _`).waitFor(/^is up$/m);
+/**
+ * For each line of input, the child writes the peer's endpoint again. `wireguard-go` then stops sending from a former
+ * address, as the kernel's WireGuard does by itself.
+ */
+async function startTunnel(sites: Sites, place: Place, lines: readonly string[]): Promise<Child> {
+  const name = `wg-${place}`;
+  const path = await sites.file(`${name}.conf`, `${lines.join("\n")}\n`);
+  const rewrite = `wg show ${name} endpoints | while read key at; do wg set ${name} peer $key endpoint $at; done`;
+  const child = sites.start(place, "sh", "-ec", `wg-quick up ${path}; echo is up; while read _; do ${rewrite}; done`);
+  await child.waitFor(/^is up$/m);
+  return child;
 }

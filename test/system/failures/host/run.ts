@@ -3,14 +3,14 @@
  * Arctic. The flows stay open from one event to the next.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { arcticGateways, type Cluster, plainRouters, type Settings } from "../gateways.ts";
+import { arcticGateways, type Cluster, type Settings } from "../gateways.ts";
 import { allOrThrow, inParallel, type NewSites } from "../jobs.ts";
 import { type Cell, cellsOf } from "../judge.ts";
 import type { Sites } from "../sites.ts";
 import type { Verdict } from "../verdict.ts";
 import { type HostEvent, seriesOf } from "./events.ts";
 import type { Interfaces } from "./interfaces.ts";
-import { buildSites, joinByArctic, joinByRouters, routedTo, watchLeaks } from "./joins.ts";
+import { buildSites, joinByArctic, routersWithDevices, watchLeaks } from "./joins.ts";
 import { DEVICES, PORT, pathsOf } from "./layout.ts";
 import { startTraffic, type Traffic } from "./traffic.ts";
 
@@ -75,6 +75,7 @@ interface Stage extends Scene {
 
 /** A flow is watched for this long beyond the tolerance, so that a late flow differs from a dead flow. */
 const MARGIN_S = 10;
+const SETTLE_S = 120;
 
 export async function playHostEvents(
   events: readonly HostEvent[],
@@ -129,9 +130,9 @@ async function playSeries(
 }
 
 async function routersSide(sites: Sites, hasTwoUplinks: boolean): Promise<Side> {
-  const routers = plainRouters(sites, routedTo);
+  const routers = routersWithDevices(sites);
   const interfaces = await buildSites(sites, routers, hasTwoUplinks);
-  await joinByRouters(sites, routers);
+  await routers.connect();
   return { interfaces, traffic: await startTraffic(sites, pathsOf(false)) };
 }
 
@@ -172,6 +173,8 @@ async function play(
     const checks = [traffic.check(limitS), ruleAdded.then(() => traffic.reach(limitS, rulePort))];
     return (await allOrThrow(checks)).flat();
   });
+  // If the agents are still apart, the next event would measure the effects of this one.
+  await arctic.traffic.reach(SETTLE_S, rulePort);
   const after = await witness?.after?.(stage);
   const leaks = (await stage.takeLeaks()).map((packet) => `left unencrypted: ${packet}`);
   return {

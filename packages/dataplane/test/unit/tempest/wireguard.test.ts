@@ -4,7 +4,7 @@ import { findWireguard } from "../../../src/tempest/find-wireguard.ts";
 import { deviceFromDump, wgSetArguments } from "../../../src/tempest/kernel-wireguard.ts";
 import { uapiDeviceFrom, uapiSetRequest } from "../../../src/tempest/uapi.ts";
 import type { WireguardPeer } from "../../../src/tempest/wireguard.ts";
-import { type WireguardDevice, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";
+import { rewrittenEndpoints, type WireguardDevice, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";
 import { createMemoryRunner } from "../../support/memory-runner.ts";
 
 const KEY_HEX = "11".repeat(32);
@@ -55,6 +55,12 @@ test("a roaming peer is called at its last endpoint, and then keeps the one that
   expect(uapiChange(EMPTY, called, new Map())).toContain("endpoint=10.9.9.9:1234\npersistent_keepalive_interval=25\n");
   expect(uapiChange(uapiDeviceFrom(ANSWER), config(roaming), new Map())).toContain(
     `${KEY_HEX}\npersistent_keepalive_interval=0\n`,
+  );
+});
+
+test("a peer keeps its session and its endpoint when WireGuard forgets the source address for it", () => {
+  expect(uapiSetRequest(rewrittenEndpoints(uapiDeviceFrom(ANSWER)))).toBe(
+    `set=1\npublic_key=${KEY_HEX}\nendpoint=10.9.9.9:1234\n\n`,
   );
 });
 
