@@ -1,7 +1,7 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
 import { wasMappedOnHost } from "../compat/kernel/host-mapping.ts";
-import { decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
+import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
@@ -74,13 +74,14 @@ function isCurrentForDevice({ original, reply }: TrackedFlow, { table }: FlowCon
  * Whether an entry still matches its verdict. Either direction may be the client's, because a server may have created
  * the entry with a reply from another port.
  */
-function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, isOnlyNat: boolean): boolean {
+function isCurrent(entry: TrackedFlow, leg: Leg, context: FlowContext, isOnlyNat: boolean): boolean {
+  const { table, host } = context;
   const { original, reply, zone } = entry;
   if (leg.role === "entry" && leg.interface !== undefined) return true;
   if (zone !== 0 && table.isBetweenNetworks(leg.peerId, original)) return false;
   const carries = (sent: Tuple, answered: Tuple): boolean => {
     const from = leg.role === "exit" ? { from: { peerId: leg.peerId } } : {};
-    const verdict = decide(table, { ...sent, ...from }, host);
+    const verdict = byInterface(sent, leg, context) ?? decide(table, { ...sent, ...from }, host);
     if (verdict.type !== "carried" || !verdict.legs.includes(leg)) return false;
     const isMapped = isSame(answered.source, verdict.destination) && isSame(answered.destination, verdict.source);
     if (isOnlyNat && !isMapped) return false;
@@ -96,6 +97,16 @@ function isCurrent(entry: TrackedFlow, leg: Leg, { table, host }: FlowContext, i
   return carries(original, reply) || carries(reply, original);
 }
 
+/**
+ * The verdict if an exit's leg carries the request for the service's interface. The exit cannot tell such a packet from
+ * a packet that has matched a route, so the kernel may choose this leg even if a route matches too.
+ */
+function byInterface(request: Tuple, leg: Leg, { table, host }: FlowContext): Carried | undefined {
+  if (leg.role !== "exit" || leg.interface === undefined) return undefined;
+  const verdict = decide(table, { ...request, from: { serviceId: leg.serviceId, byInterface: true } }, host);
+  return verdict.type === "carried" ? verdict : undefined;
+}
+
 /** How the host treats the source of a connection that comes out of the veth. */
 type Treatment = Pick<Leg, "fullyTransparent">;
 
@@ -105,12 +116,17 @@ function outdatedOnHost(context: FlowContext): FlowTest {
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
   const foreign = new Prefixes(captures.foreign);
+  const withInterface = table.legsBy("exit").filter((leg) => leg.interface !== undefined);
   const legsFor = (request: Tuple): readonly Treatment[] =>
     [atOtherSites(table, request.destination), request.destination].flatMap((destination): readonly Treatment[] => {
       if (isLedIntoMapped({ ...request, destination }, context))
         return [{ fullyTransparent: !isMasqueradedForDevices(table, request.destination) }];
       const verdict = decide(table, { ...request, destination, from: {} }, host);
-      return verdict.type === "carried" ? verdict.legs : [];
+      if (verdict.type !== "carried") return [];
+      return [
+        ...verdict.legs,
+        ...withInterface.filter((leg) => byInterface({ ...request, destination }, leg, context)),
+      ];
     });
   return (entry) => {
     const { original, reply, zone } = entry;

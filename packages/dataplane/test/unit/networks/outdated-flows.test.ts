@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
 import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
-import { link, PEER_B } from "../support/example.ts";
+import { link, ON_LAN, PEER_B, service } from "../support/example.ts";
 import { gatewayPlan, IN, ip, leg, OUT, stateOf } from "./example.ts";
 
 const LAN = gatewayPlan({ cidr: "10.1.0.0/24" });
@@ -188,4 +188,13 @@ test.each([
   expect(stateOf(LAN, lost).site.faults).toMatchObject([{ code: "no_route" }]);
   expect(isOutdatedUnder(LAN)).toEqual([false, false]);
   expect(isOutdatedUnder(WITHOUT_RULES)).toEqual([true, true]);
+});
+
+test("an exit keeps a flow that the kernel gave to a service's interface, although a rule matches it too", () => {
+  const onLan = service(ON_LAN, "exit", { peer_id: PEER_B, interface: { ipv4_cidr: "10.2.0.200/24" }, routes: [] });
+  const state = stateOf({ ...LAN, services: [...LAN.services, onLan] });
+  const { host, inner } = state.outdatedFlows();
+  const mark = state.markByService.get(ON_LAN) ?? 0;
+  expect(inner(entry("10.2.0.9 10.1.0.7", [LABEL.masqueraded], { mark }))).toBe(false);
+  expect(host(entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, LABEL.masqueraded]))).toBe(false);
 });
