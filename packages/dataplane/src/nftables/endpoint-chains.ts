@@ -52,9 +52,10 @@ export const FORGET_FAILED_SERVERS: readonly string[] = FAMILIES.map(
 );
 
 /** For the prerouting hook, before a packet reaches its socket. */
-export const DROP_MUTED_INPUT: readonly string[] = FAMILIES.map(
-  (family) => `${reversed(family)} @muted_in${family} jump muted_input`,
-);
+export const DROP_MUTED_INPUT: readonly string[] = FAMILIES.flatMap((family) => [
+  `${reversed(family)} @muted_in${family} jump muted_input`,
+  `tcp flags & syn == syn ${reversed(family)} @muted_out${family} jump muted_input`,
+]);
 
 /** For the output hook, before connection tracking. */
 export const SIGNALS_AND_MUTED_OUTPUT: readonly string[] = [

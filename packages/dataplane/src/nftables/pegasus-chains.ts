@@ -15,10 +15,11 @@ const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = IS_SYN;
 
 /**
- * Delivers the packets of open connections to Pegasus. SYNs are excluded, because the socket of the same client's
- * previous connection may still exist.
+ * Delivers the packets of open connections to Pegasus. That includes the SYN of a client that has restarted: the kernel
+ * answers it with an ACK, and the client resets the old connection (RFC 9293, section 3.5.1). A socket in TIME-WAIT
+ * does not match.
  */
-export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 tcp flags & (syn | ack) != syn meta mark set ${markText(TPROXY_MARK)} accept`;
+export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`;
 
 type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup">;
 

@@ -36,6 +36,30 @@ for port, one in enumerate(sockets, 10000):
 time.sleep(1000)
 `;
 
+/** A server that answers each message with the number of its connections so far. */
+const COUNTER = `
+  let count = 0;
+  const server = require("net").createServer((socket) => {
+    count += 1;
+    socket.on("error", () => {}).on("data", () => socket.write(String(count)));
+  });
+  server.listen({ port: 24 }, () => console.log("listening"));
+`;
+/**
+ * Connects three times from one port, and prints the answers. Closing a socket in repair mode sends nothing, like a loss
+ * of power. The pause outlasts the second for which the entry accepts early.
+ */
+const RESTARTING = `
+import socket, time
+TCP_REPAIR = 19
+for _ in range(3):
+  with socket.create_connection(("10.71.3.2", 24), 30, ("", 700)) as one:
+    one.send(b"?")
+    print(one.recv(99).decode())
+    time.sleep(1.5)
+    one.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
+`;
+
 describeUnlessMissing(missing, "a client whose connections are accepted after the exit has connected", () => {
   let pair: Pair;
 
@@ -90,6 +114,11 @@ describeUnlessMissing(missing, "a client whose connections are accepted after th
     expect(await connect("10.71.3.2", 23)).toMatch(/^connected/);
     await scanner.end("SIGKILL");
     await expect.poll(dials).toBe(0);
+  });
+
+  test("a client that restarts and connects from the same port replaces its connection, and opens no other", async () => {
+    await pair.world.start("server", process.execPath, "-e", COUNTER).waitFor(/listening/);
+    expect(await pair.world.inside("client", "python3", "-c", RESTARTING)).toBe("1\n2\n3\n");
   });
 
   test("programs on the entry's own host use the service", async () => {

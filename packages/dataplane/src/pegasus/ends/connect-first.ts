@@ -164,7 +164,12 @@ class PendingConnection {
 
   /** Handles another SYN with the same addresses and ports. */
   repeat(packet: FirstPacket): void {
-    if (this.#isAnswered || this.#exit === undefined) return;
+    if (this.#exit === undefined) return;
+    if (this.#isAnswered) {
+      // The first SYN may have met the remains of an earlier connection with the same ports.
+      sendPacket(packet, this.#client.mark);
+      return;
+    }
     if (isLoopedPacket(this.#client.packet.header, packet.header)) {
       this.#options.looped(this.#exit.service, packet);
       this.abandon("connect_unreachable");

@@ -75,6 +75,11 @@ export function hasUnacknowledged(socket: Socket): boolean {
   return readInfo(socket) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
 }
 
+/** Whether the connection has sent data in the last `ms`. */
+export function hasSentWithin(socket: Socket, ms: number): boolean {
+  return socket.bytesWritten > 0 && readInfo(socket) && info.readUInt32LE(LAST_SENT_MS_AT) < ms;
+}
+
 /** The shortest round trip that the connection has seen. Undefined if the socket is closed. */
 export function minRoundTripMs(socket: Socket): number | undefined {
   return readInfo(socket) ? info.readUInt32LE(MIN_RTT_AT) / 1000 : undefined;
@@ -117,6 +122,7 @@ export function tolerateSilence(socket: Socket, isOn: boolean): void {
 const info = Buffer.alloc(152);
 const PROBES_AT = 3;
 const UNACKED_AT = 24;
+const LAST_SENT_MS_AT = 44;
 const LAST_DATA_MS_AT = 52;
 const LAST_ACK_MS_AT = 56;
 const RTT_AT = 68;

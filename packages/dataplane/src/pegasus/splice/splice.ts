@@ -7,7 +7,7 @@ import { adoptAccepted, fdOf, type OnRead } from "../link/node-internals.ts";
 import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { WatchedConnection } from "../liveness/watched-connection.ts";
 import { type DialTarget, ServerDial } from "./dial.ts";
-import { closeWith, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
+import { closeWith, hasSentWithin, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
 
@@ -280,7 +280,7 @@ export class Splice implements FlowHandler {
         : this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
     if (isWaiting && performance.now() < untilMs)
       setTimeout(() => this.#resetWhenRead(untilMs), TIMERS.lastBytesPollMs);
-    else if (this.#state === "splicing" && this.#socket.bytesWritten > 0)
+    else if (this.#state === "splicing" && hasSentWithin(this.#socket, TIMERS.lastBytesReadMs))
       setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesReadMs);
     else this.resetBoth("cancelled");
   }
