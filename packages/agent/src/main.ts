@@ -24,6 +24,8 @@ const STOP_LIMIT_MS = 4_500;
 
 // Only the owner may read the files that this process creates.
 process.umask(0o077);
+// A log that cannot be written, because its disk is full or its reader has gone, must not stop the agent.
+process.stderr.on("error", () => {});
 void perform(process.argv.slice(2));
 
 async function perform(args: readonly string[]): Promise<void> {

@@ -80,6 +80,8 @@ async function rotateTunnelKey({ controlSocket }: Config): Promise<void> {
 async function run(config: Config): Promise<void> {
   // Defer a signal until startup has finished. Without a handler, it would end the process and skip the shutdown.
   const signalled = nextSignal();
+  // A log that cannot be written, because its disk is full or its reader has gone, must not stop traffic.
+  process.stdout.on("error", () => {});
   const recent = new RecentLines();
   const write = (line: string) => {
     recent.add(line);

@@ -6,6 +6,7 @@ import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
+import { messageOf } from "../linux/log.ts";
 import type { HostConfig } from "../planning/host-info.ts";
 import { REPAIR_TABLE } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
@@ -139,9 +140,13 @@ export class LossRepair {
   #tick(): void {
     this.#timer = undefined;
     const now = performance.now();
-    if (now - this.#surveyedAt >= SURVEY_EVERY_MS) this.#survey(now);
+    try {
+      if (now - this.#surveyedAt >= SURVEY_EVERY_MS) this.#survey(now);
+      for (const path of this.#pathByAddress.values()) this.#probe(path, now);
+    } catch (error) {
+      this.#options.log.error({ reason: messageOf(error) }, "loss_not_measured");
+    }
     this.#tickBy(this.#surveyedAt + SURVEY_EVERY_MS, now);
-    for (const path of this.#pathByAddress.values()) this.#probe(path, now);
   }
 
   /** Makes sure that the next tick is no later than `dueAt`. */

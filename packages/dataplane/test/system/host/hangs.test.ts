@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
+import { routed } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
 
 describeUnlessMissing(await missingForWorld(), "a data plane's child processes", () => {
@@ -37,5 +38,15 @@ describeUnlessMissing(await missingForWorld(), "a data plane's child processes",
     for (const protocol of ["tcp", "udp"] as const)
       await expect.poll(() => pair.ask(protocol, "10.71.3.2", 3)).toMatchObject({ outcome: "answered" });
     expect(pair.process("b").output()).toMatch(/pegasus_worker_died.*did not respond for/);
+  });
+
+  test("keep running if the reader of the log has gone", async () => {
+    const { process: child } = pair.process("b");
+    child.stdout?.destroy();
+    const before = pidsOf("b", /worker\.[jt]s|^wireguard-go/);
+    // Each plan is logged.
+    await pair.apply([routed("entry")], [routed("exit")]);
+    await expect.poll(() => pair.ask("udp", "10.71.3.2", 3)).toMatchObject({ outcome: "answered" });
+    expect([child.exitCode, pidsOf("b", /worker\.[jt]s|^wireguard-go/)]).toEqual([null, before]);
   });
 });
