@@ -20,9 +20,24 @@ const SETUP: Setup = {
 };
 const BRANCH_PC = "10.71.3.10";
 
+const METERED = ["ARCTIC_METERED=on"] as const;
+const PING_EVERY_S = 30;
 const BRANCHES = [
-  { name: "an idle site", title: "by default", agentSettings: [], maxMb: 1_000 },
-  { name: "an idle metered site", title: "with `ARCTIC_METERED=on`", agentSettings: ["ARCTIC_METERED=on"], maxMb: 100 },
+  { name: "an idle site", title: "by default", agentSettings: [], isPinged: false, maxMb: 1_000 },
+  {
+    name: "an idle metered site",
+    title: "with `ARCTIC_METERED=on`",
+    agentSettings: METERED,
+    isPinged: false,
+    maxMb: 100,
+  },
+  {
+    name: "a metered site that is pinged",
+    title: `the same, with a ping every ${PING_EVERY_S} s`,
+    agentSettings: METERED,
+    isPinged: true,
+    maxMb: 200,
+  },
 ] as const;
 
 /** Counting starts this long after the last traffic, or after the duration of a run if that is shorter. */
@@ -37,6 +52,8 @@ export async function startIdleSites(open: Open, flags: Flags): Promise<() => Pr
   );
   return async () => {
     const runs = new Runs({ mb: "MB a month" });
+    for (const { sites, isPinged } of branches)
+      if (isPinged) sites.start("pc-a", "ping", "-nq", "-i", String(PING_EVERY_S), BRANCH_PC);
     await sleep(Math.min(SETTLE_S, flags.idleSeconds) * 1000);
     await Promise.all(
       branches.map(async ({ name, sites }) => {

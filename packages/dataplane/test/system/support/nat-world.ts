@@ -51,7 +51,9 @@ export interface NatWorld {
   readonly entries: readonly Site[];
   readonly exits: readonly Site[];
   /** Creates a service from the entry to the exit, which replaces their previous services. */
-  connect(from: Site, to: Site): Promise<void>;
+  connect(from: Site, to: Site, settings?: { readonly is_metered?: true }): Promise<void>;
+  /** Gives the site's router another public address. */
+  renumber(site: Site): Promise<unknown>;
   /**
    * Queries a server behind the exit from a client behind the entry until the server answers. Returns the time since
    * `connect`.
@@ -124,16 +126,23 @@ async function populate(world: World<string>, sites: readonly Site[], built?: st
     entries,
     exits,
     relayId: peerIdOf(0),
-    connect: async (from, to) => {
+    connect: async (from, to, settings) => {
       createdAt = performance.now();
       const service = routed(from, to);
       const apply = (site: Site, role: "entry" | "exit", other: Site) => {
         const id = peerIdOf(other.number);
         const known = [...peers.values()].filter(({ peer_id }) => peer_id === id);
-        return clientOf(site.number).apply(planOf(peerIdOf(site.number), [...known, relay], [service(role, id)]));
+        const plan = planOf(peerIdOf(site.number), [...known, relay], [service(role, id)]);
+        return clientOf(site.number).apply({ ...plan, ...settings });
       };
       await Promise.all([apply(from, "entry", to), apply(to, "exit", from)]);
     },
+    renumber: ({ number }) =>
+      shell(
+        `router${number}`,
+        `routes=$(ip route show | grep via); ip addr flush dev wan0; ip addr add 198.18.1.${number}/16 dev wan0
+        echo "$routes" | while read -r route; do ip route add $route; done`,
+      ),
     answered: async (protocol, from, to) => {
       const endsAt = performance.now() + 60_000;
       for (;;) {
