@@ -21,7 +21,7 @@ describeUnlessMissing(await missingForWorld(), "a metered site behind a carrier'
     await sites.answered("udp", hq, branch);
     await expect.poll(async () => (await sites.peerAt(hq, branch))?.tunnel?.over_links).toBeUndefined();
     // The path rests once the request's bytes no longer pay for its close watch.
-    await sleep(50_000);
+    await sleep(30_000);
 
     await sites.renumber(branch);
     await sites.answered("tcp", hq, branch);
