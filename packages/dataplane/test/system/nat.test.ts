@@ -41,11 +41,13 @@ describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
         return [from.kind, to.kind, peer?.relay_id, peer?.tunnel?.over_links === true];
       })
       .toEqual([from.kind, to.kind, relayId, overLinks]);
-    // The same socket gets answers on the final path. `npm run bench -- continuity` measures the loss until then.
+    // The same socket gets answers on the final path. Their number lets the bound below tolerate a pause of 4 s while the
+    // path changes. `npm run bench -- continuity` measures the loss.
     const printed = client.output().length;
-    await expect.poll(() => client.output().slice(printed)).toMatch(/(answer\n){20}/);
+    await expect.poll(() => client.output().slice(printed)).toMatch(/(answer\n){200}/);
     client.process.kill("SIGTERM");
     const { sent, lost } = JSON.parse(await client.waitFor(/\{.*\}/));
+    expect(lost).toBeLessThan(sent / 2);
     if (!isWhole) return;
     const path = `TCP ${Math.round(tcpMs)} ms ${relayId ? "relayed" : "direct"}, UDP ${Math.round(udpMs)} ms`;
     const end = `${overLinks ? "over the links" : "direct"}, ${lost} of ${sent} packets lost`;

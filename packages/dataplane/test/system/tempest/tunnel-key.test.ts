@@ -11,6 +11,9 @@ import { type Child, missingForWorld } from "../support/world.ts";
 const WAIT = { timeout: 30_000, interval: 200 };
 const OVERLAP_S = 2;
 const SERVER = "10.71.3.2";
+const PING_MS = 50;
+/** A busy machine may lose a handshake, which WireGuard repeats after five seconds. */
+const LONGEST_PAUSE_MS = 8_000;
 
 let pair: Pair;
 let pings: Child;
@@ -20,7 +23,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     pair = await startPair(["--tunnel-key-overlap", String(OVERLAP_S)]);
     await announced();
     await pair.active("a");
-    pings = pair.world.start("client", "ping", "-n", "-i", "0.05", SERVER);
+    pings = pair.world.start("client", "ping", "-n", "-i", String(PING_MS / 1000), SERVER);
     await pings.waitFor(/bytes from/);
   });
   afterAll(() => pair?.destroy());
@@ -30,6 +33,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     ["the exit's", ["b"]],
     ["both at once", ["a", "b"]],
   ] as const)("change, %s, and the tunnel keeps carrying", async (_, hosts) => {
+    const answeredBefore = answered().length;
     const before = await Promise.all(hosts.map((host) => runningKey(host)));
     const next = await Promise.all(
       hosts.map(async (host) => (await pair.client(host).rotateTunnelKey()).tunnel.public_key),
@@ -41,6 +45,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     // The old keys are gone, so further replies have used the new keys.
     const printed = pings.output().length;
     await expect.poll(() => pings.output().slice(printed), WAIT).toContain("bytes from");
+    expect(longestGap(answered().slice(answeredBefore - 1)) * PING_MS).toBeLessThan(LONGEST_PAUSE_MS);
     for (const host of ["a", "b"] as const) expect((await pair.service(host, SERVICE_ROUTED)).state).toBe("active");
   });
 
@@ -78,6 +83,13 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     expect((await peersOf("b")).length).toBe(2);
   });
 });
+
+/** The sequence numbers of the answered pings. */
+const answered = (): number[] => [...pings.output().matchAll(/icmp_seq=(\d+) ttl/g)].map(([, one]) => Number(one));
+
+/** The largest number of consecutive pings that got no answer. */
+const longestGap = (sequence: readonly number[]): number =>
+  Math.max(0, ...sequence.map((one, at) => one - (sequence[at - 1] ?? one) - 1));
 
 /** Puts each host's announced identity into the other host's plan, as the agents do. */
 const announced = (): Promise<void> => pair.apply([routed("entry")], [routed("exit")]);

@@ -3,7 +3,7 @@ import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { type Pair, startCarryingPair } from "../support/pair.ts";
 import { SERVICE_ROUTED } from "../support/plans.ts";
 import { missingForWorld } from "../support/world.ts";
-import { hasGro, type Received, sendBursts } from "./udp-bursts.ts";
+import { COUNT, hasGro, type Received, sendBursts } from "./udp-bursts.ts";
 
 let pair: Pair;
 let received: Received;
@@ -17,8 +17,8 @@ describeUnlessMissing(await missingForWorld(), "UDP GRO behind the tunnel", () =
 
   test("delivers datagrams complete, in order and once", () => {
     expect(received).toMatchObject({ broken: 0, disordered: 0 });
-    // A busy host may lose datagrams of a burst. `npm run bench -- continuity` measures how many.
-    expect(received.whole).toBeGreaterThan(0);
+    // A busy host may lose many datagrams of a burst. `npm run bench -- continuity` measures how many.
+    expect(received.whole).toBeGreaterThan(COUNT * 0.1);
   });
 
   test("assigns each flow to one processor", async () => {
@@ -32,6 +32,6 @@ describeUnlessMissing(await missingForWorld(), "UDP GRO behind the tunnel", () =
     const entered = (await pair.service("a", SERVICE_ROUTED)).tempest.packets_in;
     const left = (await pair.service("b", SERVICE_ROUTED)).tempest.packets_in;
     expect(entered).toBeGreaterThanOrEqual(received.whole);
-    if (await hasGro(pair)) expect(left).toBeLessThan(entered);
+    if (await hasGro(pair)) expect(left).toBeLessThan(entered * 0.9);
   });
 });
