@@ -6,6 +6,7 @@ import { showLaptop } from "./lines/laptop.ts";
 import { missingForLines } from "./lines/line.ts";
 import { copyOverLongLink } from "./lines/long-link.ts";
 import { showTwoUplinks } from "./lines/two-uplinks.ts";
+import { downloadAcrossRestart, restartBytes } from "./lines/uplink-restart.ts";
 import { waitUntilCarried } from "./metrics.ts";
 import type { Options } from "./options.ts";
 import type { Run } from "./run.ts";
@@ -130,6 +131,9 @@ async function sendTraffic(run: Run, checks: Checks, world: World, bytes: number
   await carry("ICMP echo, IPv6", byTempest(counted.lan6, echoes), () => echo(run, world, serverV6, echoes));
   await carry("download by the service's own address", byPegasus(counted.service, smallBytes), () =>
     downloadTransparently(run, world, serverSecond, smallBytes),
+  );
+  await carry("download while the uplink's interface restarts", byPegasus(counted.lan, restartBytes), () =>
+    downloadAcrossRestart(run, world),
   );
 }
 

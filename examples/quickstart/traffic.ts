@@ -72,15 +72,20 @@ export async function expectPortClosed(run: Run, world: World, arctic: Arctic): 
   return "the server listens there, but the client is refused; arctic access check agrees";
 }
 
-/** Downloads `bytes` over TCP. Throws if client and server do not report the same SHA-256. */
+/**
+ * Downloads `bytes` over TCP. Throws if client and server do not report the same SHA-256.
+ * @param fullSpeedFile if given, the client reads slowly until this file exists
+ */
 export async function download(
   run: Run,
   world: World,
   host: string,
   bytes: number,
+  fullSpeedFile?: string,
 ): Promise<Transfer & { seen: string; own: string }> {
   const seed = `${run.id}-${host}-${bytes}`;
-  const got = reportOf(await inClient(run, world, downloadArgv(host, seed, bytes, 120), 130_000)) as {
+  const argv = [...downloadArgv(host, seed, bytes, 120), ...(fullSpeedFile === undefined ? [] : [fullSpeedFile])];
+  const got = reportOf(await inClient(run, world, argv, 130_000)) as {
     bytes: number;
     sha256: string;
     local_address: string;

@@ -56,6 +56,7 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     ["ICMP echo", "Tempest", "5 of 5 answered"],
     ["ICMP echo, IPv6", "Tempest", "5 of 5 answered"],
     ["download by the service's own address", "Pegasus", "5 MB"],
+    ["download while the uplink's interface restarts", "Pegasus", "100 MB"],
   ])("%s is carried by %s", (name, carriedBy, amount) => {
     expect(checkNamed(first.result, name)).toMatchObject({ ok: true, carried_by: carriedBy, amount });
   });

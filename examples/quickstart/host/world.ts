@@ -138,3 +138,17 @@ export async function buildWorld(inventory: Inventory, runId: string): Promise<W
   const namespaceByPlace = Object.fromEntries(places.map((place) => [place, named(place)])) as Record<Place, string>;
   return { namespaceByPlace };
 }
+
+/** Sets a host's interface to the backbone down, runs `meanwhile`, and sets the interface up again. */
+export async function restartUplink(world: World, host: Place, meanwhile: () => Promise<void>): Promise<void> {
+  const ip = (lines: readonly string[]) =>
+    run(["ip", "-n", world.namespaceByPlace[host], "-batch", "-"], { stdin: `${lines.join("\n")}\n` });
+  await ip(["link set eth0 down"]);
+  try {
+    await meanwhile();
+  } finally {
+    // The kernel has removed the interface's IPv6 addresses.
+    const own = settings[host].filter((line) => line.split(" ").includes("eth0"));
+    await ip(own.map((line) => line.replace("addr add", "addr replace")));
+  }
+}

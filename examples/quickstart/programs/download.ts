@@ -1,10 +1,12 @@
+import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { report, sha256 } from "./stream.ts";
 
 /**
- * `download.ts HOST PORT SEED BYTES SECONDS`: downloads seeded bytes from the server. Reports the byte count and hash.
+ * `download.ts HOST PORT SEED BYTES SECONDS [FILE]`: downloads seeded bytes from the server. Reports the byte count and
+ * hash. With FILE, it reads slowly until that file exists.
  */
-const [host = "", port = "", seed = "", bytes = "", seconds = "60"] = process.argv.slice(2);
+const [host = "", port = "", seed = "", bytes = "", seconds = "60", fullSpeedFile] = process.argv.slice(2);
 
 const hash = sha256();
 let received = 0;
@@ -20,6 +22,9 @@ socket.on("connect", () => {
 socket.on("data", (piece) => {
   received += piece.length;
   hash.update(piece);
+  if (fullSpeedFile === undefined || existsSync(fullSpeedFile)) return;
+  socket.pause();
+  setTimeout(() => socket.resume(), 20);
 });
 socket.on("error", (error) => conclude(error.message));
 socket.on("end", () => conclude());
