@@ -233,14 +233,21 @@ export const FAULTS: readonly SeededFault[] = [
     },
   },
   {
-    name: "a provider drops everything between two sites",
-    expected: ["no_link b|c", "no_tunnel b|c"],
-    seed: on(
-      "wire",
-      `nft 'add table bridge fault; add chain bridge fault cut { type filter hook forward priority 0; }
-      add rule bridge fault cut iifname . oifname { "b.wan0" . "c.wan0", "c.wan0" . "b.wan0" } drop'`,
-    ),
-    heal: on("wire", "nft delete table bridge fault"),
+    name: "a provider drops everything between two sites, and there is no relay",
+    expected: ["no_link b|c"],
+    outputs: { status: /arctic peers update a --relay/ },
+    seed: async (tools) => {
+      await tools.arctic("peers update a --no-relay");
+      await tools.shell(
+        "wire",
+        `nft 'add table bridge fault; add chain bridge fault cut { type filter hook forward priority 0; }
+        add rule bridge fault cut iifname . oifname { "b.wan0" . "c.wan0", "c.wan0" . "b.wan0" } drop'`,
+      );
+    },
+    heal: async (tools) => {
+      await tools.shell("wire", "nft delete table bridge fault");
+      await tools.arctic("peers update a --relay");
+    },
   },
   {
     // This fault comes last, because it cannot be undone.

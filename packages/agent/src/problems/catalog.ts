@@ -101,7 +101,7 @@ const ROWS = {
   /** A fault from a peer before 0.4, which has no codes, or a fault with a code from a later version. */
   reported: warning(ofHost),
   // Paths between two hosts
-  no_link: failing((facts, why) => ofHost(facts, `TCP is not carried: ${why}`)),
+  no_link: failing((facts, why) => ofHost(facts, facts.cause === "relay_needed" ? why : `TCP is not carried: ${why}`)),
   no_tunnel: failing((facts, why) => ofHost(facts, `traffic other than TCP is not carried: ${why}`)),
   traffic_not_carried: failing(ofHost),
   line_lossy: warning(({ name, peer }, predicate) => `the path from ${name} to ${peer} ${predicate}`, ONE_WAY),

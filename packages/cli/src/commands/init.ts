@@ -38,6 +38,12 @@ export default class Init extends ClusterCommand {
     force: Flags.boolean({
       summary: "Replace the cluster of a host that is its only member. Use it if the operator's secret is lost.",
     }),
+    relay: Flags.boolean({
+      allowNo: true,
+      default: true,
+      summary:
+        "Let this host relay traffic between members that cannot reach each other, such as branches behind NAT. Default: on.",
+    }),
     ...siteFlags,
   };
 
@@ -62,6 +68,9 @@ export default class Init extends ClusterCommand {
         : await recreateCluster(local, identity, name);
     save(configPath, cluster);
     const client = clientOf(cluster, local);
+    // With --force, the peer keeps its record, so the setting may also have to be turned off.
+    if (flags.relay || identity !== undefined)
+      await client.updatePeer(cluster.default_peer as PeerId, { is_relay: flags.relay });
     const invited = await invite(client, cluster);
     const network = await addSite(client, flags, cluster.default_peer as PeerId, name);
     const { cluster_id, default_peer: peer_id } = cluster;

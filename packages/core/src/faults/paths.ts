@@ -10,6 +10,8 @@ export const PATH_FAULTS = {
   no_link: {
     no_answer: ({ peer_name }: Facts<"peer_name">) => `no link to ${peer_name}: no answer yet`,
     dial_failed: ({ peer_name, error }: Facts<"peer_name" | "error">) => `no link to ${peer_name}: ${error}`,
+    relay_needed: ({ peer_name, relay }: Facts<"peer_name" | "relay">) =>
+      `no direct path to ${peer_name}, although other members reach it. If both hosts are behind NAT, they need a relay: arctic peers update ${relay} --relay. Otherwise, open the ports between them`,
   },
   no_tunnel: {
     object_missing: objectMissing,

@@ -1,5 +1,5 @@
 import { PROTOCOLS } from "@arctic/core/match";
-import { formatAddress, type IpAddress, networkOf, parseAddress } from "../addresses/cidr.ts";
+import { formatAddress, type IpAddress, isInCidr, networkOf, parseAddress } from "../addresses/cidr.ts";
 import {
   type Carried,
   decide,
@@ -18,7 +18,13 @@ import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
-import { type DestinationContext, destinationHop, routeBackText } from "./destination-hops.ts";
+import {
+  clientRouteHop,
+  type DestinationContext,
+  destinationHop,
+  routeBackText,
+  serverRouteHop,
+} from "./endpoint-hops.ts";
 import {
   type Client,
   entryHop,
@@ -82,14 +88,17 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   const service = plan.services.find(({ service_id }) => service_id === leg?.serviceId);
   if (service !== undefined && (named === undefined || named === service)) {
     const route = verdict.type === "carried" && verdict.route ? ` by its route ${routeText(verdict.route)}` : "";
-    const hops =
+    const isTested = verdict.type === "carried" && joinsNetworks(verdict.legs[0]) && isOnlyGatewayOf(source, table);
+    const [hops, bypass] = await Promise.all([
       verdict.type === "carried"
-        ? await entryHops(service, connection, client, verdict, context)
-        : [failing("entry", verdict.reason)];
+        ? entryHops(service, connection, client, verdict, context)
+        : [failing("entry", verdict.reason)],
+      isTested ? clientRouteHop(connection, verdict.isProxied, context) : undefined,
+    ]);
     return {
       ...from,
       service_id: service.service_id,
-      hops: [ok("service", `${service.name} takes it${route}`), ...hops],
+      hops: [ok("service", `${service.name} takes it${route}`), ...withClientRoute(hops, bypass)],
     };
   }
   if (named?.interface !== undefined) {
@@ -101,6 +110,20 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   }
   const reason = verdict.type === "carried" ? `${leg?.name} takes it instead` : verdict.reason;
   return { ...from, hops: [failing("service", reason)] };
+}
+
+/** Whether the address is in a LAN that has no other gateway, to which its machines might send instead. */
+function isOnlyGatewayOf(address: IpAddress, table: RouteTable): boolean {
+  const lans = table.networks.filter(({ real }) => real.prefix > 0 && isInCidr(real, address));
+  return lans.length > 0 && lans.every(({ twins }) => twins === undefined) && !isDevice(table, address);
+}
+
+/** Puts the finding about the client's route in place of an entry hop that has found nothing. */
+function withClientRoute(hops: readonly Hop[], bypass: Hop | undefined): readonly Hop[] {
+  const [entry, ...rest] = hops;
+  if (bypass === undefined || entry === undefined || entry.status === "failing") return hops;
+  if (bypass.status === "failing") return [bypass];
+  return [entry.status === "ok" ? bypass : { ...entry, text: `${entry.text}; also, ${bypass.text}` }, ...rest];
 }
 
 /** Returns the given client, or else this host's own addresses, with LAN addresses first. */
@@ -183,7 +206,7 @@ export function hopsOfProbe(
   client?: IpAddress,
 ): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
-  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If it has another default router, ${routeBackText(client, exit)}` : ""}`;
+  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they take another router (an asymmetric route), ${routeBackText(client, exit)}` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
@@ -247,9 +270,14 @@ async function exitHops(
   const exit = context.hasVeth
     ? await exitHop({ ...connection, destination: server }, context)
     : unknown("exit", NO_INNER_NAMESPACE);
-  if (exit.status === "failing" || protocol === "tcp") return [exit];
-  const client = verdict.legs[0].fullyTransparent ? connection.source : undefined;
-  return [exit, await destinationHop({ client, server, protocol, port: connection.port }, context)];
+  if (exit.status === "failing") return [exit];
+  const [leg] = verdict.legs;
+  const client = leg.fullyTransparent ? connection.source : undefined;
+  if (protocol !== "tcp")
+    return [exit, await destinationHop({ client, server, protocol, port: connection.port }, context)];
+  // The entry's probe tests the server's port.
+  const bypass = client && (await serverRouteHop(client, server, joinsNetworks(leg), context));
+  return bypass === undefined ? [exit] : [exit, bypass];
 }
 
 function peerName({ peer_id }: PlanService, plan: NetworkPlan): string {

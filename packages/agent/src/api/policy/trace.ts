@@ -10,6 +10,7 @@ import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
+import { relayNeeds } from "../problems/relay-needed.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane, hasScope } from "../resources/report.ts";
@@ -47,7 +48,7 @@ async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boo
   const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
   const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
   const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
-  return withAdvice(peer, request, withExitFault(peer, { ...trace, exit } as Trace));
+  return withAdvice(peer, request, withExitFault(peer, withRelayAdvice(peer, { ...trace, exit } as Trace)));
 }
 
 /**
@@ -93,6 +94,15 @@ function failAt(hops: readonly Hop[], name: "entry" | "destination", text: strin
 }
 
 const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
+
+/** Names the remedy if the path to the exit fails because the two hosts need a relay. */
+function withRelayAdvice(peer: LocalPeer, trace: Trace): Trace {
+  const way = peer.dataplane.planned.find(({ service_id }) => service_id === trace.service_id);
+  const isBroken = ({ name, status }: Hop) => status === "failing" && (name === "link" || name === "tunnel");
+  const need = way && trace.hops.some(isBroken) ? relayNeeds(peer)(way.peer_id as PeerId) : undefined;
+  if (need === undefined) return trace;
+  return { ...trace, hops: trace.hops.map((hop) => (isBroken(hop) ? { ...hop, text: faultText(need) } : hop)) };
+}
 
 /** If the exit does not follow its plan, reports that fault in place of all hops after the entry. */
 function withExitFault(peer: LocalPeer, trace: Trace): Trace {

@@ -5,6 +5,7 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { withDetail } from "../../compat/fault-detail.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
+import { withRelaysNeeded } from "./relay-needed.ts";
 
 const SKEW_NOTABLE_MS = 60_000;
 
@@ -102,7 +103,8 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const current = faults.filter(({ peer_id }) => peer_id === undefined || isUp(peer, peer_id as PeerId));
   // A closed port does no harm while this host's own dials succeed.
   const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
-  return [...Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`).values()].flatMap(([first, ...rest]) => {
+  const groups = Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`);
+  const merged = [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { code, detail, peer_id } = first;
     const facts = {
@@ -113,6 +115,7 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
     };
     return { code: code === "port_closed" && !isCut ? "port_filtered" : code, facts };
   });
+  return withRelaysNeeded(peer, merged);
 }
 
 function isUp({ node }: LocalPeer, id: PeerId): boolean {

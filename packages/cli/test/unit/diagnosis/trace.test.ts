@@ -66,6 +66,15 @@ describe("the hops of both ends", () => {
     expect(hops.at(-1)).toEqual(hop("exit", "failing", expect.stringContaining("b has not applied")));
   });
 
+  test("take the exit's finding about the server's route only if the server was silent", () => {
+    const far = [hop("exit", "ok"), hop("destination", "unknown", "its packets bypass the gateway")];
+    const last = (exit: "ok" | "unknown", destination: "ok" | "failing") =>
+      joinHops([hop("exit", exit), hop("destination", destination, "the entry's finding")], far).at(-1);
+    expect(last("unknown", "failing")).toEqual(hop("destination", "failing", expect.stringContaining("bypass")));
+    expect(last("ok", "failing")).toEqual(hop("destination", "failing", "the entry's finding"));
+    expect(last("ok", "ok")).toEqual(hop("destination", "ok", "the entry's finding"));
+  });
+
   test("are merged up to the first failure, and each end reports on its own host", () => {
     const near = [hop("service", "ok"), hop("entry", "ok"), hop("link", "ok"), hop("exit", "failing", "refused")];
     const far = [hop("exit", "failing", "exit_allow does not list it")];

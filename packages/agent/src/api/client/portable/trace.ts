@@ -92,12 +92,17 @@ const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "ex
 
 /**
  * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
- * `exit`, unless the connection has passed it or the exit has not tested it. The entry's trace is preferred for the others, because the entry has tested the whole path.
+ * `exit`, unless the connection has passed it or the exit has not tested it. The entry's trace is preferred for the
+ * others, because the entry has tested the whole path. If the server was silent, the exit's finding explains why.
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
+  // The entry leaves the hop `exit` open if its TCP probe got no answer at all.
+  const isSilent = entry.some(({ name, status }) => name === "exit" && status === "unknown");
   const hops = ORDER.flatMap((name) => {
     const near = entry.find((hop) => hop.name === name);
     const far = exit.find((hop) => hop.name === name);
+    if (name === "destination" && isSilent && near?.status === "failing" && far !== undefined)
+      return [{ ...near, text: `the server did not answer. ${far.text}` }];
     const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
     const isUntested = far?.status === "unknown" && near?.status === "failing";
     const first = name === "exit" && !isThrough && !isUntested ? (far ?? near) : (near ?? far);

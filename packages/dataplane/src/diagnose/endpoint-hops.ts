@@ -1,10 +1,11 @@
-/** The last hop of a trace, as the server's gateway tests it: whether the server answers, and whether its answers come back. */
-import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
+/** Tests the two ends of a traced connection from their gateways: whether they answer, and whether their packets pass the gateway. */
+import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
 import type { HostFacts } from "../contract/gateway-report.ts";
 import type { Hop } from "../contract/inspection.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
+import { INNER_ADDRESS } from "../planning/veth.ts";
 import { isEchoAnswered, ownConnectOutcome, synOutcome } from "./client-probes.ts";
-import { failing, type HostContext, ok, unknown } from "./host-hops.ts";
+import { failing, type HostContext, ok, type TracedConnection, unknown } from "./host-hops.ts";
 
 export interface DestinationContext extends Pick<HostContext, "runner"> {
   /** Whether the services' traffic crosses the veth. */
@@ -35,6 +36,67 @@ export function routeBackText(client: IpAddress, gateway: string): string {
   return `give the server or its default router a route back to ${formatAddress(client)} via ${gateway}, open its firewall, or use arctic networks update NAME --masquerade`;
 }
 
+/** The further remedy for TCP between networks, whose packets reach the other end over another path. */
+const NO_PROXY_TEXT = "To keep an asymmetric route, allow both directions in a rule with --no-proxy";
+
+/**
+ * Tests with pings whether a client sends its packets for the destination to this gateway. Returns the hop `entry` if it
+ * seems not to. That hop fails only if the proxy needs the packets, and if a firewall is an unlikely explanation.
+ */
+export async function clientRouteHop(
+  { source, destination }: Pick<TracedConnection, "source" | "destination">,
+  isProxied: boolean,
+  context: DestinationContext,
+): Promise<Hop | undefined> {
+  const bypass = await bypassOf(source, destination, context);
+  if (bypass === undefined) return undefined;
+  const remedy = `give the client or its default router a route to ${formatAddress(destination)} via this gateway`;
+  const text = `${bypass.text}: ${remedy}${isProxied ? `. ${NO_PROXY_TEXT}` : ""}`;
+  return isProxied && bypass.isSpecific ? failing("entry", text) : unknown("entry", text);
+}
+
+/**
+ * Tests with pings whether a TCP server's replies to the client come back to this gateway. Returns the hop `destination`
+ * if they seem not to. The result is inconclusive by itself, and explains the failure of the entry's probe.
+ */
+export async function serverRouteHop(
+  client: IpAddress,
+  server: IpAddress,
+  isBetweenNetworks: boolean,
+  context: DestinationContext,
+): Promise<Hop | undefined> {
+  const bypass = await bypassOf(server, client, context);
+  if (bypass === undefined) return undefined;
+  const remedy = routeBackText(client, "its gateway");
+  return unknown("destination", `${bypass.text}: ${remedy}${isBetweenNetworks ? `. ${NO_PROXY_TEXT}` : ""}`);
+}
+
+/** The finding that a machine is up, but that its packets to a remote address do not reach this gateway. */
+interface Bypass {
+  readonly text: string;
+  /** True if the machine does answer another remote address through this gateway. */
+  readonly isSpecific: boolean;
+}
+
+async function bypassOf(
+  machine: IpAddress,
+  remote: IpAddress,
+  context: DestinationContext,
+): Promise<Bypass | undefined> {
+  const isUntestable = !context.hasVeth || context.host.isHostAddress(machine);
+  if (isUntestable || (await ownEchoHop(formatAddress(machine), context)).status !== "ok") return undefined;
+  if ((await isClientEchoAnswered(remote, machine, context)) !== false) return undefined;
+  // Many firewalls answer pings only from their own subnet. A ping from an unrelated address tells that case apart.
+  const unrelated = parseAddress(INNER_ADDRESS[machine.family]);
+  const isSpecific = unrelated !== undefined && (await isClientEchoAnswered(unrelated, machine, context)) === true;
+  const answers = isSpecific ? "answers other pings through its gateway" : "answers its gateway's ping";
+  const finding = `${formatAddress(machine)} ${answers}, but no answer to a ping from ${formatAddress(remote)} comes back`;
+  return {
+    text: `${finding}. Unless a firewall drops them, its packets bypass the gateway (an asymmetric route)`,
+    isSpecific,
+  };
+}
+
 async function echoHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
   const own = await ownEchoHop(formatAddress(server), context);
   if (client === undefined) return own;
@@ -45,7 +107,8 @@ async function echoHop(client: IpAddress | undefined, server: IpAddress, context
   if (own.status === "failing") return own;
   if (isAnswered === undefined) return cannotSend(client);
   const remedy = routeBackText(client, "this gateway");
-  return failing("destination", `no answer from ${to} to ${from} comes back to the exit: ${remedy}`);
+  const finding = `no answer from ${to} to ${from} comes back to the exit, so a firewall drops it or the route is asymmetric`;
+  return failing("destination", `${finding}: ${remedy}`);
 }
 
 async function tcpHop(
@@ -79,11 +142,9 @@ async function tcpHop(
 /** Tests a UDP destination with pings. A firewall may treat ICMP and UDP differently, so the result is inconclusive. */
 async function udpHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
   const untested = "not tested: a UDP server answers only the requests of its own protocol";
-  const isUnanswered = client !== undefined && (await isClientEchoAnswered(client, server, context)) === false;
-  if (!isUnanswered || (await ownEchoHop(formatAddress(server), context)).status !== "ok")
-    return unknown("destination", untested);
-  const finding = `${formatAddress(server)} answers its gateway's ping, but no answer to the client's ping comes back`;
-  return unknown("destination", `${untested}. However, ${finding}: ${routeBackText(client, "this gateway")}`);
+  const bypass = client && (await bypassOf(server, client, context));
+  if (client === undefined || bypass === undefined) return unknown("destination", untested);
+  return unknown("destination", `${untested}. However, ${bypass.text}: ${routeBackText(client, "this gateway")}`);
 }
 
 async function isClientEchoAnswered(
