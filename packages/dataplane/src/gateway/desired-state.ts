@@ -9,8 +9,8 @@ import { familyOf } from "../nftables/nft-objects.ts";
 import { replacedUdpTimeout } from "../nftables/udp-timeouts.ts";
 import { type DesiredKernel, type DesiredObjects, type DesiredSysctl, merged } from "../planning/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../planning/desired-from-plan.ts";
-import { destinationsOf, exitNetworksFrom, lossesOf } from "../planning/exit-networks.ts";
-import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "../planning/host-info.ts";
+import { destinationsOf, exitNetworksFrom, expectedRoutesOf, lossesOf } from "../planning/exit-networks.ts";
+import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type HostRoute } from "../planning/host-info.ts";
 import { connectedNetworksOf } from "../planning/host-links.ts";
 import { usesDhcp } from "../planning/macvlan.ts";
 import {
@@ -44,6 +44,8 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly returnPath: TableParts | undefined;
   /** The networks that Arctic delivers packets into. The caller stores them for the next run. */
   readonly exitNetworks: readonly string[];
+  /** The routes into those networks. The caller passes them to the next run. */
+  readonly expectedRoutes: readonly HostRoute[];
   readonly routes: RouteTable;
   readonly site: Site;
   /** Why this host cannot serve a network, by the network's real address range. */
@@ -95,6 +97,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
     // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
+    expectedRoutes: expectedRoutesOf(networks, hostInfo),
     interfaces: kernel.interfaces.made,
   };
   const uplinks = uplinkRouting(plan, hostInfo);
@@ -127,6 +130,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     serviceLinks,
     openedLinks,
     exitNetworks: losses.guarded,
+    expectedRoutes: shared.expectedRoutes,
     lans: lansOf(plan, hostInfo),
     hasExits,
     hasDevices,

@@ -68,6 +68,29 @@ function lansOfDevices({ networks, devices }: RouteTable): Cidr[] {
   return networks.map(({ real }) => real).filter((real) => real.family === 4 && !ofDevices.has(formatCidr(real)));
 }
 
+/**
+ * Returns the routes into the remembered networks: the current routes, and the last routes of each lost network. The
+ * ruleset lets packets take these routes, so traffic resumes the moment that a route returns. An interface with a wider
+ * route is left out, because the ruleset could not tell the two routes apart.
+ */
+export function expectedRoutesOf(remembered: readonly Cidr[], { routes, expectedRoutes = [] }: HostInfo): HostRoute[] {
+  const networks = new Set(remembered.map(formatCidr));
+  const routed = new Set(routes.map(({ network }) => formatCidr(network)));
+  const lost = expectedRoutes.filter(({ network }) => !routed.has(formatCidr(network)));
+  const hops = routes.flatMap(({ network, links }) => links.map((link) => ({ link, network })));
+  const reachByLink = new Map<string, Prefixes>();
+  for (const [link, own] of Map.groupBy(hops, ({ link }) => link))
+    reachByLink.set(link, new Prefixes(own.map(({ network }) => network)));
+  const hasWiderRoute = (link: string, { family, network, prefix }: Cidr): boolean =>
+    reachByLink
+      .get(link)
+      ?.around({ family, value: network })
+      .some((one) => one.prefix < prefix) === true;
+  return [...routes, ...lost]
+    .filter(({ network, selectors }) => selectors === undefined && networks.has(formatCidr(network)))
+    .map(({ network, links }) => ({ network, links: links.filter((link) => !hasWiderRoute(link, network)) }));
+}
+
 export interface Losses {
   /** The networks that packets from other sites must not reach through a default route. */
   readonly guarded: readonly Cidr[];

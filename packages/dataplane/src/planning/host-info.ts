@@ -47,6 +47,8 @@ export interface HostInfo {
   readonly localRulePriorities?: Readonly<Partial<Record<4 | 6, number | undefined>>> | undefined;
   /** The host's networks that Arctic has delivered packets into before. */
   readonly exitNetworks: readonly string[];
+  /** The routes into those networks that the last desired state has expected. */
+  readonly expectedRoutes?: readonly HostRoute[] | undefined;
   /** Whether former workers have connections in the host's namespace. */
   readonly hasWorkersInHostNamespace: boolean;
   /** The measured path MTU of the tunnel by peer id, for paths where it is smaller than usual. */

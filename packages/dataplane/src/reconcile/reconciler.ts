@@ -222,6 +222,7 @@ export class Reconciler {
       ...(await readHost(plan, await this.#host.observe(), this.#journal.journal, options)),
       allocations: await this.allocationsFor(plan),
       exitNetworks: this.#last?.desired.exitNetworks ?? (await readExitNetworks(state)),
+      expectedRoutes: this.#last?.desired.expectedRoutes,
       hasWorkersInHostNamespace: await options.hasWorkersInHostNamespace(),
       pathMtus: options.tunnel.pathMtus,
       missingWireguard: options.missingWireguard,

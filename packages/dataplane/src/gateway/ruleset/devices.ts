@@ -175,14 +175,14 @@ function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portFor
   const refused = [
     "iif != 0 ip saddr != @own4",
     ...(uplinks.length === 0 ? [] : forged.map((match) => `iifname ${linkSet(uplinks)} ${match}`)),
-    ...ipv4In("saddr", unrouted),
-    ...ipv4In("daddr", [...FORBIDDEN_NETWORKS, ...unrouted]),
+    // An open connection only pauses while its network is lost: `to_exit_networks` holds its packets back.
+    ...[...ipv4In("saddr", unrouted), ...ipv4In("daddr", unrouted)].map(
+      (match) => `ct state new,invalid,untracked ${match}`,
+    ),
+    ...ipv4In("daddr", FORBIDDEN_NETWORKS),
     ...outsideOf("saddr", policy.sources),
   ];
-  const isUnrouted = [...ipv4In("saddr", unrouted), ...ipv4In("daddr", unrouted)];
   return [
-    // Do not reset an open connection, because the route may return.
-    ...isUnrouted.map((match) => `ct state established ${match} drop`),
     ...refused.map((match) => `${match} return`),
     "fib daddr type local accept",
     ...outsideOf("daddr", policy.allow).map((match) => `${match} return`),

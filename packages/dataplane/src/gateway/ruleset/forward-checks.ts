@@ -1,5 +1,5 @@
 import { contains } from "@arctic/core/match";
-import { type Cidr, formatAddress, Prefixes } from "../../addresses/cidr.ts";
+import { type Cidr, formatAddress, formatCidr, Prefixes } from "../../addresses/cidr.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, FAMILIES, FAMILY, keyExpression, setOf } from "../../nftables/nft-objects.ts";
 import type { HostRoute } from "../../planning/host-info.ts";
@@ -21,6 +21,8 @@ export interface ForwardChecks {
   /** The host's networks that Arctic delivers packets into. */
   readonly exitNetworks: readonly Cidr[];
   readonly routes: readonly HostRoute[];
+  /** The routes into `exitNetworks`, including lost routes that may return. */
+  readonly expectedRoutes: readonly HostRoute[];
   /** The networks of the interfaces without a peer on them. */
   readonly lans: readonly Cidr[];
   readonly hasDevices: boolean;
@@ -41,11 +43,14 @@ export function forwardCheckParts({
   openedLinks,
   exitNetworks,
   routes,
+  expectedRoutes,
   lans,
   hasDevices,
 }: ForwardChecks): TableParts {
   const remembered = new Prefixes(exitNetworks);
-  const inside = routes.filter(
+  const routed = new Set(routes.map(({ network }) => formatCidr(network)));
+  const lost = expectedRoutes.filter(({ network }) => !routed.has(formatCidr(network)));
+  const inside = [...routes, ...lost].filter(
     ({ network, selectors }) => selectors?.length !== 0 && remembered.longestAround(network) !== undefined,
   );
   const byLength = Map.groupBy(exitNetworks, ({ family, prefix }) => `${family} ${prefix}`);

@@ -235,3 +235,16 @@ test.each([
     "ip daddr { 10.71.1.0/24 } goto lost_network",
   );
 });
+
+test("a lost LAN's packets may take its former interface, unless a wider route leads there too", () => {
+  const of = plan([service(ROUTED, "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/24" }] })]);
+  const { exitNetworks, expectedRoutes } = desiredState(of, hostInfoFor(of, GATEWAY), CONFIG);
+  const rulesWithDefaultOn = (uplink: string) => {
+    const lost = { links: [], routes: [route("0.0.0.0/0", uplink)], exitNetworks, expectedRoutes };
+    const { chains = [] } = desiredState(of, hostInfoFor(of, lost), CONFIG).host.table?.() ?? {};
+    return chains.find(({ name }) => name === "to_exit_networks")?.rules;
+  };
+  const refusal = "ip daddr { 10.71.1.0/24 } goto lost_network";
+  expect(rulesWithDefaultOn("wan0")).toEqual(['oifname "lan0" ip daddr { 10.71.1.0/24 } return', refusal]);
+  expect(rulesWithDefaultOn("lan0")).toEqual([refusal]);
+});
