@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
+import { HOST_EVENTS } from "./host/events.ts";
+import { playHostEvents } from "./host/run.ts";
 import { cellText } from "./judge.ts";
 import { FAILURES, type FailureName } from "./matrix.ts";
 import { playFailures } from "./run.ts";
@@ -28,5 +30,14 @@ describeUnlessMissing(await missingForWorld(), "failures beside plain routing", 
       expect.soft(faults, result.failure.name).toEqual([]);
       expect.soft(result.verdicts, result.failure.name).not.toEqual([]);
     }
+  }, 600_000);
+
+  test("every flow outlasts a restart of the exit's LAN interface, and nothing leaves unencrypted", async () => {
+    const events = HOST_EVENTS.filter(({ name }) => name === "host/exit/lan/down-up");
+    const [result] = await playHostEvents(events, { jobs: 1, toleranceS: PATIENCE_S, awayS: 3 });
+    if (result?.kind !== "compared") throw new Error(result?.error);
+    const faults = result.verdicts.filter(({ kind }) => kind === "fault").map(({ cell }) => cellText(cell));
+    expect([...faults, ...result.faults]).toEqual([]);
+    expect(result.verdicts).not.toEqual([]);
   }, 600_000);
 });

@@ -22,7 +22,7 @@ import socket
 import sys
 import time
 
-EVERY_S = 0.1
+EVERY_S = 0.25
 ATTEMPT_S = 2
 DOWNLOAD_PADDING = b"x" * 4000
 
@@ -208,7 +208,7 @@ async def establish(flow):
     while flow.task is None or flow.failure is not None:
         flow.start()
         if await flow.outcome(ATTEMPT_S) != "works":
-            await asyncio.sleep(2 * EVERY_S)
+            await asyncio.sleep(EVERY_S)
 
 
 async def first_success(flow, limit_s):
