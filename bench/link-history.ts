@@ -120,6 +120,7 @@ function busyHub(): LinkSource {
     dataplane: {
       planned: planned as unknown as NetworkPlan["services"],
       uplinks: undefined,
+      faults: [],
       packetsTo: () => ({ delivered: 9 * clock.elapsedMs(), lost: clock.elapsedMs() / 10 }),
       linkTo: (peer_id) => {
         const path = { rtt_ms: 80, segments_sent: 9 * clock.elapsedMs(), segments_resent: clock.elapsedMs() / 10 };

@@ -38,3 +38,12 @@ export function hasUnknownUse(link: Report["links"][number] | undefined): boolea
 function faultFrom(code: string, detail: string): Fault {
   return { code, facts: { detail } };
 }
+
+/** Up to 0.5, an agent has no `is_cut_off`. It is cut off if several other peers exist, and all of them are down. */
+export function isUnflaggedCutOff(peers: readonly Peer[]): boolean {
+  const others = peers.filter(({ is_local }) => !is_local);
+  return (
+    others.length > 1 &&
+    others.every(({ is_down, is_agent_down, is_unknown }) => is_down && !is_agent_down && !is_unknown)
+  );
+}

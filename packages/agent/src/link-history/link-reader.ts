@@ -10,7 +10,7 @@ import type { CounterPair } from "./counters.ts";
 /** The part of the running peer that has the measurements. */
 export interface LinkSource {
   otherAgents(): readonly PeerView[];
-  readonly dataplane: Pick<DataplaneSync, "planned" | "uplinks" | "linkTo" | "packetsTo" | "observationOf">;
+  readonly dataplane: Pick<DataplaneSync, "planned" | "uplinks" | "linkTo" | "packetsTo" | "observationOf" | "faults">;
 }
 
 /**
@@ -18,11 +18,15 @@ export interface LinkSource {
  * ignored.
  */
 const STALE_AFTER_MS = 60_000;
+/** The data plane computes an answer's time from its age, so two observations of one answer differ slightly. */
+const PROBE_TIME_ERROR_MS = 1_000;
 
 export class LinkReader {
   readonly #source: LinkSource;
   /** Each poll of the data plane yields new objects, so the time at which an object first appeared gives its age. */
   readonly #firstSeenAtMs = new WeakMap<object, number>();
+  /** For each peer whose agent has fallen silent: the time of its data plane's last answer before that. */
+  readonly #answeredBeforeSilence = new Map<string, number>();
 
   constructor(source: LinkSource) {
     this.#source = source;
@@ -45,9 +49,11 @@ export class LinkReader {
     const ageMs = observed === undefined ? Number.POSITIVE_INFINITY : this.#ageOf(observed, elapsedMs);
     const link = ageMs < STALE_AFTER_MS ? observed : undefined;
     // The data planes carry traffic even while an agent is down.
-    const isUp = view.reachability === "connected" || (link?.links_open ?? 0) > 0;
+    const isAnswering = this.#isDataplaneAnswering(view, services);
+    const isUp = view.reachability === "connected" || ((link?.links_open ?? 0) > 0 && isAnswering);
     // Two peers behind NAT never reach each other. That is an outage only if traffic should flow between them.
-    const isCut = isDown(view) || (view.reachability === "unreachable" && link !== undefined);
+    const isCut =
+      isDown(view) || ((view.isSilent === true || view.reachability === "unreachable") && link !== undefined);
     if (!isUp && !isCut) return undefined;
 
     const path = ageMs === 0 ? link?.path : undefined;
@@ -59,6 +65,24 @@ export class LinkReader {
       packets: ageMs === 0 ? dataplane.packetsTo(view.peerId) : undefined,
       bytes: ageMs === 0 ? this.#bytesOf(services) : undefined,
     };
+  }
+
+  /**
+   * An idle link can stay open for minutes after its path has failed. So once the peer's agent has fallen silent, only
+   * a later answer of its data plane proves that the path works.
+   */
+  #isDataplaneAnswering({ peerId, isSilent }: PeerView, services: NetworkPlan["services"]): boolean {
+    const { dataplane } = this.#source;
+    const hasTunnel = !dataplane.faults.some(({ code, peer_id }) => code === "no_tunnel" && peer_id === peerId);
+    if (isSilent !== true) {
+      this.#answeredBeforeSilence.delete(peerId);
+      return hasTunnel;
+    }
+    const [probedAt] = services.flatMap(({ service_id }) => dataplane.observationOf(service_id)?.probed_at ?? []);
+    const answeredAt = probedAt === undefined ? 0 : Date.parse(probedAt);
+    const before = this.#answeredBeforeSilence.get(peerId) ?? answeredAt;
+    this.#answeredBeforeSilence.set(peerId, before);
+    return hasTunnel && answeredAt > before + PROBE_TIME_ERROR_MS;
   }
 
   /** Keeps each service's proxy and tunnel counters separate, because either can be reset on its own. */

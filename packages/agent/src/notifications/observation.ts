@@ -43,12 +43,13 @@ export function observe(view: ClusterView): Observation {
   );
   const memberById = new Map<string, Peer>(members.map((peer) => [peer.id, peer]));
   const others = members.filter(({ is_local }) => !is_local);
-  const isAlone = others.length > 0 && others.every(({ state }) => state !== "connected");
-  const selfId = view.peers.find(({ is_local }) => is_local)?.id;
+  const self = view.peers.find(({ is_local }) => is_local);
+  const hasNoLink = others.length > 0 && others.every(({ state }) => state !== "connected");
+  const isAlone = hasNoLink || self?.is_cut_off === true;
   const problems = new Map<string, ListedProblem>();
   for (const { code, severity, subject, facts, text } of problemsOf(view)) {
     // Skip this host's own webhook failure: its report could arrive only once it is no longer true.
-    if (severity === "note" || (code === "webhook_failed" && subject.id === selfId)) continue;
+    if (severity === "note" || (code === "webhook_failed" && subject.id === self?.id)) continue;
     const id = problemId(subject, { code, facts });
     if (!problems.has(id)) problems.set(id, { id, code, severity, subject, facts, text });
   }
@@ -56,8 +57,10 @@ export function observe(view: ClusterView): Observation {
 
   const mayPersist = ({ id, code, subject, facts, started_at }: DatedProblem): boolean => {
     if (code === "site_cut_off") return isAlone;
+    // While this peer is cut off, it cannot tell whether a problem of a network or a service has ended.
+    if (self?.is_cut_off === true && subject.type !== "peer" && subject.type !== "cluster") return true;
     const hosts = [subject.id, facts.peer_id ?? ""].flatMap((peerId) => memberById.get(peerId) ?? []);
-    if (underlyingIds.has(id) || hosts.some(({ is_down }) => is_down === true)) return true;
+    if (underlyingIds.has(id) || hosts.some(({ is_down, is_unknown }) => is_down || is_unknown)) return true;
     // After a restart, this peer needs some time to find out that a host is still down.
     if (kindOf(code) === "reachability") return hosts.some((host) => !wasSeenSince(host, started_at));
     return kindOf(code) !== "dataplane" && hosts.some(hasBlindDataplane);

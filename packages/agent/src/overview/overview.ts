@@ -57,8 +57,14 @@ export function overviewOf(source: OverviewSource): Overview {
  */
 export function networkState({ overall_state, state, peer_ids }: Network, peers: readonly Peer[]): Network["state"] {
   if (overall_state !== undefined) return overall_state;
-  const isCutOff = peer_ids.every((id) => peers.some((peer) => peer.id === id && peer.is_down === true));
-  return isCutOff ? "inactive" : state;
+  const gateways = peer_ids.map((id) => peers.find((peer) => peer.id === id));
+  if (!gateways.every((peer) => peer?.is_down === true || peer?.is_unknown === true)) return state;
+  return gateways.some((peer) => peer?.is_unknown === true) ? "unknown" : "inactive";
+}
+
+/** Returns the state that users see. Older clients refuse a third value in `state`, so the API has a flag instead. */
+export function siteState({ state, is_unknown }: Overview["sites"][number]): "up" | "down" | "unknown" {
+  return is_unknown === true ? "unknown" : state;
 }
 
 /**
@@ -73,6 +79,7 @@ export function pathText({ path, relay_id, udp_over_tcp }: Peer, peers: readonly
 
 function siteOf(peer: Peer, link: Link | undefined, peers: readonly Peer[]): Overview["sites"][number] {
   const { id, name } = peer;
+  if (peer.is_unknown === true) return { id, name, state: "down", is_unknown: true, line: "none" };
   if (peer.is_down === true) return { id, name, state: "down", line: "none" };
   const line = peer.is_local ? "this host" : (pathText(peer, peers) ?? unlinkedText(peer, link));
   return { id, name, state: "up", line, rtt_ms: link?.rtt_ms, loss: link?.loss, repair_bps: link?.repair_bps };

@@ -48,12 +48,17 @@ export function gatewayReportOf(peer: Reader, id: PeerId): GatewayRecord | undef
     : undefined;
 }
 
-/** Returns the probe results of the other gateways of this peer's networks, except gateways that are down. */
-export function probesOfTwins(peer: Reader): ProbedMachines[] {
+/** Returns the gateways that share a LAN with this peer. The result includes this peer if it has a LAN. */
+export function twinsOf(peer: Reader): Set<PeerId> {
   const shared = peer.policy.access.networks.filter(
     (one) => !one.isInternet && one.peer_ids.includes(peer.identity.peerId),
   );
-  const twins = [...new Set(shared.flatMap(({ peer_ids }) => peer_ids))].flatMap((id) => peer.node.peers.get(id) ?? []);
+  return new Set(shared.flatMap(({ peer_ids }) => peer_ids));
+}
+
+/** Returns the probe results of the other gateways of this peer's networks, except gateways that are down. */
+export function probesOfTwins(peer: Reader): ProbedMachines[] {
+  const twins = [...twinsOf(peer)].flatMap((id) => peer.node.peers.get(id) ?? []);
   return twins.flatMap((twin) => (isDown(twin) ? [] : (gatewayReportOf(peer, twin.peerId)?.probed ?? [])));
 }
 

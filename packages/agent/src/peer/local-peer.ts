@@ -88,6 +88,7 @@ const CLONE_REPORTED_MS = 3_600_000;
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
   readonly identity: Identity;
+  readonly clock: Clock;
   readonly dataplane: DataplaneSync;
   readonly devices: DeviceSync;
   readonly #options: LocalPeerOptions;
@@ -104,6 +105,7 @@ export class LocalPeer {
 
   constructor(options: LocalPeerOptions) {
     this.identity = options.identity;
+    this.clock = options.clock;
     this.#options = options;
     this.#metadata = options.metadata;
     this.#joins = new Pending(options.clock);
@@ -150,7 +152,7 @@ export class LocalPeer {
 
   /** True if another running host has used this peer's key within the last hour. */
   get isCloned(): boolean {
-    return this.#options.clock.elapsedMs() < this.#duplicateElapsedMs + CLONE_REPORTED_MS;
+    return this.clock.elapsedMs() < this.#duplicateElapsedMs + CLONE_REPORTED_MS;
   }
 
   invalidRecords(): readonly RecordKey[] {
@@ -172,7 +174,7 @@ export class LocalPeer {
 
   /** The networks, rules and approvals in force. */
   get policy(): Policy {
-    return policyOf(this.node, this.#options.clock.now());
+    return policyOf(this.node, this.clock.now());
   }
 
   start(): void {
@@ -381,8 +383,8 @@ export class LocalPeer {
       case "cluster_changed":
         return;
       case "duplicate_identity":
-        this.duplicateSeenAt = this.#options.clock.now();
-        this.#duplicateElapsedMs = this.#options.clock.elapsedMs();
+        this.duplicateSeenAt = this.clock.now();
+        this.#duplicateElapsedMs = this.clock.elapsedMs();
         return;
     }
   }

@@ -48,6 +48,11 @@ const ofWebhook: Naming = (facts, sentence) => {
   const peer = /^[\w.-]+$/.test(facts.name ?? "") ? facts.name : facts.id;
   return `${ofHost(facts, sentence)}. Check webhook_url there, then run arctic notifications test --peer ${peer}`;
 };
+/** `hub` is the only site to which this site has had a link. This site hears from the others through the hub. */
+const ofCutOff: Naming = ({ hub }, sentence) => `this site is cut off${hub ? `, or ${hub} is down` : ""}: ${sentence}`;
+/** `observer` is present if the cluster has no third site that could confirm the failure. */
+const ofPeerDown: Naming = ({ observer }, sentence) =>
+  observer ? `either ${observer} is cut off, or ${sentence}` : sentence;
 const ofServices =
   (state: string): Naming =>
   ({ name, others }, reason) => {
@@ -59,8 +64,8 @@ const ofServices =
 
 const ROWS = {
   // Hosts
-  site_cut_off: failing(alone),
-  peer_down: failing(alone, STOPS_HOST),
+  site_cut_off: failing(ofCutOff),
+  peer_down: failing(ofPeerDown, STOPS_HOST),
   agent_down: warning(alone),
   peer_silent: failing(ofHost),
   peer_not_asked: note(ofHost),

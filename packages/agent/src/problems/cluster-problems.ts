@@ -2,11 +2,17 @@
 import type { AccessStatus, Device, Failover, Network, Peer, Report, Rule, Service } from "@arctic/client/schema";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
 import { withDetail } from "../compat/fault-detail.ts";
-import { uncodedFaultsOfNetwork, uncodedFaultsOfPeer, uncodedFaultsOfRule } from "../compat/old-reports.ts";
+import {
+  isUnflaggedCutOff,
+  uncodedFaultsOfNetwork,
+  uncodedFaultsOfPeer,
+  uncodedFaultsOfRule,
+} from "../compat/old-reports.ts";
 import { entryOf } from "./catalog.ts";
 import {
   CLUSTER,
   type ClusterProblem,
+  CUT_OFF,
   EVERYTHING,
   type Finding,
   finding,
@@ -47,19 +53,31 @@ export function problemsOf(given: ClusterView): ClusterProblem[] {
     serviceFaults,
     namesakes,
   ];
-  return rootCauses(finders.flatMap((find) => find(view)));
+  const unknown = view.peers.filter(({ is_unknown }) => is_unknown === true).map(({ id }) => hostKey(id));
+  return rootCauses(
+    finders.flatMap((find) => find(view)),
+    unknown,
+  );
 }
 
 const ofPeer = ({ id, name }: Peer) => ({ type: "peer", id, name: name || id }) as const;
 const named = (type: "network" | "device" | "rule", name: string) => ({ type, id: name, name });
 const ofService = ({ id, name }: Service) => ({ type: "service", id, name }) as const;
+const withFacts = (found: Fault, more: Fault["facts"]): Fault => ({ ...found, facts: { ...found.facts, ...more } });
 const counted = (count: number, noun: string) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? "" : "s"}`);
 
 function peersDown({ peers, networks, services }: ClusterView): Finding[] {
-  const down = peers.filter(({ is_down }) => is_down === true);
+  const self = peers.find(({ is_local }) => is_local);
+  const down = peers.filter(({ is_down, is_unknown }) => is_down === true && is_unknown !== true);
   const ids = new Set<string>(down.map(({ id }) => id));
-  if (down.length > 1 && down.length === peers.length - 1 && !down.some(({ is_agent_down }) => is_agent_down))
-    return [finding(CLUSTER, fault("site_cut_off"), { explains: [...ids].map(hostKey) })];
+  if (self?.is_cut_off === true || isUnflaggedCutOff(peers)) {
+    const [hub, ...others] = peers.filter(({ is_unknown, last_seen_at }) => is_unknown && last_seen_at !== undefined);
+    const facts: Fault["facts"] = hub !== undefined && others.length === 0 ? { hub: ofPeer(hub).name } : {};
+    return [
+      finding(CLUSTER, withFacts(fault("site_cut_off"), facts), { explains: [CUT_OFF, ...[...ids].map(hostKey)] }),
+    ];
+  }
+  const observer: Fault["facts"] = self !== undefined && peers.length === 2 ? { observer: ofPeer(self).name } : {};
   const cutOff = networks.filter(({ peer_ids }) => peer_ids.every((id) => ids.has(id)));
   return down.map((peer) => {
     const affects = [
@@ -69,7 +87,7 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
     const subject = ofPeer(peer);
     const { name } = subject;
     const facts = { name, seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
-    const found = peer.is_agent_down ? fault("agent_down", { name }) : fault("peer_down", facts);
+    const found = peer.is_agent_down ? fault("agent_down", { name }) : withFacts(fault("peer_down", facts), observer);
     return finding(subject, found, { explains: [hostKey(peer.id)] });
   });
 }
@@ -82,7 +100,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
   const nameById = new Map<string, string>(peers.map(({ id, name }) => [id, name]));
   const reportById = new Map(reports.map((report) => [report.peer_id, report]));
   const seenPaths = new Set<string>();
-  const up = peers.filter(({ is_down }) => is_down !== true);
+  const up = peers.filter(({ is_down, is_unknown }) => is_down !== true && is_unknown !== true);
   return up.flatMap((peer) =>
     faultsOf(peer, reportById.get(peer.id)).flatMap((one): Finding | [] => {
       const { stopsHost, isOfCluster, isOneWay } = entryOf(one.code);
@@ -93,7 +111,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
       }
       if (other === undefined) {
         const explains = stopsHost ? [hostKey(peer.id)] : one.code === "firewall_drops" ? [firewallKey(peer.id)] : [];
-        return finding(ofPeer(peer), one, { explains });
+        return finding(ofPeer(peer), one, { explains, explainedBy: one.code === "webhook_failed" ? [CUT_OFF] : [] });
       }
       // Both ends report a path's fault, so keep only the first report.
       const path = pathKey(peer.id, other);
@@ -115,7 +133,7 @@ function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
 
 function silentPeers({ silent = [] }: ClusterView): Finding[] {
   return silent.flatMap(({ peer, reason, needsOperator }) => {
-    if (peer.is_down === true) return [];
+    if (peer.is_down === true || peer.is_unknown === true) return [];
     const found = needsOperator ? fault("peer_not_asked") : fault("peer_silent", { error: reason });
     return finding(ofPeer(peer), withDetail(found));
   });

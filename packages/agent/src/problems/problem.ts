@@ -24,6 +24,7 @@ export const CLUSTER: ClusterProblem["subject"] = { type: "cluster", id: "", nam
 
 /** The keys of causes. `EVERYTHING` explains each problem that has any cause. */
 export const EVERYTHING = "everything";
+export const CUT_OFF = "cut off";
 export const hostKey = (id: string): string => `host ${id}`;
 export const firewallKey = (id: string): string => `firewall ${id}`;
 export const pathKey = (one: string, other: string): string => `path ${[one, other].sort().join(" ")}`;
@@ -41,9 +42,12 @@ export function finding(
 
 const SEVERITIES: readonly Severity[] = ["failing", "warning", "note"];
 
-/** Drops each problem that another problem explains. Sorts the rest worst first, in the same order on every peer. */
-export function rootCauses(findings: readonly Finding[]): ClusterProblem[] {
-  const explained = new Set(findings.flatMap(({ explains }) => explains));
+/**
+ * Drops each problem that another problem explains. Sorts the rest worst first, in the same order on every peer.
+ * @param unknown the keys of possible causes that cannot be checked now. They hide their consequences, too.
+ */
+export function rootCauses(findings: readonly Finding[], unknown: readonly string[] = []): ClusterProblem[] {
+  const explained = new Set([...unknown, ...findings.flatMap(({ explains }) => explains)]);
   const isExplained = ({ explainedBy }: Finding) =>
     explainedBy.length > 0 && (explained.has(EVERYTHING) || explainedBy.some((key) => explained.has(key)));
   return findings

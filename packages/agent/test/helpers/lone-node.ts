@@ -1,4 +1,5 @@
 import type { Decider, Input, LicenseTerms, Millis, SignedRecord } from "@arctic/core";
+import { systemClock } from "../../src/host/clock.ts";
 import type { LocalPeer } from "../../src/peer/local-peer.ts";
 import { createAuthority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
@@ -25,6 +26,9 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
     licenseState: "valid",
     feed: (input: Input) => driver.feed(input).rejection,
     ownBody: () => ({ api_access: "full" }),
+    clock: systemClock,
+    policy: { access: { networks: [] } },
+    otherAgents: () => [],
     peerRecord: () => undefined,
     initialSync: async () => undefined,
   } as unknown as LocalPeer;

@@ -1,4 +1,5 @@
 import type { Overview } from "@arctic/agent/client";
+import { siteState } from "@arctic/agent/client/portable";
 import * as Flags from "@oclif/core/flags";
 import { readOverview } from "../diagnosis/read-states.ts";
 import { watch, watchFlags } from "../flags/watch-flags.ts";
@@ -10,7 +11,8 @@ import { countText } from "../view/format.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
-type Site = Overview["sites"][number];
+type Site = Omit<Overview["sites"][number], "state"> & { readonly state: ReturnType<typeof siteState> };
+type Shown = Omit<Overview, "sites"> & { readonly sites: readonly Site[] };
 
 /** The number of rows shown per list, so that all lists fit on one screen. */
 const MAX_ROWS = 8;
@@ -39,13 +41,14 @@ export default class Status extends ClusterCommand {
     await watch(flags, async () => {
       const [overview, peers] = await Promise.all([readOverview(client), client.allPeers()]);
       savePeers(session, peers);
-      this.print(flags, overview, (paint) => overviewText(overview, flags.all ? Infinity : MAX_ROWS, paint));
+      const shown = { ...overview, sites: overview.sites.map((site) => ({ ...site, state: siteState(site) })) };
+      this.print(flags, shown, (paint) => overviewText(shown, flags.all ? Infinity : MAX_ROWS, paint));
     });
   }
 }
 
 function overviewText(
-  { seen_from, problems, not_checked, sites, networks, devices, services }: Overview,
+  { seen_from, problems, not_checked, sites, networks, devices, services }: Shown,
   maxRows: number,
   paint: Paint,
 ): string {
@@ -55,12 +58,14 @@ function overviewText(
     rows.length === 0 ? [] : table(columns, rows.slice(0, maxRows), paint) + more(rows);
   const state = { head: "state", cell: (row: { readonly state: string }) => row.state, color: colorOfState };
   const up = sites.filter((site) => site.state === "up").length;
+  const unknown = sites.filter((site) => site.state === "unknown").length;
+  const counts = `${up} of ${countText(sites.length, "site")} up${unknown === 0 ? "" : `, ${unknown} unknown`}`;
   const verdict = problems.length === 0 ? "No problems" : countText(problems.length, "problem");
   const lines = problems
     .slice(0, maxRows)
     .map(({ severity, text }) => `\n${paint(severity === "failing" ? "red" : "yellow", severity)}  ${oneLine(text)}`);
   return [
-    oneLine(`${verdict}. ${up} of ${countText(sites.length, "site")} up, as seen from ${seen_from}.`) +
+    oneLine(`${verdict}. ${counts}, as seen from ${seen_from}.`) +
       lines.join("") +
       more(problems) +
       (not_checked.length === 0 ? "" : `\nNot checked: ${missingText(not_checked)}.`),
@@ -82,7 +87,7 @@ function overviewText(
     section<Overview["networks"][number]>(
       [
         { head: "network", cell: ({ name }) => name },
-        // The state is unknown if no rule leads from this host to the network.
+        // The state is unknown if no rule leads from this host to the network, or if this host is cut off.
         { ...state, cell: (network) => (network.state === "unknown" ? "-" : network.state) },
         { head: "addresses", cell: ({ cidr }) => cidr },
         { head: "gateway", cell: ({ gateways }) => gateways.join(", ") },

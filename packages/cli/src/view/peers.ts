@@ -24,8 +24,9 @@ export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): 
 }
 
 /** A peer that no member reaches is `down`, as in `arctic status`. An `unreachable` peer lacks only a path from here. */
-function stateText({ is_local, is_down, state }: Peer): string {
+function stateText({ is_local, is_down, is_unknown, state }: Peer): string {
   if (is_local) return "answering";
+  if (is_unknown === true) return "unknown";
   return is_down === true ? "down" : state;
 }
 
@@ -50,13 +51,18 @@ export function revocationText({ revoked_by, reason }: Pick<Peer, "revoked_by" |
   return `by ${by}${reason === undefined || reason === "" ? "" : `: ${reason}`}`;
 }
 
+function downText({ is_down, is_unknown }: Peer): string | undefined {
+  if (is_unknown === true) return "unknown: the answering peer is cut off, or has only just reconnected";
+  return is_down === true ? "yes: no member can reach it" : undefined;
+}
+
 export function peerFields(peer: Peer, now: number): string {
   return fields([
     ["id", peer.id],
     ["name", peer.name],
     ["description", peer.description],
     ["state", peer.is_local ? `${peer.state} (the answering peer)` : peer.state],
-    ["down", peer.is_down === true ? "yes: no member can reach it" : undefined],
+    ["down", downText(peer)],
     ["last seen", peer.is_local ? undefined : agoText(peer.last_seen_at, now)],
     ["address", peer.address],
     ["addresses", peer.addresses.join(", ")],

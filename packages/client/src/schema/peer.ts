@@ -54,6 +54,13 @@ const peerSchema = z.object({
    * peer.
    */
   is_down: z.boolean().optional(),
+  /**
+   * Present if the answering peer cannot tell whether the peer is up, because it is cut off or has only just
+   * reconnected. `is_down` then means only that the peer cannot be reached from here.
+   */
+  is_unknown: z.boolean().optional(),
+  /** Present on the answering peer if no other site answers. Its own uplink has probably failed. */
+  is_cut_off: z.boolean().optional(),
   /** Present if the peer is down, but its data plane still answers other peers. */
   is_agent_down: z.boolean().optional(),
   /** Present for a program that embeds core and runs no agent. It has no API, carries no traffic, and never counts as down. */

@@ -1,4 +1,5 @@
 import type { Overview, Peer } from "@arctic/agent/client";
+import { siteState } from "@arctic/agent/client/portable";
 import type { ComponentChildren } from "preact";
 import type { RequestError } from "../api/request.ts";
 
@@ -35,7 +36,7 @@ export function StateBadge({ state }: { readonly state: string }) {
 
 /** The state that `arctic status` shows for a peer. A follower is not a site. */
 export function PeerBadge({ peer, site }: { peer: Peer; site: Overview["sites"][number] | undefined }) {
-  return <StateBadge state={site?.state ?? (peer.is_follower ? "follower" : "unknown")} />;
+  return <StateBadge state={site ? siteState(site) : peer.is_follower ? "follower" : "unknown"} />;
 }
 
 export function Card({

@@ -1,4 +1,5 @@
 import type { Overview } from "@arctic/agent/client";
+import { siteState } from "@arctic/agent/client/portable";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { countText, lossText, millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
@@ -84,7 +85,7 @@ function SiteMark({ position: { site, x, y, angle }, isDense }: { position: Posi
     : { x, y: y + (angle > 90 && angle < 270 ? 30 : -18) };
   const anchor = isDense ? (isRight ? "start" : "end") : "middle";
   return (
-    <a class={`site ${site.state}`} href={`#/peers/${site.id}`} aria-label={`${site.name}, ${site.state}`}>
+    <a class={`site ${siteState(site)}`} href={`#/peers/${site.id}`} aria-label={`${site.name}, ${siteState(site)}`}>
       <circle cx={x} cy={y} r={isDense ? 5 : 9} />
       <text {...turned} text-anchor={anchor}>
         {site.name || site.id}

@@ -1,4 +1,5 @@
 import type { Overview as AgentOverview } from "@arctic/agent/client";
+import { siteState } from "@arctic/agent/client/portable";
 import { countText, rateText } from "../parts/format.ts";
 import { Card, StateBadge } from "../parts/parts.tsx";
 import { pathsIn, totalRateOf } from "../state/paths.ts";
@@ -11,7 +12,10 @@ export function Overview({ state }: { readonly state: State }) {
   const { rules, license, overview } = state;
   const { problems, sites, networks, services } = overview;
   const paths = pathsIn(state);
-  const down = sites.filter((site) => site.state === "down").length;
+  const absent = (["down", "unknown"] as const).flatMap((wanted) => {
+    const count = sites.filter((site) => siteState(site) === wanted).length;
+    return count === 0 ? [] : `${count} ${wanted}`;
+  });
   const faulty = services.filter((service) => service.state === "inactive" || service.state === "degraded").length;
   const rate = paths.reduce((total, path) => total + totalRateOf(path), 0);
   const flows = paths.reduce((total, path) => total + path.flows_open, 0);
@@ -23,8 +27,8 @@ export function Overview({ state }: { readonly state: State }) {
           href="#/peers"
           name={sites.length === 1 ? "peer" : "peers"}
           value={sites.length}
-          note={down === 0 ? "all up" : `${down} down`}
-          isBad={down > 0}
+          note={absent.join(", ") || "all up"}
+          isBad={absent.length > 0}
         />
         {networks.length > 0 && (
           <Tile

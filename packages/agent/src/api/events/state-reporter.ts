@@ -5,7 +5,6 @@ import { ownProblems } from "../../compat/api/old-peers.ts";
 import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { hasMeteredPath } from "../../peer/metered-peers.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
 import { entryOf } from "../../problems/catalog.ts";
@@ -21,6 +20,8 @@ const BURST = 12;
 const REFILL_MS = 5_000;
 /** A data plane that answers this long after its agent was last seen is running without the agent. */
 const OUTLIVED_MS = 2_000;
+/** After an outage, the data planes may meet before the agents do. An agent gets this long to follow. */
+const AGENT_FOLLOWS_MS = 3_000;
 
 /** Keeps this peer's reports up to date until the peer stops. Returns a function to call if a fault changes without a notice. */
 export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock }, tickets?: Tickets): () => void {
@@ -30,9 +31,9 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
       const report = ticketReport(peer, tickets, clock.now());
       return held === undefined && report.tickets.length === 0 ? undefined : report;
     });
-  const downSinceByPeer = new Map<PeerId, number>();
+  const absenceByPeer = new Map<PeerId, Absence>();
   const updateStateReport = keepRecord(peer, clock, STATE_REPORT, (held) => {
-    const report = currentReport(peer, peersWithoutAgent(peer, downSinceByPeer, clock.now()));
+    const report = currentReport(peer, peersWithoutAgent(peer, absenceByPeer, clock.now()));
     const { newest, problems, faults = [], networks = {}, without_agent } = report;
     const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(
       ({ length }) => length === 0,
@@ -112,26 +113,33 @@ function currentReport(peer: LocalPeer, withoutAgent: readonly PeerId[]): StateR
   return stateReportOf(stateById, withoutAgent, ownProblems(peer), site);
 }
 
+/** When this peer found another peer down, and since when that peer's data plane answers. Both by the wall clock. */
+interface Absence {
+  readonly downAt: number;
+  readonly answeringAt: number | undefined;
+}
+
 /**
  * Returns the peers that are down although their data planes still answer.
- * @param downSinceByPeer the wall-clock time at which each metered peer went down. This function updates the map.
+ * @param absenceByPeer the state from the previous call. This function updates the map.
  */
-function peersWithoutAgent(peer: LocalPeer, downSinceByPeer: Map<PeerId, number>, now: number): PeerId[] {
+function peersWithoutAgent(peer: LocalPeer, absenceByPeer: Map<PeerId, Absence>, now: number): PeerId[] {
   const probedAtByPeer = new Map<PeerId, string>();
   for (const { service_id, peer_id } of peer.dataplane.planned) {
     const { state, probed_at } = peer.dataplane.observationOf(service_id) ?? {};
     if (state === "active" && probed_at !== undefined) probedAtByPeer.set(peer_id as PeerId, probed_at);
   }
-  const known = new Map(downSinceByPeer);
-  downSinceByPeer.clear();
+  const known = new Map(absenceByPeer);
+  absenceByPeer.clear();
   const outlived: PeerId[] = [];
-  for (const [id, probedAt] of probedAtByPeer) {
-    const view = peer.node.peers.get(id);
-    if (view?.lastSeenAt === undefined || !isDown(view)) continue;
-    // The agent of a metered peer may have run for minutes after its last message.
-    if (hasMeteredPath(peer, id)) downSinceByPeer.set(id, known.get(id) ?? now);
-    const goneAt = downSinceByPeer.get(id) ?? view.lastSeenAt;
-    if ((msFromRfc3339(probedAt) ?? 0) > goneAt + OUTLIVED_MS) outlived.push(id);
+  for (const view of peer.otherMembers()) {
+    if (view.lastSeenAt === undefined || !isDown(view)) continue;
+    const { downAt = now, answeringAt = now } = known.get(view.peerId) ?? {};
+    // An agent may have run for minutes after its last message, so only an answer after the verdict counts.
+    const goneAt = Math.max(downAt, view.lastSeenAt + OUTLIVED_MS);
+    const isAnswering = (msFromRfc3339(probedAtByPeer.get(view.peerId) ?? "") ?? 0) > goneAt;
+    absenceByPeer.set(view.peerId, { downAt, answeringAt: isAnswering ? answeringAt : undefined });
+    if (isAnswering && now - answeringAt >= AGENT_FOLLOWS_MS) outlived.push(view.peerId);
   }
   return outlived.sort();
 }

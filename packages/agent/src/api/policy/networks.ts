@@ -1,6 +1,6 @@
 import { type Network, type Rule, valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import { networkStatements, ruleStatements, type SigningFacts } from "@arctic/client/signing";
-import { canonicalJson, type PeerId, type PeerView, type ServiceId } from "@arctic/core";
+import { canonicalJson, type PeerId, type ServiceId } from "@arctic/core";
 import {
   type Authored,
   accessFrom,
@@ -29,13 +29,14 @@ import { serviceIdsInto } from "../../network/plan-from-access.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { enact, enactAll, needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
 import { type ApiContext, type Call, type Handlers, reply } from "../resources/context.ts";
-import { BEST_FIRST, peersWithoutAgent, planFaultOf, stateReportOfPeer } from "../resources/peer-state.ts";
+import { BEST_FIRST, peersWithoutAgent, planFaultOf } from "../resources/peer-state.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
 export const networkHandlers: Pick<
@@ -208,14 +209,21 @@ interface Scene {
   /** The hosts that have an open ticket. */
   readonly invited: ReadonlySet<string>;
   readonly planFaults: (gateway: PeerId) => Fault | undefined;
+  /** The gateways that may be up or down. */
+  readonly unknown: ReadonlySet<PeerId>;
 }
 
 export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "tickets" | "clock">): Scene {
   const invited = new Set(openTickets(peer, tickets, clock.now()).tickets.map(({ id }) => id));
-  // The last report of a peer that is down is outdated.
-  const isUp = (view: PeerView | undefined) => view === undefined || !isDown(view);
-  const planFaults = (id: PeerId) => (isUp(peer.node.peers.get(id)) ? planFaultOf(peer, id) : undefined);
-  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults };
+  const { unknown } = presenceOf(peer);
+  const planFaults = (id: PeerId) => (hasCurrentReport(peer, unknown, id) ? planFaultOf(peer, id) : undefined);
+  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults, unknown };
+}
+
+/** The last report of a peer is outdated if the peer is down, or may be down. */
+function hasCurrentReport(peer: LocalPeer, unknown: Scene["unknown"], id: PeerId): boolean {
+  const view = peer.node.peers.get(id);
+  return view === undefined || !(isDown(view) || unknown.has(id));
 }
 
 export function networkFrom(scene: Scene, network: NetworkValue & Authored): Network {
@@ -235,7 +243,7 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
     ...(refused_by.length > 0 && { refused_by }),
     ...stateOf(peer, network),
     faults: faults.map(withDetail),
-    overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(peer, network),
+    overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(scene, network),
   };
 }
 
@@ -252,11 +260,12 @@ function gatewayFaults({ gateways, invited, planFaults }: Scene, network: Networ
   return found.length === expected.length ? found : found.map(({ facts }) => ({ code: "network_degraded", facts }));
 }
 
-function overallState(peer: LocalPeer, { name, first_name = name, peer_ids }: NetworkValue): Network["overall_state"] {
-  const views = peer_ids.map((id) => ({ id, view: peer.node.peers.get(id) }));
-  const up = views.filter(({ view }) => view === undefined || !isDown(view));
-  if (up.length === 0) return views.some(({ id }) => peersWithoutAgent(peer).has(id)) ? "degraded" : "inactive";
-  const states = up.map(({ id }) => stateReportOfPeer(peer, id)?.networks?.[first_name]);
+function overallState({ peer, unknown }: Scene, network: NetworkValue): Network["overall_state"] {
+  const { name, first_name = name, peer_ids } = network;
+  const up = peer_ids.filter((id) => hasCurrentReport(peer, unknown, id));
+  if (up.length === 0 && peer_ids.some((id) => unknown.has(id))) return undefined;
+  if (up.length === 0) return peer_ids.some((id) => peersWithoutAgent(peer).has(id)) ? "degraded" : "inactive";
+  const states = up.map((id) => stateReportOfPeer(peer, id)?.networks?.[first_name]);
   return BEST_FIRST.find((state) => states.includes(state));
 }
 

@@ -1,9 +1,10 @@
 import type { Peer } from "@arctic/client/schema";
-import { isTombstone, type PeerBody, type PeerId, type PeerView } from "@arctic/core";
+import type { PeerBody, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown, STATE_REPORT, type StateReport } from "../../peer/state-report.ts";
+import { stateReportOfPeer } from "../../peer/presence.ts";
+import { isDown, type StateReport } from "../../peer/state-report.ts";
 import { dataplaneFaults } from "../problems/own-faults.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
@@ -20,12 +21,6 @@ export function ownState({ node }: LocalPeer): Peer["state"] {
 /** Whether the peer serves its dashboard. Its record says so in a field that core does not know. */
 export function servesDashboard(body: (PeerBody & { readonly dashboard?: unknown }) | undefined): boolean {
   return body?.dashboard !== false;
-}
-
-/** Returns a peer's latest state report. */
-export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
-  const record = node.registry.get(STATE_REPORT, id, id);
-  return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
 }
 
 /** Returns the fault of a gateway's networks if the gateway reports that its kernel does not follow its plan. */

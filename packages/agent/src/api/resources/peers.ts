@@ -18,6 +18,7 @@ import { ownProblems } from "../../compat/api/old-peers.ts";
 import { reasonForReplacing } from "../../compat/old-revocations.ts";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { type Presence, presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { entryOf } from "../../problems/catalog.ts";
 import { parseHostPort } from "../../transport/address.ts";
@@ -28,7 +29,7 @@ import { pageOf } from "../http/page.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { ownState, peersWithoutAgent, servesDashboard, stateOfPeer, stateReportOfPeer } from "./peer-state.ts";
+import { ownState, peersWithoutAgent, servesDashboard, stateOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<
   Handlers,
@@ -189,8 +190,9 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
 
 export function allPeers(peer: LocalPeer): Peer[] {
   const withoutAgent = peersWithoutAgent(peer);
-  const others = peer.node.peers.list().map((view) => otherPeer(peer, view, withoutAgent));
-  return [ownPeer(peer), ...others].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const presence = presenceOf(peer);
+  const others = peer.node.peers.list().map((view) => otherPeer(peer, view, withoutAgent, presence));
+  return [ownPeer(peer, presence), ...others].sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
@@ -204,19 +206,25 @@ function notFound(id: PeerId): Problem {
   return new Problem("NOT_FOUND", `no peer ${id} is known here`);
 }
 
-function ownPeer(peer: LocalPeer): Peer {
+function ownPeer(peer: LocalPeer, { isCutOff }: Presence = presenceOf(peer)): Peer {
   return {
     ...announcedBy(peer.ownBody(), []),
     id: peer.identity.peerId,
     public_key: peer.metadata.public_key,
     is_local: true,
     state: ownState(peer),
+    ...(isCutOff && { is_cut_off: true }),
     problems: ownProblems(peer),
     faults: ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note"),
   };
 }
 
-function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutAgent(peer)): Peer {
+function otherPeer(
+  peer: LocalPeer,
+  view: PeerView,
+  withoutAgent = peersWithoutAgent(peer),
+  { unknown } = presenceOf(peer),
+): Peer {
   const { problems = [], faults } = stateReportOfPeer(peer, view.peerId) ?? {};
   const isFollower = peer.isFollower(view.peerId);
   return {
@@ -227,6 +235,7 @@ function otherPeer(peer: LocalPeer, view: PeerView, withoutAgent = peersWithoutA
     ...(isFollower && { is_follower: true }),
     ...(isDown(view) && !isFollower ? { is_down: true } : peer.dataplane.pathTo(view.peerId)),
     state: stateOfPeer(view),
+    ...(unknown.has(view.peerId) && { is_unknown: true }),
     ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
     problems,
     // Go by the capability: a downgraded peer may have left a stale report, and a peer that never had a fault has no

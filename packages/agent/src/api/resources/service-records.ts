@@ -10,6 +10,7 @@ import {
 } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { presenceOf } from "../../peer/presence.ts";
 import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
 import { etagOf } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
@@ -76,7 +77,7 @@ export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => State
     hosts.set(id, host);
     return host;
   };
-  let isCutOff: boolean | undefined;
+  const { unknown } = presenceOf(peer);
   return (record) => {
     const { state: local_state, reason: localReason, ...local } = liveState(peer, record);
     const endAt = (id: PeerId): End => {
@@ -84,14 +85,20 @@ export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => State
       const state = id === self ? { state: local_state, reason: localReason } : report && stateIn(report, record.id);
       return { id, name, isDown, state, withoutAgent: report?.without_agent ?? [] };
     };
-    const whole = stateOfEnds(endAt(record.owner), endAt(bodyOf(record).target_peer_id as PeerId));
-    if (local.local_role !== "none") return { ...local, ...whole, local_state };
-    isCutOff ??= peer.otherAgents().every(({ link }) => link === undefined);
-    return { ...local, ...(isCutOff ? CUT_OFF : whole) };
+    const ends = [record.owner, bodyOf(record).target_peer_id as PeerId] as const;
+    const hasUnknownEnd = ends.some((id) => unknown.has(id));
+    const whole = hasUnknownEnd ? UNKNOWN_END : stateOfEnds(endAt(ends[0]), endAt(ends[1]));
+    if (local.local_role === "none") return { ...local, ...whole };
+    // A fault at this end is certain, even if the other end's state is unknown.
+    const isCertain = hasUnknownEnd && local_state === "inactive";
+    return { ...local, ...(isCertain ? { state: local_state, reason: localReason } : whole), local_state };
   };
 }
 
-const CUT_OFF = { state: "unknown", reason: "the answering peer reaches no other member" } as const;
+const UNKNOWN_END = {
+  state: "unknown",
+  reason: "the answering peer has no contact with an end of the service",
+} as const;
 
 type Host = Pick<End, "name" | "isDown"> & { readonly report: StateReport | undefined };
 

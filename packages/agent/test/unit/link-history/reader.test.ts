@@ -18,6 +18,7 @@ function readerOf(view: Partial<PeerView>, linksOpen?: number, uplinks?: UplinkO
     dataplane: {
       planned: planned as unknown as NetworkPlan["services"],
       uplinks,
+      faults: [],
       linkTo: () => link,
       packetsTo: () => undefined,
       observationOf: (id) => SERVICES[id],
@@ -36,10 +37,21 @@ describe("the reader of links", () => {
       0,
       true,
     ],
+    ["an open link proves nothing once the agent has fallen silent", { reachability: "idle", isSilent: true }, 2, true],
     ["two peers that need no path have no outage", { reachability: "unreachable" }, undefined, undefined],
     ["a peer that was not dialled is unknown", { reachability: "idle" }, undefined, undefined],
   ])("%s", (_, view, linksOpen, isDown) => {
     expect(readerOf(view, linksOpen).read(0)[0]?.isDown).toBe(isDown);
+  });
+
+  it("calls a silent agent's path up again when its data plane answers", () => {
+    const reader = readerOf({ reachability: "unreachable", isSilent: true }, 2);
+    const isDownAfterAnswerAt = (probed_at: string) => {
+      Object.assign(SERVICES.out ?? {}, { probed_at });
+      return reader.read(0)[0]?.isDown;
+    };
+    const times = ["2027-01-05T10:00:00.000Z", "2027-01-05T10:00:00.002Z", "2027-01-05T10:00:15.000Z"];
+    expect(times.map(isDownAfterAnswerAt)).toEqual([true, true, false]);
   });
 
   it("counts bytes by their direction on the path, and only from a new observation", () => {

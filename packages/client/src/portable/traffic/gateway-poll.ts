@@ -1,7 +1,7 @@
 /** Sends the same query to all gateways, and reports which gateways did not answer. */
 import type { Peer } from "../../schema/peer.ts";
 
-export type GatewayPeer = Pick<Peer, "id" | "name" | "is_down" | "is_agent_down" | "has_dataplane">;
+export type GatewayPeer = Pick<Peer, "id" | "name" | "is_down" | "is_unknown" | "is_agent_down" | "has_dataplane">;
 
 export type GatewayReply<T> =
   | { readonly peer: GatewayPeer; readonly state: "answered"; readonly value: T }
@@ -113,6 +113,7 @@ export function gatewayStatuses<T, Details extends object>(
 function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, isRelayCurrent: boolean): string {
   switch (reply.state) {
     case "down":
+      if (reply.peer.is_unknown === true) return "the answering peer cannot reach it";
       return reply.peer.is_agent_down === true ? "its agent is down" : "it is down";
     case "no_dataplane":
       return "it has no data plane, so it carries no traffic";

@@ -20,6 +20,11 @@ const siteSchema = z.object({
   name: z.string(),
   /** `down`: no member reaches the site. */
   state: z.enum(["up", "down"]),
+  /**
+   * Present if the answering peer cannot tell whether the site is up, because it is cut off or has only just
+   * reconnected. `state` is then `down`, and means only that the site cannot be reached from here.
+   */
+  is_unknown: z.boolean().optional(),
   /** For display: how traffic passes between the answering peer and the site. */
   line: z.string(),
   rtt_ms: z.number().optional(),
@@ -43,7 +48,7 @@ const overviewSchema = z.object({
       /** The network's addresses as other sites see them. */
       cidr: z.string(),
       gateways: z.array(z.string()),
-      /** `local` and `unknown` mean that no rule leads to the network. */
+      /** `local` and `unknown` mean that no rule leads to the network, or that its gateways' states are unknown. */
       state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
     }),
   ),

@@ -47,11 +47,13 @@ export interface PeerView {
   readonly hashes: RegistryHashes | undefined;
   /**
    * How many members, including the local peer, report that they reach the peer. In a cluster of more than 32, each
-   * member reports on only a few peers.
+   * member reports on only a few peers. Stale reports do not count.
    */
   readonly reachedBy: number;
   /** The members that have reported the peer as gone since a member last reported an answer. Sorted by id. */
   readonly unreachedBy: readonly PeerId[];
+  /** True if the last link to the peer ended because pings went unanswered, and was not closed by either side. */
+  readonly isSilent?: boolean;
   readonly provenAddresses: readonly string[];
   /** The source address of the local peer's connection, as the other side reports it. */
   readonly observedHost: string | undefined;

@@ -36,7 +36,7 @@ interface Health {
 /**
  * Pings linked peers. A few watched peers are pinged often (SWIM's probes), and the others only if nothing arrives from
  * them. A peer that another member suspects is pinged at once. Four unanswered pings close the link, but never delete
- * any data.
+ * any data. A silent link makes this peer ping its other links, so that it soon notices if it is cut off.
  * If two peers watch each other, the pings of one peer serve both. A metered link is pinged only after a long silence.
  */
 export class FailureDetector {
@@ -175,7 +175,18 @@ export class FailureDetector {
   #end(link: Link): void {
     const lastSeenAt = this.lastSeenAt(link);
     this.#links.end(link, rejectionOf("link_silent"));
-    if (this.#state.isMember(link.peer)) this.#reports.lost(link.peer, lastSeenAt);
+    if (this.#state.isMember(link.peer)) this.#reports.fellSilent(link.peer, lastSeenAt);
+    this.#probeOthers();
+  }
+
+  /**
+   * Pings the remaining links, because this peer's own uplink may have failed. Metered links are pinged only if no
+   * other link remains.
+   */
+  #probeOthers(): void {
+    const links = this.#state.links.inUse();
+    const unmetered = links.filter((link) => !this.#state.isMeteredLink(link));
+    for (const { peer } of unmetered.length > 0 ? unmetered : links) this.probe(peer);
   }
 
   #ping(link: Link): void {

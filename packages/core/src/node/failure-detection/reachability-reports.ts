@@ -25,6 +25,8 @@ const REPORT_TIMER = "report";
 /** This peer's report about a neighbour. */
 interface OwnReport {
   reachable: boolean;
+  /** Whether the last link to the neighbour ended in silence, and no new link has opened. */
+  isSilent: boolean;
   /** How often the neighbour answered while others suspected it. SWIM calls this the incarnation number. */
   confirmed: number;
   /** By the wall clock. */
@@ -84,12 +86,25 @@ export class ReachabilityReports {
     this.#relay = new ReportRelay(state);
   }
 
-  /** Returns how many members reach a peer, including this peer, and which members suspect it. */
-  about(peer: PeerId): { readonly reachedBy: number; readonly unreachedBy: readonly PeerId[] } {
-    let reachedBy = this.#state.links.to(peer) === undefined ? 0 : 1;
-    for (const owner of this.#reachersByPeer.get(peer) ?? []) if (this.#state.isMember(owner)) reachedBy += 1;
+  /**
+   * Returns how many members reach a peer, including this peer, and which members suspect it. A report is stale, and
+   * does not count, if its owner is suspected or if this peer has no link on which a newer report could arrive.
+   */
+  about(peer: PeerId): {
+    readonly reachedBy: number;
+    readonly unreachedBy: readonly PeerId[];
+    readonly isSilent: boolean;
+  } {
+    const { links } = this.#state;
+    let reachedBy = links.to(peer) === undefined ? 0 : 1;
+    const reachers = links.isEmpty ? undefined : this.#reachersByPeer.get(peer);
+    for (const owner of reachers ?? []) {
+      const isCurrent = links.to(owner) !== undefined || !this.isSuspected(owner);
+      if (isCurrent && this.#state.isMember(owner)) reachedBy += 1;
+    }
     const suspectors = [...(this.#suspectorsByPeer.get(peer) ?? [])];
-    return { reachedBy, unreachedBy: suspectors.filter((suspector) => this.#state.isMember(suspector)).sort() };
+    const unreachedBy = suspectors.filter((suspector) => this.#state.isMember(suspector)).sort();
+    return { reachedBy, unreachedBy, isSilent: this.#ownByPeer.get(peer)?.isSilent === true };
   }
 
   isSuspected(peer: PeerId): boolean {
@@ -134,6 +149,12 @@ export class ReachabilityReports {
     return undefined;
   }
 
+  /** Reports a neighbour as gone because its link is silent. */
+  fellSilent(peer: PeerId, lastSeenAt: Millis): void {
+    this.#ownReportOf(peer).isSilent = this.#state.links.to(peer) === undefined;
+    this.lost(peer, lastSeenAt);
+  }
+
   /** Reports a neighbour as gone: its link is silent, or a dial failed. `lastSeenAt` is a wall-clock time. */
   lost(peer: PeerId, lastSeenAt: Millis): void {
     const report = this.#ownReportOf(peer);
@@ -150,7 +171,7 @@ export class ReachabilityReports {
     const isReturn = !report.reachable || report.change === "return";
     const change = isReturn ? "return" : this.isSuspected(peer) ? "answer" : report.change;
     const isNew = change !== report.change;
-    Object.assign(report, { reachable: true, lastSeenAt: this.#state.now.wall, change });
+    Object.assign(report, { reachable: true, isSilent: false, lastSeenAt: this.#state.now.wall, change });
     this.#refute(peer);
     if (!isNew) return;
     report.confirmed += 1;
@@ -302,6 +323,7 @@ export class ReachabilityReports {
     const never = Number.NEGATIVE_INFINITY;
     const report = this.#ownByPeer.get(peer) ?? {
       reachable: true,
+      isSilent: false,
       confirmed: 0,
       lastSeenAt: never,
       change: undefined,

@@ -68,6 +68,10 @@ export class LinkTable {
     return this.#inUseByPeer.get(peer);
   }
 
+  get isEmpty(): boolean {
+    return this.#inUseByPeer.size === 0;
+  }
+
   /** The link in use to each linked peer. */
   inUse(): Link[] {
     return [...this.#inUseByPeer.values()];

@@ -72,7 +72,7 @@ export {
   stepText,
 } from "../../../history/steps.ts";
 export { accessMatrixOf } from "../../../overview/matrix.ts";
-export { networkState, overviewOf, pathText } from "../../../overview/overview.ts";
+export { networkState, overviewOf, pathText, siteState } from "../../../overview/overview.ts";
 export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
 export { conflictText } from "../../../problems/conflict-text.ts";

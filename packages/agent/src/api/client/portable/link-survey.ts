@@ -54,7 +54,8 @@ export async function surveyLinks(
     };
     const earlier = warningByGateway.get(peer.id);
     if (!isAgent(peer) || (earlier !== undefined && earlier.code !== "not_recording")) return [];
-    if (peer.is_down === true) return warn("down", `${peer.name} is down, so its own measurements are missing.`);
+    const absence = peer.is_unknown === true ? "cannot be reached from here" : "is down";
+    if (peer.is_down === true) return warn("down", `${peer.name} ${absence}, so its own measurements are missing.`);
     try {
       const { links, recording_error, ...range } = await ask(peer.id, { ...period, peer_id: other?.id });
       if (recording_error !== undefined) warn("not_recording", `${peer.name} is not recording: ${recording_error}`);

@@ -66,7 +66,9 @@ export function gatewayFor(
 }
 
 /** Returns the only hop of a trace whose entry is down. */
-export function deadGatewayHop({ name, is_agent_down }: Peer): Hop {
+export function deadGatewayHop({ name, is_agent_down, is_unknown }: Peer): Hop {
+  if (is_unknown)
+    return { name: "entry", status: "unknown", text: `not tested: the answering peer cannot reach ${name}` };
   return is_agent_down
     ? { name: "entry", status: "unknown", text: `not tested: the agent of the client's gateway ${name} is down` }
     : { name: "entry", status: "failing", text: `the client's gateway ${name} is down: see arctic status` };

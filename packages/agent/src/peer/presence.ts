@@ -1,0 +1,71 @@
+/**
+ * Decides what this peer may say about the other sites. "No member reaches it" is evidence against a site only while
+ * this peer hears from other members. A peer that hears from none is probably cut off itself, and knows nothing.
+ */
+
+import { isTombstone, type Millis, type PeerId, type PeerView } from "@arctic/core";
+import { twinsOf } from "./gateway-record.ts";
+import type { LocalPeer } from "./local-peer.ts";
+import { isDown, STATE_REPORT, type StateReport } from "./state-report.ts";
+
+export interface Presence {
+  /** True if at least two gateways of other sites exist, and neither an agent nor a data plane of them answers. */
+  readonly isCutOff: boolean;
+  /** The peers that may be up or down. */
+  readonly unknown: ReadonlySet<PeerId>;
+}
+
+export interface Evidence {
+  /** The members that run an agent, except this peer's twins: a twin answers over the LAN even without an uplink. */
+  readonly remote: readonly PeerView[];
+  /** The peers whose data plane answers this host, although their agent is down. */
+  readonly withoutAgent: readonly string[];
+  isMetered(peer: PeerId): boolean;
+  readonly now: Millis;
+}
+
+/** After an outage of this site, the other sites get this long to reconnect before they count as down. */
+const RECONNECT_MS = { ordinary: 15_000, metered: 90_000 } as const;
+
+export function presenceOf(peer: LocalPeer): Presence {
+  const twins = twinsOf(peer);
+  return presenceFrom({
+    remote: peer.otherAgents().filter(({ peerId }) => !twins.has(peerId)),
+    withoutAgent: stateReportOfPeer(peer, peer.identity.peerId)?.without_agent ?? [],
+    isMetered: (id) => peer.ownBody()?.is_metered === true || peer.bodyOf(id)?.is_metered === true,
+    now: peer.clock.now(),
+  });
+}
+
+/** Returns a peer's latest state report. */
+export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
+  const record = node.registry.get(STATE_REPORT, id, id);
+  return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
+}
+
+/** Pure. */
+export function presenceFrom(evidence: Evidence): Presence {
+  const { remote, withoutAgent } = evidence;
+  const idsOf = (views: readonly PeerView[]) => new Set(views.map(({ peerId }) => peerId));
+  if (remote.some(isHeardOf)) return { isCutOff: false, unknown: idsOf(reconnecting(evidence)) };
+  // The uplink works if a data plane answers. With a single other site, the two failures cannot be told apart.
+  if (withoutAgent.length > 0 || remote.length < 2) {
+    const isWatched = (view: PeerView) => view.lastHandshakeAt !== undefined || remote.length < 2;
+    return { isCutOff: false, unknown: idsOf(remote.filter((view) => !isDown(view) || !isWatched(view))) };
+  }
+  return { isCutOff: remote.some(isDown), unknown: idsOf(remote) };
+}
+
+function isHeardOf(view: PeerView): boolean {
+  return view.reachability === "connected" || (view.reachedBy > 0 && !isDown(view));
+}
+
+/** Returns the peers that count as down, but that this peer last saw before its own recent outage or restart. */
+function reconnecting({ remote, isMetered, now }: Evidence): PeerView[] {
+  const linked = remote.filter(({ reachability }) => reachability === "connected");
+  const backAt = Math.min(...linked.map(({ lastHandshakeAt = 0 }) => lastHandshakeAt));
+  return remote.filter((view) => {
+    const limitMs = isMetered(view.peerId) ? RECONNECT_MS.metered : RECONNECT_MS.ordinary;
+    return isDown(view) && (view.lastSeenAt ?? 0) < backAt && now >= backAt && now - backAt < limitMs;
+  });
+}
