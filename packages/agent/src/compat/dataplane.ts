@@ -61,6 +61,11 @@ export function packetCountsOf(
   );
 }
 
+/** Up to 0.5, duplicates mask the loss in a data plane's counters. While it sends any, its probes' loss rate is recent. */
+export function maskedLossOf(repair: PathRepair | undefined): number | undefined {
+  return repair?.packets === undefined && repair?.is_repairing === true ? repair.loss : undefined;
+}
+
 /** Returns the plan without the fields that the data plane would refuse. */
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;

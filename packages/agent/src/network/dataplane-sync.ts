@@ -17,6 +17,7 @@ import {
   capabilitiesOfDataplane,
   type DataplaneCapabilities,
   isUnknownCall,
+  maskedLossOf,
   packetCountsOf,
   supportedPlan,
 } from "../compat/dataplane.ts";
@@ -25,7 +26,7 @@ import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
-import { type PacketCounts, type PathLoss, RecentLoss } from "./recent-loss.ts";
+import { type PacketCounts, type PathLoss, pathLossOf, RecentLoss } from "./recent-loss.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -172,6 +173,8 @@ export class DataplaneSync {
 
   /** The recent loss on the path to a peer. `undefined` if too little was sent to measure it. */
   lossTo(peerId: string): PathLoss | undefined {
+    const masked = maskedLossOf(this.repairTo(peerId));
+    if (masked !== undefined) return pathLossOf(masked);
     return this.#lossByPeer.get(peerId)?.at(this.#options.clock.elapsedMs());
   }
 

@@ -83,7 +83,7 @@ export interface FoundPeer {
 
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
-const CLONE_REPORTED_MS = 3_600_000;
+const NOTICE_REPORTED_MS = 3_600_000;
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
@@ -101,7 +101,7 @@ export class LocalPeer {
   #metadata: LocalMetadata;
   /** When another running host last used this peer's key. */
   duplicateSeenAt: Millis | undefined;
-  #duplicateElapsedMs = Number.NEGATIVE_INFINITY;
+  readonly #noticedAtMsByType = new Map<PeerNotice["type"], number>();
 
   constructor(options: LocalPeerOptions) {
     this.identity = options.identity;
@@ -150,9 +150,9 @@ export class LocalPeer {
     return this.#driver.storageError;
   }
 
-  /** True if another running host has used this peer's key within the last hour. */
-  get isCloned(): boolean {
-    return this.clock.elapsedMs() < this.#duplicateElapsedMs + CLONE_REPORTED_MS;
+  /** True if core has given a notice of this type within the last hour. */
+  hasNoticed(type: PeerNotice["type"]): boolean {
+    return this.clock.elapsedMs() < (this.#noticedAtMsByType.get(type) ?? -Infinity) + NOTICE_REPORTED_MS;
   }
 
   invalidRecords(): readonly RecordKey[] {
@@ -348,6 +348,7 @@ export class LocalPeer {
 
   #onNotice(notice: Notice): void {
     logNotice(this.#options.log, notice);
+    this.#noticedAtMsByType.set(notice.type, this.clock.elapsedMs());
     this.#notify(notice);
     switch (notice.type) {
       case "joined":
@@ -384,7 +385,6 @@ export class LocalPeer {
         return;
       case "duplicate_identity":
         this.duplicateSeenAt = this.clock.now();
-        this.#duplicateElapsedMs = this.clock.elapsedMs();
         return;
     }
   }

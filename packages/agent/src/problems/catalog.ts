@@ -52,7 +52,7 @@ const ofWebhook: Naming = (facts, sentence) => {
 const ofCutOff: Naming = ({ hub }, sentence) => `this site is cut off${hub ? `, or ${hub} is down` : ""}: ${sentence}`;
 /** `observer` is present if the cluster has no third site that could confirm the failure. */
 const ofPeerDown: Naming = ({ observer }, sentence) =>
-  observer ? `either ${observer} is cut off, or ${sentence}` : sentence;
+  observer ? `${sentence}. With only two sites, ${observer} may be cut off instead` : sentence;
 const ofServices =
   (state: string): Naming =>
   ({ name, others }, reason) => {

@@ -28,6 +28,7 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
     ownBody: () => ({ api_access: "full" }),
     clock: systemClock,
     policy: { access: { networks: [] } },
+    hasNoticed: () => false,
     otherAgents: () => [],
     peerRecord: () => undefined,
     initialSync: async () => undefined,

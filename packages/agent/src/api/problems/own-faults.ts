@@ -28,7 +28,7 @@ export function faultsByCheck(
         : [],
     clock: clock(peer),
     records: [
-      ...ifAny(equivocations.count, "records_conflict"),
+      ...ifAny(peer.hasNoticed("equivocation") ? equivocations.count : 0, "records_conflict"),
       ...ifAny(otherLicenseHashes.length, "licenses_differ"),
     ],
   };
@@ -59,12 +59,13 @@ function storage(peer: LocalPeer): Fault[] {
   return invalid.slice(0, 1).map((example) => fault("storage_damaged", { count: String(invalid.length), example }));
 }
 
-function identity({ node, duplicateSeenAt, isCloned }: LocalPeer): Fault[] {
+function identity(peer: LocalPeer): Fault[] {
+  const { node, duplicateSeenAt } = peer;
   const { standing, ending } = node.cluster;
   if (standing === "left") return [fault("peer_left")];
   if (standing === "revoked") return [fault("peer_revoked", { by: `${ending?.by}`, reason: `${ending?.reason}` })];
   if (standing === "unknown") return [fault("peer_not_admitted")];
-  return duplicateSeenAt !== undefined && isCloned
+  return duplicateSeenAt !== undefined && peer.hasNoticed("duplicate_identity")
     ? [fault("peer_cloned", { at: rfc3339FromMs(duplicateSeenAt) })]
     : [];
 }
@@ -128,6 +129,8 @@ function webhook({ webhookFailure }: LocalPeer): Fault[] {
 }
 
 function uplinks({ dataplane }: LocalPeer): Fault[] {
+  // While the data plane hangs or refuses its plan, its last observation is stale.
+  if (dataplane.status.type === "connected" && dataplane.status.refusal !== undefined) return [];
   return (dataplane.uplinks ?? [])
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(({ name, state, reason = "" }) =>

@@ -18,12 +18,13 @@ import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
-export function oldStatusFields({ node, isCloned }: LocalPeer) {
+export function oldStatusFields(peer: LocalPeer) {
+  const { node } = peer;
   const { openUntil, standing } = node.cluster;
   return {
     cluster_id_aliases: [],
     ...(openUntil === undefined ? {} : { fresh_until: rfc3339FromMs(openUntil) }),
-    is_cloned: isCloned,
+    is_cloned: peer.hasNoticed("duplicate_identity"),
     has_left: standing === "left",
   };
 }

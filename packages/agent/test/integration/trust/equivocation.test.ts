@@ -1,5 +1,6 @@
 import { createId, issueRecord, rfc3339FromMs } from "@arctic/core";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { systemClock } from "../../../src/host/clock.ts";
 import { bootstrapped, clientOf, until } from "../../helpers/agents.ts";
 import { startBareMember } from "../../helpers/bare-member.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
@@ -54,7 +55,12 @@ it("log, status, health and metrics report an owner that signed two contents wit
     expect(line).toContain(head.id);
     expect(await client.getMetrics()).toMatch(/^arctic_equivocations_total 1$/m);
     expect(await client.allServices()).toHaveLength(1);
+
+    // The warning ends an hour after the last conflict.
+    vi.spyOn(systemClock, "elapsedMs").mockReturnValue(systemClock.elapsedMs() + 3_600_000);
+    expect((await client.getReport()).problems?.map(({ code }) => code)).not.toContain("records_conflict");
   } finally {
+    vi.restoreAllMocks();
     client.close();
     member.stop();
   }
