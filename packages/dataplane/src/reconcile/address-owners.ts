@@ -2,23 +2,44 @@ import type { Runner } from "../linux/runner.ts";
 import type { DesiredObjects } from "../planning/desired.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 
+/** An address that returns within this time is not probed again, because the probe would prolong the outage. */
+const KEEP_CLAIM_MS = 60_000;
+
 /**
  * Finds the IPv4 addresses that service interfaces are about to get, but that other hosts on the LAN use (RFC 5227).
  * The kernel does this check for IPv6, and the DHCP client does it for leased addresses.
- * @returns the MACs of those hosts, by address.
  */
-export async function findAddressOwners(
-  runner: Runner,
-  desired: DesiredObjects,
-  hostInfo: Pick<HostInfo, "links" | "leasedCidrs">,
-): Promise<ReadonlyMap<string, string>> {
-  const leased = new Set(hostInfo.leasedCidrs.values());
-  const probes = newAddresses(desired, hostInfo)
-    .filter(({ cidr }) => !leased.has(cidr))
-    .map(async ({ address, lower }) => [address, await ownerOf(runner, address, lower)] as const);
-  const answers = await Promise.all(probes);
-  return new Map(answers.flatMap(([address, mac]) => (mac === undefined ? [] : [[address, mac]])));
+export class AddressOwners {
+  readonly #runner: Runner;
+  /** When an address was last in use, by interface and address. */
+  readonly #usedAtByKey = new Map<string, number>();
+
+  constructor(runner: Runner) {
+    this.#runner = runner;
+  }
+
+  /**
+   * @param inForce the desired state that the host has had until now.
+   * @returns the MACs of the other hosts, by address.
+   */
+  async find(
+    desired: DesiredObjects,
+    inForce: DesiredObjects | undefined,
+    hostInfo: Pick<HostInfo, "links" | "leasedCidrs">,
+    nowMs: number,
+  ): Promise<ReadonlyMap<string, string>> {
+    for (const [key, usedAt] of this.#usedAtByKey) if (nowMs - usedAt > KEEP_CLAIM_MS) this.#usedAtByKey.delete(key);
+    for (const address of inForce?.addresses ?? []) this.#usedAtByKey.set(keyOf(address), nowMs);
+    const leased = new Set(hostInfo.leasedCidrs.values());
+    const probes = newAddresses(desired, hostInfo)
+      .filter((one) => !leased.has(one.cidr) && !this.#usedAtByKey.has(keyOf(one)))
+      .map(async ({ address, lower }) => [address, await ownerOf(this.#runner, address, lower)] as const);
+    const answers = await Promise.all(probes);
+    return new Map(answers.flatMap(([address, mac]) => (mac === undefined ? [] : [[address, mac]])));
+  }
 }
+
+const keyOf = ({ link, cidr }: Pick<NewAddress, "link" | "cidr">): string => `${link} ${cidr}`;
 
 /**
  * Announces the IPv4 addresses that service interfaces have just received (RFC 5227, 2.3). Neighbours would otherwise

@@ -18,7 +18,7 @@ import { INNER_MTUS } from "../planning/tunnel.ts";
 import { VETH } from "../planning/veth.ts";
 import type { DeviceTunnel } from "../tempest/device-tunnel.ts";
 import type { TunnelController, TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
-import { announceAddresses, findAddressOwners } from "./address-owners.ts";
+import { AddressOwners, announceAddresses } from "./address-owners.ts";
 import { classChanges } from "./changes.ts";
 import { hasHostChanged, haveUplinksChanged, isSameHostInfo, readHost } from "./host-reading.ts";
 import { type JournalStore, type KernelAccess, NamespaceWriter, type Pending } from "./namespace-writer.ts";
@@ -109,11 +109,13 @@ export class Reconciler {
   #innerForgottenAt = performance.now();
   /** Whether the host changed during the last apply. Changes in that period otherwise count as the reconciler's own. */
   #isOutdated = false;
+  readonly #addressOwners: AddressOwners;
   #hasAddressOwners = false;
 
   constructor(options: ReconcilerOptions) {
     const { state, log, inner } = options;
     this.#options = options;
+    this.#addressOwners = new AddressOwners(options.runner);
     this.#journal = { journal: {}, save: (journal) => state.save(SYSCTLS_FILE, JSON.stringify(journal)) };
     this.#host = new NamespaceWriter(options, log, this.#journal);
     this.#inner = inner === undefined ? this.#host : new NamespaceWriter(inner, log);
@@ -216,7 +218,7 @@ export class Reconciler {
 
   async #desiredFor(plan: NetworkPlan): Promise<{ desired: DesiredState; hostInfo: HostInfo }> {
     const options = this.#options;
-    const { state, runner, host: config } = options;
+    const { state, host: config } = options;
     if (this.#last === undefined) this.#journal.journal = await readSysctlJournal(state);
     const hostInfo: HostInfo = {
       ...(await readHost(plan, await this.#host.observe(), this.#journal.journal, options)),
@@ -235,7 +237,7 @@ export class Reconciler {
     const last = this.#last;
     const isSame = last?.plan === plan && !this.#hasAddressOwners && isSameHostInfo(last.hostInfo, hostInfo);
     const desired = isSame ? last.desired : desiredState(plan, hostInfo, config);
-    const addressOwners = await findAddressOwners(runner, desired.host, hostInfo);
+    const addressOwners = await this.#addressOwners.find(desired.host, last?.desired.host, hostInfo, performance.now());
     this.#hasAddressOwners = addressOwners.size > 0;
     if (!this.#hasAddressOwners) return { desired, hostInfo };
     return { desired: desiredState(plan, { ...hostInfo, addressOwners }, config), hostInfo };
