@@ -99,7 +99,8 @@ export const FAULTS: readonly SeededFault[] = [
     outputs: {
       "status --peer b": /^a +up +direct[\s\S]*^c +up +direct/m,
       "peers list --peer b": /^a .* direct /m,
-      "status --peer a": /^b +up +direct[\s\S]*^c +up +unused/m,
+      // No rule connects a and c, but c keeps a link to its relay.
+      "status --peer a": /^b +up +direct[\s\S]*^c +up +direct/m,
     },
   },
   mistake(
