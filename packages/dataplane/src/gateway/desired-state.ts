@@ -93,7 +93,15 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
     site,
     networkFaults: losses.ofNetworks,
     outdatedFlows: () =>
-      outdatedFlows({ ...config, ...hostInfo, ...kernel, host: facts, captures, hasGuard: hasTraffic(plan) }),
+      outdatedFlows({
+        ...config,
+        ...hostInfo,
+        ...kernel,
+        host: facts,
+        hostRoutes: hostInfo.routes,
+        captures,
+        hasGuard: hasTraffic(plan),
+      }),
     returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
     // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),

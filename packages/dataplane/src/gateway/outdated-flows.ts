@@ -6,6 +6,7 @@ import type { HostFacts } from "../contract/gateway-report.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { TrackedFlow, Tuple } from "../linux/netlink/conntrack.ts";
+import type { HostRoute } from "../planning/host-info.ts";
 import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../planning/mark.ts";
 import { type Captures, captureTest } from "./routing/captures.ts";
 
@@ -22,6 +23,7 @@ export interface FlowContext {
   readonly markByService: ReadonlyMap<string, number>;
   /** The networks of the host's local table. */
   readonly localNetworks: readonly string[];
+  readonly hostRoutes: readonly HostRoute[];
   readonly capturesOwnTraffic: boolean;
   /**
    * Whether the host has the table whose rules stop outdated flows. A host that carries no traffic lacks this table.
@@ -116,6 +118,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
   const isLocal = (address: IpAddress): boolean => local.longestAround(single(address)) !== undefined;
   const isCaptured = captureTest(captures, isLocal, capturesOwnTraffic);
   const foreign = new Prefixes(captures.foreign);
+  const reached = new Prefixes(context.hostRoutes.flatMap(({ network }) => (network.prefix > 0 ? network : [])));
   const withInterface = table.legsBy("exit").filter((leg) => leg.interface !== undefined);
   const legsFor = (request: Tuple): readonly Treatment[] =>
     [atOtherSites(table, request.destination), request.destination].flatMap((destination): readonly Treatment[] => {
@@ -132,6 +135,9 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     const { original, reply, zone } = entry;
     if (zone !== 0 && zone !== VETH_ZONE) return false;
     if (!hasGuard) return [LABEL.captured, LABEL.fromVeth, LABEL.device].some((label) => entry.hasLabel(label));
+    // The host has lost the address that the server knows. While the server has no route, that address may return.
+    if (entry.hasLabel(LABEL.lanSource) && !isLocal(reply.destination) && reached.longestAround(single(reply.source)))
+      return true;
     // Keep established TCP entries. Pegasus resets the connections that it may no longer carry, and the resets need the
     // entry.
     if (original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) return false;

@@ -61,6 +61,8 @@ export const HOST_MARK = {
 
 /** Bits of conntrack's 128 labels. Entries outlive an upgrade, so a bit keeps its meaning. */
 export const LABEL = {
+  /** Source NAT has given the connection the host's address in a LAN. */
+  lanSource: 119,
   /** The connection came out of the veth, so its replies go back there. */
   fromVeth: 120,
   /** The host masquerades the connection. */

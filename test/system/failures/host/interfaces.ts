@@ -3,7 +3,7 @@ import type { Gateways } from "../gateways.ts";
 import type { Gateway } from "../matrix.ts";
 import { cableCommands, LANS, macOf, type Sites, shell, UPLINKS } from "../sites.ts";
 import type { HostEvent } from "./events.ts";
-import { MACHINES, MAPPED_LANS, ROUTED_LANS, SECOND_UPLINKS, SERVICE } from "./layout.ts";
+import { MACHINES, MAPPED_LANS, MASQUERADED_LAN, ROUTED_LANS, SECOND_UPLINKS, SERVICE } from "./layout.ts";
 
 export interface Interface {
   readonly name: string;
@@ -85,7 +85,7 @@ function interfacesOf(gateway: Gateway): Record<"first" | "second" | "lan", Inte
     mac: macOf(`${subnet}.2`),
     routes: [`default via ${subnet}.1 metric ${metric}`],
   });
-  const routed = [ROUTED_LANS[gateway], ...(gateway === "exit" ? [SERVICE.servers] : [])];
+  const routed = [ROUTED_LANS[gateway], ...(gateway === "exit" ? [MASQUERADED_LAN, SERVICE.servers] : [])];
   return {
     first: uplink("eth0", `wan-${gateway}`, UPLINKS[gateway], 100),
     second: uplink("eth1", `wan2-${gateway}`, SECOND_UPLINKS[gateway], 200),

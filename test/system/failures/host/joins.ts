@@ -5,7 +5,17 @@ import { type Cluster, type Gateways, plainRouters } from "../gateways.ts";
 import type { Gateway } from "../matrix.ts";
 import { addressOf, GATEWAYS, LANS, macOf, type Place, type Sites, shell, wireUp } from "../sites.ts";
 import { Interfaces } from "./interfaces.ts";
-import { DEVICES, MACHINES, MAPPED_LANS, PORT, ROUTED_LANS, SECOND_UPLINKS, SERVICE, subnetsAt } from "./layout.ts";
+import {
+  DEVICES,
+  MACHINES,
+  MAPPED_LANS,
+  MASQUERADED_LAN,
+  PORT,
+  ROUTED_LANS,
+  SECOND_UPLINKS,
+  SERVICE,
+  subnetsAt,
+} from "./layout.ts";
 
 const WIREGUARD_PORT = 51820;
 const RULE = `--ports tcp/${PORT},udp/${PORT}`;
@@ -102,6 +112,7 @@ export async function joinByArctic(sites: Sites, cluster: Cluster): Promise<void
     await arctic(`networks add ${ROUTED_LANS[gateway]}.0/24 --name ${gateway}-routed ${flags}`);
     await arctic(`networks add ${real}.0/24 --as ${seen}.0/24 --name ${gateway}-mapped ${flags}`);
   }
+  await arctic(`networks add ${MASQUERADED_LAN}.0/24 --name masqueraded --peer exit --group servers --masquerade`);
   await arctic(`access allow --name work --from clients --to servers ${RULE}`);
   for (const gateway of GATEWAYS) {
     const { name, address } = DEVICES[gateway];

@@ -24,6 +24,8 @@ export const MAPPED_LANS = {
   entry: { real: "10.71.11", seen: "10.201.1" },
   exit: { real: "10.71.13", seen: "10.201.3" },
 } as const;
+/** A network at the exit's site whose servers see the exit's address. The exit reaches it by a static route. */
+export const MASQUERADED_LAN = "10.71.5";
 /** A service with its own address in the entry's LAN. No network contains its servers. */
 export const SERVICE = { address: `${LANS.entry}.200`, servers: "10.71.30" } as const;
 
@@ -37,6 +39,7 @@ export interface Path {
   readonly from: Machine | Device;
   readonly source: string;
   readonly destination: string;
+  readonly isMasqueraded?: true;
 }
 
 /** @param isMapped whether the client uses a mapped network's `seen` addresses. Plain routers map nothing. */
@@ -53,6 +56,7 @@ export function pathsOf(isMapped: boolean): Path[] {
       source: `${MAPPED_LANS.entry.real}.10`,
       destination: `${MAPPED_LANS.exit[isMapped ? "seen" : "real"]}.10`,
     },
+    { name: "masqueraded LAN", from, source, destination: `${MASQUERADED_LAN}.10`, isMasqueraded: true },
     { name: "service", from, source, destination: `${SERVICE.servers}.10` },
     { name: "entry's device", from: DEVICES.entry.name, source: DEVICES.entry.address, destination },
     { name: "exit's device", from: DEVICES.exit.name, source: DEVICES.exit.address, destination },
@@ -61,6 +65,6 @@ export function pathsOf(isMapped: boolean): Path[] {
 
 /** The subnets in which a site's machine has an address. */
 export function subnetsAt(gateway: Gateway): string[] {
-  const served = gateway === "exit" ? [SERVICE.servers] : [];
+  const served = gateway === "exit" ? [MASQUERADED_LAN, SERVICE.servers] : [];
   return [LANS[gateway], ROUTED_LANS[gateway], MAPPED_LANS[gateway].real, ...served];
 }

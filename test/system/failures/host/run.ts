@@ -154,6 +154,8 @@ async function play(
   const { routers, arctic, cluster, incidents, witness } = stage;
   const both = <T>(step: (side: Side) => Promise<T>): Promise<T[]> => allOrThrow([routers, arctic].map(step));
   await both(({ traffic }) => traffic.open());
+  // The server knows masqueraded clients by the exit's address, so their connections end with that address.
+  if (event.name === "host/exit/lan/new-address") await both(({ traffic }) => traffic.endMasqueraded());
 
   const interfaceName = arctic.interfaces.affectedBy(event).name;
   const incident: Incident = { event, interfaceName, beganAt: Date.now(), endedAt: undefined };

@@ -6,6 +6,7 @@
 A client takes commands on standard input, one a line:
 
     ID open                   opens the flows that are missing or have failed, and waits until all of them work
+    ID end_masqueraded        ends the flows of the paths with isMasqueraded, except calls
     ID check SECONDS          reports when each flow works again and when each path takes a new connection
     ID reach SECONDS PORT     reports when the first path takes a connection to this port
 
@@ -91,6 +92,7 @@ class Flow:
     def __init__(self, path, port):
         self.source = path["source"]
         self.server = (path["destination"], port)
+        self.is_masqueraded = path.get("isMasqueraded", False)
         self.sent_at = 0
         self.failure = None
         self.task = None
@@ -103,6 +105,7 @@ class Flow:
     def stop(self):
         if self.task is not None:
             self.task.cancel()
+        self.task = None
 
     async def record_failure(self):
         try:
@@ -237,10 +240,16 @@ class Client:
         await asyncio.gather(*map(establish, self.flows.values()))
         return []
 
+    async def end_masqueraded(self):
+        for flow in self.flows.values():
+            if flow.is_masqueraded and type(flow) is not Call:
+                flow.stop()
+        return []
+
     async def check(self, limit_s):
         new = {f"{path['name']}, new TCP": Connection(path, self.port) for path in self.paths}
         return await asyncio.gather(
-            *(observe(state, flow.outcome(limit_s)) for state, flow in self.flows.items()),
+            *(observe(state, flow.outcome(limit_s)) for state, flow in self.flows.items() if flow.task),
             *(observe(state, first_success(flow, limit_s)) for state, flow in new.items()),
         )
 

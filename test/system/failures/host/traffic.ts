@@ -8,6 +8,8 @@ import { MACHINES, type Path, PORT, RULE_PORTS, subnetsAt } from "./layout.ts";
 export interface Traffic {
   /** Opens the flows that are missing or have failed, and waits until all flows work. */
   open(): Promise<void>;
+  /** Ends the masqueraded flows that cannot continue from another address. The next check leaves them out. */
+  endMasqueraded(): Promise<void>;
   /** Reports when each flow works again, in seconds since this call. */
   check(limitS: number): Promise<Observation[]>;
   /** Reports when the client can connect to this port of the server, in seconds since this call. */
@@ -41,6 +43,7 @@ export async function startTraffic(sites: Sites, paths: readonly Path[]): Promis
   const inLan = all.filter((child) => child === clients.get(MACHINES.entry));
   return {
     open: async () => void (await run(all, "open")),
+    endMasqueraded: async () => void (await run(inLan, "end_masqueraded")),
     check: (limitS) => run(all, `check ${limitS}`, limitS),
     reach: (limitS, port) => run(inLan, `reach ${limitS} ${port}`, limitS),
   };

@@ -9,6 +9,7 @@ import type { Captures } from "../routing/captures.ts";
 import { bystanderExemptions } from "./bystanders.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { lanMasqueradeStep } from "./lan-masquerade.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
@@ -56,6 +57,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
   ];
   if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.serviceExits, routes, captures));
+  if (inner.masqueraded.length > 0 || hasDevices) parts.push({ sets: [], chains: [lanMasqueradeStep(site)] });
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));

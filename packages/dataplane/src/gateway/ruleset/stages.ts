@@ -134,14 +134,22 @@ export const STAGES = [
       "outdated_flows",
     ],
   },
-  // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stage
-  // yields to it.
+  // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stages
+  // yield to it.
   {
     name: "postrouting_nat_before",
     hook: "postrouting",
     type: "nat",
     priority: PRIORITY.srcnat - 11,
     steps: ["network_source", "device_own_source", "keep_source"],
+  },
+  // Two tables have the next stage, and only one of them knows the host's addresses.
+  {
+    name: "postrouting_nat_lan",
+    hook: "postrouting",
+    type: "nat",
+    priority: PRIORITY.srcnat + 9,
+    steps: ["lan_masquerade"],
   },
   {
     name: "postrouting_nat_after",

@@ -198,3 +198,23 @@ test("an exit keeps a flow that the kernel gave to a service's interface, althou
   expect(inner(entry("10.2.0.9 10.1.0.7", [LABEL.masqueraded], { mark }))).toBe(false);
   expect(host(entry("10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1", [LABEL.fromVeth, LABEL.masqueraded]))).toBe(false);
 });
+
+test("a masqueraded connection outlasts the loss of the host's address, until the LAN has another address", () => {
+  const flow = entry(
+    "10.2.0.9 10.1.0.7 10.1.0.7 10.1.0.1",
+    [LABEL.fromVeth, LABEL.masqueraded, LABEL.lanSource],
+    {},
+    6,
+  );
+  const isOutdatedWith = (...addresses: string[]) => {
+    const links = [
+      link(
+        "lan0",
+        addresses.map((one) => `${one}/24`),
+      ),
+    ];
+    const localNetworks = addresses.map((one) => `${one}/32`);
+    return stateOf(MASQUERADED, { links, localNetworks }).outdatedFlows().host(flow);
+  };
+  expect([isOutdatedWith("10.1.0.1"), isOutdatedWith(), isOutdatedWith("10.1.0.2")]).toEqual([false, false, true]);
+});
