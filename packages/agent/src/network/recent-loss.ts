@@ -59,7 +59,9 @@ export class RecentLoss {
 
   /** Returns undefined if too few packets were sent recently. */
   at(nowMs: number): PathLoss | undefined {
-    const readings = this.#readingsAt(nowMs);
+    const all = this.#readingsAt(nowMs);
+    const isRepeated = all.filter(({ lost }) => lost > 0).length >= FEWEST_LOSSY_READINGS;
+    const readings = isRepeated ? all : all.filter((reading) => !isEndOfOutage(reading));
     let packets = 0;
     let lostPackets = 0;
     for (const { delivered, lost } of readings) {
@@ -69,7 +71,6 @@ export class RecentLoss {
     }
     if (packets < FEWEST_PACKETS) return undefined;
     const share = lostPackets / packets;
-    const isRepeated = readings.filter(({ lost }) => lost > 0).length >= FEWEST_LOSSY_READINGS;
     const isExceeded = (percent: number) => 100 * share > (percent === this.#overPercent ? HYSTERESIS : 1) * percent;
     return { share, overPercent: isRepeated ? LOSSY_PERCENTS.find(isExceeded) : undefined };
   }
@@ -77,4 +78,9 @@ export class RecentLoss {
   #readingsAt(nowMs: number): Reading[] {
     return this.#window.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
   }
+}
+
+/** The packets that an outage has cost become known all at once, with the first answer after it. */
+function isEndOfOutage({ delivered, lost }: PacketCounts): boolean {
+  return lost > 1 && lost >= delivered;
 }

@@ -26,6 +26,10 @@ export interface Evidence {
 
 /** After an outage of this site, the other sites get this long to reconnect before they count as down. */
 const RECONNECT_MS = { ordinary: 15_000, metered: 90_000 } as const;
+const NEXT_REPORT_MS = 15_000;
+
+/** When this peer last found a report's owner down. A newer report is another object. */
+const ownerDownAtMsByReport = new WeakMap<StateReport, number>();
 
 export function presenceOf(peer: LocalPeer): Presence {
   const twins = twinsOf(peer);
@@ -41,6 +45,25 @@ export function presenceOf(peer: LocalPeer): Presence {
 export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
   const record = node.registry.get(STATE_REPORT, id, id);
   return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
+}
+
+/** Marks the reports of the peers that are down. Call it about once a second. */
+export function noteAbsences(peer: LocalPeer): void {
+  for (const view of peer.otherMembers().filter(isDown)) {
+    const report = stateReportOfPeer(peer, view.peerId);
+    if (report !== undefined) ownerDownAtMsByReport.set(report, peer.clock.elapsedMs());
+  }
+}
+
+/**
+ * Returns the faults in a peer's report. A peer that has just returned has measured its paths anew, so their faults
+ * count only once its next report has had time to arrive.
+ */
+export function reportedFaults(peer: LocalPeer, view: PeerView): StateReport["faults"] {
+  const report = stateReportOfPeer(peer, view.peerId);
+  const downAtMs = report && ownerDownAtMsByReport.get(report);
+  const isStale = downAtMs !== undefined && !isDown(view) && peer.clock.elapsedMs() - downAtMs < NEXT_REPORT_MS;
+  return isStale ? report?.faults?.filter(({ facts }) => facts.peer_id === undefined) : report?.faults;
 }
 
 /** Pure. */

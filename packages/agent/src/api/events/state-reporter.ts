@@ -6,6 +6,7 @@ import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { noteAbsences } from "../../peer/presence.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
 import { entryOf } from "../../problems/catalog.ts";
 import type { Tickets } from "../../state/tickets.ts";
@@ -33,6 +34,7 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
     });
   const absenceByPeer = new Map<PeerId, Absence>();
   const updateStateReport = keepRecord(peer, clock, STATE_REPORT, (held) => {
+    noteAbsences(peer);
     const report = currentReport(peer, peersWithoutAgent(peer, absenceByPeer, clock.now()));
     const { newest, problems, faults = [], networks = {}, without_agent } = report;
     const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(

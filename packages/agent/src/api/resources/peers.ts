@@ -18,7 +18,7 @@ import { ownProblems } from "../../compat/api/old-peers.ts";
 import { reasonForReplacing } from "../../compat/old-revocations.ts";
 import type { FoundPeer, LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
-import { type Presence, presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
+import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { entryOf } from "../../problems/catalog.ts";
 import { parseHostPort } from "../../transport/address.ts";
@@ -225,7 +225,7 @@ function otherPeer(
   withoutAgent = peersWithoutAgent(peer),
   { unknown } = presenceOf(peer),
 ): Peer {
-  const { problems = [], faults } = stateReportOfPeer(peer, view.peerId) ?? {};
+  const { problems = [] } = stateReportOfPeer(peer, view.peerId) ?? {};
   const isFollower = peer.isFollower(view.peerId);
   return {
     ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
@@ -240,7 +240,7 @@ function otherPeer(
     problems,
     // Go by the capability: a downgraded peer may have left a stale report, and a peer that never had a fault has no
     // report.
-    ...(capabilitiesOf(peer.bodyOf(view.peerId)).reportsFaultCodes && { faults: faults ?? [] }),
+    ...(capabilitiesOf(peer.bodyOf(view.peerId)).reportsFaultCodes && { faults: reportedFaults(peer, view) ?? [] }),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
     ...(view.ending?.successorName !== undefined && { successor_name: view.ending.successorName }),

@@ -55,6 +55,13 @@ describe("the recent loss of a path", () => {
     expect(warnings(percents.flat())).toEqual([]);
   });
 
+  it("does not include the probes that an outage has cost", () => {
+    const path = new Path();
+    path.run(30, 2);
+    path.run(1, 21, 20);
+    expect(path.recent?.share).toBe(0);
+  });
+
   it("is unknown with few packets, and ignores a reset of the counters", () => {
     const path = new Path();
     expect(warnings(path.run(20, 2, 1))).toEqual([]);

@@ -113,7 +113,7 @@ export function gatewayStatuses<T, Details extends object>(
 function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, isRelayCurrent: boolean): string {
   switch (reply.state) {
     case "down":
-      if (reply.peer.is_unknown === true) return "the answering peer cannot reach it";
+      if (reply.peer.is_unknown === true) return "unreachable from the answering peer";
       return reply.peer.is_agent_down === true ? "its agent is down" : "it is down";
     case "no_dataplane":
       return "it has no data plane, so it carries no traffic";
