@@ -1,11 +1,12 @@
 /**
  * `npm run compare -- failures [WORD…]` runs the failure matrix, or the failures whose names contain one of the words,
- * such as `wan`, `server/reboot`, `host` or `exit/lan`. It marks a fault with ✗, and a difference that the manual lists
+ * such as `wan`, `server/reboot`, `host`, `exit/lan` or `reports`. It marks a fault with ✗, and a difference that the manual lists
  * with ~.
  *
  *     --all                  also prints the cells that are equal
  *     --logs                 prints the gateways' logs after a fault
  *     --no-programs          leaves out PostgreSQL, OpenSSH, Mosquitto and HAProxy
+ *     --no-reports           does not judge the reports
  *     --tolerance SECONDS    how much later than behind routers an application may notice. Default: 15, and 10 for the
  *                            recovery from a host event
  *     --away SECONDS         how long a host event lasts
@@ -20,6 +21,9 @@ import { cellText } from "./judge.ts";
 import { KNOWN_DIFFERENCES, type KnownDifference } from "./known.ts";
 import { FAILURES } from "./matrix.ts";
 import { PROGRAMS } from "./programs.ts";
+import { playLastingEvents, reportsWitness } from "./reports/host-events.ts";
+import { REPORT_SERIES } from "./reports/rows.ts";
+import { playReportRows } from "./reports/run.ts";
 import { playFailures, type Result } from "./run.ts";
 
 const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
@@ -29,6 +33,7 @@ const { values, positionals: words } = parseArgs({
     all: { type: "boolean", default: false },
     logs: { type: "boolean", default: false },
     programs: { type: "boolean", default: true },
+    reports: { type: "boolean", default: true },
     tolerance: { type: "string" },
     away: { type: "string", default: "3" },
     jobs: { type: "string", default: "5" },
@@ -36,7 +41,7 @@ const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   allowNegative: true,
 });
-const names = [...FAILURES, ...HOST_EVENTS].map(({ name }) => name);
+const names = [...FAILURES, ...HOST_EVENTS.map(lasting), ...REPORT_SERIES].map(({ name }) => name);
 const unknown = words.find((word) => !names.some((name) => name.includes(word)));
 if (unknown !== undefined) refuse(`No failure has "${unknown}" in its name. There are: ${names.join(", ")}.`);
 const isChosen = ({ name }: { readonly name: string }): boolean =>
@@ -52,12 +57,21 @@ const hostOptions = {
   ...options,
   toleranceS: numberFlag("tolerance", values.tolerance ?? "10", 0),
   awayS: numberFlag("away", values.away, 0),
+  witness: values.reports ? reportsWitness : undefined,
 };
 
 const found = new Set<KnownDifference>();
 const tally = { passed: 0, failed: 0 };
 await playFailures(chosen, options, printResult);
 await playHostEvents(HOST_EVENTS.filter(isChosen), hostOptions, printResult);
+if (values.reports) {
+  const printRow = (name: string, faults: readonly string[]) => print(name, faults.length === 0, faults);
+  const events = HOST_EVENTS.filter((event) => isChosen(lasting(event)));
+  await Promise.all([
+    playLastingEvents(events, options.jobs, printRow),
+    playReportRows(REPORT_SERIES.filter(isChosen), printRow),
+  ]);
+}
 if (chosen.length === FAILURES.length) {
   const stale = KNOWN_DIFFERENCES.filter((difference) => !found.has(difference));
   const lines = stale.map(({ text }) => `✗ not found: ${text}`);
@@ -65,6 +79,11 @@ if (chosen.length === FAILURES.length) {
 }
 console.log(`${tally.passed} passed, ${tally.failed} failed`);
 process.exitCode = tally.failed === 0 ? 0 : 1;
+
+/** The row in which a host event lasts until the reports show it. */
+function lasting({ name }: { readonly name: string }): { readonly name: string } {
+  return { name: `reports/${name}` };
+}
 
 function printResult(result: Result | HostResult): void {
   const { failure } = result;

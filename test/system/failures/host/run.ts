@@ -47,8 +47,6 @@ export interface Scene {
 export interface Witness {
   /** Additional settings for the gateways' programs. */
   readonly settings?: Settings;
-  /** Called when the event has begun. The event lasts at least until the promise settles. */
-  during?(scene: Scene): Promise<string[]>;
   /** Called when the traffic has recovered. The next event waits for the promise. */
   after?(scene: Scene): Promise<string[]>;
 }
@@ -161,12 +159,11 @@ async function play(
   const incident: Incident = { event, interfaceName, beganAt: Date.now(), endedAt: undefined };
   const rulePort = PORT + incidents.push(incident);
   await both(({ interfaces }) => interfaces.begin(event));
-  const during = witness?.during?.(stage);
   const rule = `access allow --name port-${rulePort} --from entry --to exit --ports tcp/${rulePort}`;
   const ruleAdded = cluster.arctic("exit", rule);
   // On a busy machine, the CLI may outlast the event. Its failure is thrown below.
   ruleAdded.catch(() => {});
-  await allOrThrow([sleep(awayS * 1000), during]);
+  await sleep(awayS * 1000);
   await both(({ interfaces }) => interfaces.end(event));
   incident.endedAt = Date.now();
 
@@ -184,7 +181,7 @@ async function play(
       kind: isEqual(cell, toleranceS) ? "equal" : "fault",
       cell,
     })),
-    faults: [...leaks, ...((await during) ?? []), ...(after ?? [])],
+    faults: [...leaks, ...(after ?? [])],
   };
 }
 
