@@ -65,8 +65,9 @@ async function playSeries(series: readonly HostEvent[], sites: Sites, onResult: 
 function causeOf({ gateway, role, change }: HostEvent): Cause {
   if (role === "uplink") return { kind: "outage", site: gateway };
   if (role === "one-of-two") return { kind: "host", problems: [`uplink_down ${gateway}`] };
-  if (change === "route-returns") return { kind: "host", problems: [`network_refused ${gateway}-routed`] };
-  const networks = ["", "-routed", "-mapped"].map((suffix) => `network_refused ${gateway}${suffix}`);
+  const routed = gateway === "exit" ? ["exit-routed", "masqueraded"] : ["entry-routed"];
+  const networks = change === "route-returns" ? routed : [...routed, gateway, `${gateway}-mapped`];
   // The service has its own address in the entry's LAN.
-  return { kind: "host", problems: gateway === "entry" ? [...networks, "service_inactive own-address"] : networks };
+  const services = gateway === "entry" && change !== "route-returns" ? ["service_inactive own-address"] : [];
+  return { kind: "host", problems: [...networks.map((name) => `network_refused ${name}`), ...services] };
 }

@@ -58,9 +58,11 @@ const READING_MS = 5_000;
 export function differences(site: string, { lists }: Snapshot, truth: Truth): string[] {
   // The packets that a failure has cost count as the loss of that minute.
   const hasOnlyLoss = truth.incidents.every(({ cause }) => cause.kind === "loss");
+  // A post fails if it happens to be due while the site is cut off.
+  const optional = canPost(site, truth) ? undefined : `webhook_failed ${site}`;
   return Object.entries(expectedLists(site, truth)).flatMap(([name, expected]) => {
     if (name === "the history's lossy paths" && !hasOnlyLoss) return [];
-    const shown = textOf(lists[name as keyof Lists]);
+    const shown = textOf(lists[name as keyof Lists].filter((line) => line !== optional));
     return shown === textOf(expected) ? [] : `at ${site}, ${name} are ${shown} instead of ${textOf(expected)}`;
   });
 }
@@ -102,7 +104,9 @@ export function canPost(site: string, truth: Truth): boolean {
 
 /** Returns a sentence for each problem that a site has posted although no incident supports it. */
 export function falsePosts(posts: readonly Posted[], { incidents, sites }: Truth): string[] {
+  const wasOut = sitesOut(incidents.map(({ cause }) => cause));
   return posts
+    .filter(({ problem }) => !wasOut.some((site) => problem === `webhook_failed ${site}`))
     .filter(({ site, problem }) => !incidents.some(({ cause }) => problemsFrom(site, [cause], sites).includes(problem)))
     .map(({ site, status, problem }) => `${site} has posted that ${problem} ${status}`);
 }
