@@ -4,8 +4,8 @@ import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, FAMILIES, FAMILY, keyExpression, setOf } from "../../nftables/nft-objects.ts";
 import type { HostRoute } from "../../planning/host-info.ts";
 import type { OpenedLinks } from "../routing/forwarding.ts";
+import { longestFirst, returnBy } from "../routing/route-lookups.ts";
 import { DEVICE_NAME, linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
-import { longestFirst, returnBy } from "./route-lookups.ts";
 import { step } from "./stages.ts";
 
 /**

@@ -6,6 +6,7 @@ import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts
 import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
+import { lookupsFrom } from "../routing/route-lookups.ts";
 import { bystanderExemptions } from "./bystanders.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
@@ -14,7 +15,6 @@ import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.
 import { ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RETURN_PATH } from "./return-path.ts";
-import { lookupsFrom } from "./route-lookups.ts";
 import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
 import { type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps, tunnelFragmentParts } from "./tunnel-port.ts";

@@ -2,8 +2,8 @@ import { type Chain, FAMILIES, FAMILY } from "../../nftables/nft-objects.ts";
 import type { HostConfig } from "../../planning/host-info.ts";
 import { HOST_MARK, LABEL } from "../../planning/mark.ts";
 import type { Captures, ExemptEndpoint } from "../routing/captures.ts";
+import { type Lookup, longestFirst, returnBy } from "../routing/route-lookups.ts";
 import { betweenSites, DEVICE_NAME, OUR_LINKS, setMark } from "./expressions.ts";
-import { type Lookup, longestFirst, returnBy } from "./route-lookups.ts";
 import { step } from "./stages.ts";
 
 /**

@@ -12,8 +12,8 @@ import {
 import { HOST_MARK, LABEL } from "../../planning/mark.ts";
 import { SERVICE_LINK_PREFIX, TRACE_PAYLOAD } from "../../planning/names.ts";
 import type { Captures } from "../routing/captures.ts";
+import type { Lookup } from "../routing/route-lookups.ts";
 import { betweenSites, keepSource, linkSet, OUR_LINKS, setMark, VETH_NAME } from "./expressions.ts";
-import type { Lookup } from "./route-lookups.ts";
 import { step } from "./stages.ts";
 
 /** The steps that every gateway has for the packets that enter and leave the veth, and for the flows that must stay out of it. */

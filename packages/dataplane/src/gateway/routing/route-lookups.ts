@@ -1,7 +1,7 @@
 import { formatAddress } from "../../addresses/cidr.ts";
 import { addressIn, FAMILY, keyExpression, mapName, type NftSet, setOf } from "../../nftables/nft-objects.ts";
 import type { HostRoute } from "../../planning/host-info.ts";
-import type { CapturedRoute } from "../routing/captures.ts";
+import type { CapturedRoute } from "./captures.ts";
 
 /** Longest-prefix matching in nftables: one set for each pair of prefix lengths, and rules in the order of those lengths. */
 
