@@ -151,7 +151,7 @@ export class LossRepair {
 
   /** Makes sure that the next tick is no later than `dueAt`. */
   #tickBy(dueAt: number, now: number): void {
-    if (this.#timer !== undefined && this.#timer.dueAt <= dueAt) return;
+    if (dueAt >= (this.#timer?.dueAt ?? Number.POSITIVE_INFINITY)) return;
     clearTimeout(this.#timer?.handle);
     // A timer that fires a fraction of a millisecond early would have to be set again.
     this.#timer = { handle: setTimeout(() => this.#tick(), Math.max(0, Math.ceil(dueAt - now)) + 1).unref(), dueAt };
