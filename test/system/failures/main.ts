@@ -13,6 +13,7 @@
  *     --jobs N               how many clusters run at once
  *     --from COMMIT|FOLDER   runs another version of Arctic
  */
+import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { numberFlag, refuse } from "../../../bench/support/flags.ts";
 import { HOST_EVENTS } from "./host/events.ts";
@@ -55,6 +56,8 @@ const options = {
 };
 const hostOptions = {
   ...options,
+  // Each series keeps a core busy, and TCP's backoff doubles any wait for the CPU.
+  jobs: Math.min(options.jobs, availableParallelism()),
   toleranceS: numberFlag("tolerance", values.tolerance ?? "10", 0),
   awayS: numberFlag("away", values.away, 0),
   witness: values.reports ? reportsWitness : undefined,
