@@ -43,6 +43,8 @@ export class RecentLoss {
   /** The increases of the counters, oldest first. */
   #window: readonly Reading[] = [];
   #overPercent: number | undefined;
+  /** Whether packets were lost, and none has been delivered since. */
+  #isStalled = false;
 
   /** Takes the current counters. Call it about once a second. */
   update(counts: PacketCounts, nowMs: number): void {
@@ -51,8 +53,10 @@ export class RecentLoss {
     if (previous === undefined || nowMs - previous.atMs > WINDOW_MS) return;
     const delivered = counts.delivered - previous.delivered;
     const lost = counts.lost - previous.lost;
-    // If nothing was delivered, the path is idle or has an outage. If a counter has fallen, it was reset.
-    const isEvidence = delivered > 0 && lost >= 0;
+    // If nothing was delivered, the path is idle or has an outage. The first reading after an outage includes its
+    // retransmissions. If a counter has fallen, it was reset.
+    const isEvidence = delivered > 0 && lost >= 0 && !this.#isStalled;
+    this.#isStalled = delivered === 0 && (this.#isStalled || lost > 0);
     this.#window = [...this.#readingsAt(nowMs), ...(isEvidence ? [{ delivered, lost, atMs: nowMs }] : [])];
     this.#overPercent = this.at(nowMs)?.overPercent;
   }

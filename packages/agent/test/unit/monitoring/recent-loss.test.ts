@@ -55,6 +55,12 @@ describe("the recent loss of a path", () => {
     expect(warnings(percents.flat())).toEqual([]);
   });
 
+  it("is not a warning if short outages follow each other", () => {
+    const path = new Path();
+    const flap = () => [path.run(3, 100), path.run(3, 1, 1), path.run(1, 100, 30)];
+    expect(warnings(Array.from({ length: 10 }, flap).flat(2))).toEqual([]);
+  });
+
   it("does not include the probes that an outage has cost", () => {
     const path = new Path();
     path.run(30, 2);
