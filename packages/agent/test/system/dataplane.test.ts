@@ -117,7 +117,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     }
     ip(`-n ${lan} route add default via 10.233.0.1`);
     // Host b has no route to this address, and reports the failure.
-    execFileSync("ip", ["netns", "exec", lan, process.execPath, "-e", DIAL, "10.232.0.9"], { timeout: 60_000 });
+    dial("10.232.0.9", 1);
     await until("both have counted it", async () => {
       const counted = await Promise.all(
         [a, b].map(async (host) => {
@@ -181,10 +181,20 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     expect(texts.find(({ name }) => name === "planned table inet arctic")?.text).toContain("chain veth_return");
     expect(texts.find(({ name }) => name.endsWith(": planned table inet arctic"))?.text).toContain("chain capture");
     expect(texts.find(({ name }) => name === "dataplane log")?.text).toContain("dataplane_started");
-    const { links, networks } = await reportOf(a);
+    // The loss is unknown until the path has carried enough packets.
+    const { links, networks } = await until("the loss is measured", async () => {
+      dial("10.232.0.9", 30);
+      const report = await reportOf(a);
+      return report.links[0]?.loss === undefined ? undefined : report;
+    });
     expect(networks).toContainEqual({ link: "eth0", cidr: `${a.address}/24` });
     expect(links).toMatchObject([{ peer_id: made[1].peer_id, rtt_ms: expect.any(Number), loss: expect.any(Number) }]);
   });
+
+  function dial(address: string, times: number): void {
+    const command = [process.execPath, "-e", DIAL, address, `${times}`];
+    execFileSync("ip", ["netns", "exec", world.name("lan"), ...command], { timeout: 60_000 });
+  }
 
   function startHost(host: Host): void {
     const socket = join(host.stateDir, "dataplane.sock");
@@ -252,8 +262,11 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
 
 /** Connects and waits for the outcome, because the proxy may accept before it reaches the server. */
 const DIAL = `
-  const socket = require("net").connect(80, process.argv[1]);
-  socket.on("error", () => {}).on("close", () => process.exit(0)).resume();
+  const dial = (times) => {
+    const socket = require("net").connect(80, process.argv[1]);
+    socket.on("error", () => {}).on("close", () => (times > 1 ? dial(times - 1) : process.exit(0))).resume();
+  };
+  dial(Number(process.argv[2]));
 `;
 
 const matching = (pattern: RegExp) => expect.stringMatching(pattern);
