@@ -88,7 +88,7 @@ export class DataplaneSync {
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
   #repairByPeer = new Map<string, PathRepair>();
-  /** The data plane's last report on its checks of paths and its dropped values. An older data plane has none. */
+  /** The data plane's last report on its checks of paths and its dropped values. */
   activity: ActivityReport | undefined;
   #lossByPeer = new Map<string, RecentLoss>();
   readonly #faults = new LastingFaults();
