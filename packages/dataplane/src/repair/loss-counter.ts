@@ -7,12 +7,15 @@ import type { LinkSample } from "../contract/loss-repair.ts";
 
 /** Bounds the later losses that stray D-SACKs can hide. */
 const MOST_EXCUSED = 100;
+/** If this many probes in a row are unanswered for this long, they were lost to an outage. That is not loss. */
+const OUTAGE = { probes: 3, ms: 1_000 } as const;
 
 export class LossCounter {
   #delivered = 0;
   #lost = 0;
   /** Retransmissions that were counted as lost, and then proved needless. They offset the next retransmissions. */
   #excused = 0;
+  #answeredAt = 0;
 
   get totals(): { readonly delivered: number; readonly lost: number } {
     return { delivered: this.#delivered, lost: this.#lost };
@@ -29,7 +32,11 @@ export class LossCounter {
     this.#lost += Math.max(0, lost);
   }
 
-  noteProbes(sent: number, lost: number): void {
+  /** Counts the probes up to an answer. All but the last of them were unanswered. */
+  noteProbes(sent: number, lost: number, now: number): void {
+    const isOutage = sent - 1 >= OUTAGE.probes && now - this.#answeredAt >= OUTAGE.ms;
+    this.#answeredAt = now;
+    if (isOutage) return;
     this.#delivered += sent - lost;
     this.#lost += lost;
   }

@@ -178,7 +178,7 @@ export class LossRepair {
     this.#options.uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
       const now = performance.now();
       const span = repair.loss.receive({ number, delayMs: now - sentAt, counts }, tunnelSent, now);
-      if (span !== undefined) this.#counterOf(peerId).noteProbes(sizeOf(span), span.lost);
+      if (span !== undefined) this.#counterOf(peerId).noteProbes(sizeOf(span), span.lost, now);
       if (tunnelSent !== undefined && counts !== undefined)
         repair.sparseProbes.noteMissing(tunnelSent - counts.tunnel, now);
       this.#probe(path, now);

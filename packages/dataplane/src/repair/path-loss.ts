@@ -212,7 +212,7 @@ export class PathLoss {
   receive(answer: ProbeAnswer, tunnelSent: number | undefined, now: number): ProbeSpan | undefined {
     const hasDownload = this.#hasDownload(now);
     this.#headroom.noteAnswer(answer.number, hasDownload && answer.delayMs - this.#history.baseMs > DOWNLOAD_QUEUE_MS);
-    const span = this.#history.receive(answer, now);
+    const span = this.#history.receive(answer);
     if (span === undefined) return undefined;
     // A train's loss and delay are not typical of the path.
     const typical = this.#headroom.noteSpan(span, this.#history) ? undefined : span;

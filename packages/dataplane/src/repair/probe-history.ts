@@ -21,8 +21,8 @@ export interface ProbeSpan {
 
 export const sizeOf = ({ first, last }: ProbeSpan): number => last - first + 1;
 
-/** A run of unanswered probes is an outage, and does not count as loss, if it is this long or lasts this long. */
-const OUTAGE = { probes: 30, lasting: { probes: 3, ms: 1_000 } } as const;
+/** A longer run of unanswered probes is an outage, and does not count as loss. */
+const LONGEST_SPAN = 30;
 const WINDOW_SPANS = 1_000;
 /** The loss rate is unknown until the window has this many probes. */
 const FEWEST_PROBES = 100;
@@ -34,7 +34,6 @@ const JITTER_MS = { besideDownload: 1.5, least: 3, most: 10 } as const;
 
 export class ProbeHistory {
   #latest: ProbeAnswer | undefined;
-  #latestAt = 0;
   /** Ordered from oldest to newest. */
   readonly #window: ProbeSpan[] = [];
   #sent = 0;
@@ -78,13 +77,11 @@ export class ProbeHistory {
   }
 
   /** Returns the span that ends with this answer, or undefined if a later answer has overtaken it. */
-  receive(answer: ProbeAnswer, now: number): ProbeSpan | undefined {
+  receive(answer: ProbeAnswer): ProbeSpan | undefined {
     const before = this.#latest;
     if (before !== undefined && answer.number <= before.number) return undefined;
-    const silentMs = now - this.#latestAt;
     this.#latest = answer;
-    this.#latestAt = now;
-    if (before === undefined || isOutage(answer.number - before.number - 1, silentMs))
+    if (before === undefined || answer.number - before.number > LONGEST_SPAN)
       return { first: answer.number, last: answer.number, lost: 0 };
     return { first: before.number + 1, last: answer.number, lost: lostBetween(before, answer) };
   }
@@ -128,8 +125,4 @@ function lostBetween(before: ProbeAnswer, after: ProbeAnswer): number {
   const arrived = after.counts.probes - before.counts.probes;
   // Any other difference means that the peer's counter was reset.
   return arrived > 0 && arrived <= sent ? sent - arrived : 0;
-}
-
-function isOutage(unanswered: number, silentMs: number): boolean {
-  return unanswered >= OUTAGE.probes || (unanswered >= OUTAGE.lasting.probes && silentMs >= OUTAGE.lasting.ms);
 }

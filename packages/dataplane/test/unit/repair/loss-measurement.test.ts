@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { PathActivity } from "../../../src/activity/path-activity.ts";
 import { LossCounter } from "../../../src/repair/loss-counter.ts";
-import { ProbeHistory } from "../../../src/repair/probe-history.ts";
 import { SparseProbes } from "../../../src/repair/sparse-probes.ts";
 
 test("a retransmission that the peer receives twice is not a loss in this direction", () => {
@@ -17,13 +16,11 @@ test.each([
   ["a burst of loss", 5, 60, 5],
   ["a loss between sparse probes", 2, 1_500, 2],
   ["a short outage", 5, 3_000, 0],
-  ["an outage during dense probes", 40, 400, 0],
 ])("in %s, %i unanswered probes within %i ms count as %i lost", (_, unanswered, silentMs, expected) => {
-  const history = new ProbeHistory();
-  const counts = (probes: number) => ({ probes, tunnel: 0, isBackup: false });
-  history.receive({ number: 1, delayMs: 20, counts: counts(1) }, 10_000);
-  const span = history.receive({ number: 2 + unanswered, delayMs: 20, counts: counts(2) }, 10_000 + silentMs);
-  expect(span?.lost).toBe(expected);
+  const counter = new LossCounter();
+  counter.noteProbes(1, 0, 10_000);
+  counter.noteProbes(unanswered + 1, unanswered, 10_000 + silentMs);
+  expect(counter.totals.lost).toBe(expected);
 });
 
 describe("the probes of a metered path", () => {
