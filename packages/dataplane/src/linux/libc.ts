@@ -21,6 +21,12 @@ export interface Libc {
   getsockopt(fd: number, level: number, name: number, value: Uint8Array, length: Uint8Array): number;
   bind(fd: number, address: Uint8Array, length: number): number;
   listen(fd: number, backlog: number): number;
+  accept4(fd: number, address: null, length: null, flags: number): number;
+  connect(fd: number, address: Uint8Array, length: number): number;
+  shutdown(fd: number, how: number): number;
+  epoll_create1(flags: number): number;
+  epoll_ctl(epollFd: number, operation: number, fd: number, event: Uint32Array): number;
+  epoll_wait(epollFd: number, events: Uint32Array, most: number, timeoutMs: number): number;
   getpeername(fd: number, address: Uint8Array, length: Uint8Array): number;
   getsockname(fd: number, address: Uint8Array, length: Uint8Array): number;
   send(fd: number, message: Uint8Array, length: number, flags: number): number | bigint;
@@ -79,6 +85,12 @@ export function libc(): Libc {
     getsockopt: library.func("int getsockopt(int fd, int level, int name, void *value, void *length)"),
     bind: library.func("int bind(int fd, const void *address, uint32_t length)"),
     listen: library.func("int listen(int fd, int backlog)"),
+    accept4: library.func("int accept4(int fd, void *address, void *length, int flags)"),
+    connect: library.func("int connect(int fd, const void *address, uint32_t length)"),
+    shutdown: library.func("int shutdown(int fd, int how)"),
+    epoll_create1: library.func("int epoll_create1(int flags)"),
+    epoll_ctl: library.func("int epoll_ctl(int epoll_fd, int operation, int fd, void *event)"),
+    epoll_wait: library.func("int epoll_wait(int epoll_fd, void *events, int most, int timeout)"),
     getpeername: library.func("int getpeername(int fd, void *address, void *length)"),
     getsockname: library.func("int getsockname(int fd, void *address, void *length)"),
     send: library.func("long send(int fd, const void *message, size_t length, int flags)"),
@@ -116,7 +128,7 @@ export class SocketError extends Error {
   readonly code: string;
 
   constructor(call: string, what: string, errno: number) {
-    const code = ERRNO_NAMES.get(errno) ?? `errno ${errno}`;
+    const code = errorName(errno);
     super(`${call} failed for ${what}: ${code}`);
     this.name = "SocketError";
     this.code = code;
@@ -127,6 +139,12 @@ export class SocketError extends Error {
 export function lastError(call: string, what: string): SocketError {
   return new SocketError(call, what, koffi.errno());
 }
+
+/** The name of an errno, such as `ECONNRESET`. */
+export const errorName = (errno: number): string => ERRNO_NAMES.get(errno) ?? `errno ${errno}`;
+
+/** The name of the last call's error. Call it at once, because the next call overwrites the error. */
+export const lastErrorName = (): string => errorName(koffi.errno());
 
 /**
  * Whether the last call failed only because it would have blocked. Much cheaper than creating an error with a stack

@@ -1,23 +1,15 @@
 import { once } from "node:events";
 import { fstatSync } from "node:fs";
 import net from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import koffi from "koffi";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { innerSocket } from "../../src/linux/inner-sockets.ts";
 import { libc, SocketError } from "../../src/linux/libc.ts";
 import { createTlsIdentity } from "../../src/pegasus/link/certificate.ts";
-import {
-  adoptAccepted,
-  fdOf,
-  type OnRead,
-  plainSocket,
-  readInto,
-  socketFromFd,
-} from "../../src/pegasus/link/node-internals.ts";
+import { fdOf, type OnRead, readInto } from "../../src/pegasus/link/node-internals.ts";
 import {
   acceptedEndpoints,
   bindTransparent,
@@ -25,8 +17,11 @@ import {
   isBindable,
   listenTransparent,
 } from "../../src/pegasus/link/socket.ts";
+import { ServerDial } from "../../src/pegasus/splice/dial.ts";
 import { KEEP_ALIVE, prepareLanSocket } from "../../src/pegasus/splice/lan-socket.ts";
-import { freePort, listen } from "./pegasus/splice-world.ts";
+import { closeDescriptor } from "../../src/pegasus/splice/poller.ts";
+import { readPiece } from "../../src/pegasus/splice/socket-reads.ts";
+import { freePort, listen, listenBare } from "./pegasus/splice-world.ts";
 
 /** Checks Pegasus' Linux sockets, and each private API in node-internals.ts on the running Node. */
 
@@ -76,47 +71,34 @@ async function echoServer(host = "127.0.0.1") {
   return (server.address() as net.AddressInfo).port;
 }
 
-describe("an accepted connection", () => {
-  test("reads nothing after adoption until it is resumed, can pause, and receives the end", async () => {
-    const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true });
-    cleanUps.push(() => server.close());
-    const accepted = once(server, "connection") as Promise<[net.Socket]>;
-    const client = net.connect(await listen(server), "127.0.0.1");
-    cleanUps.push(() => client.destroy());
-    client.write("first");
-    const [socket] = await accepted;
-    let mayRead = false;
-    const { onread, text } = collector(() => mayRead);
-    const adopted = adoptAccepted(socket, onread);
-    cleanUps.push(() => adopted.destroy());
-    await sleep(50);
-    expect(text()).toBe("");
-    adopted.resume();
-    await expect.poll(text, { timeout: 60_000 }).toBe("first");
-    client.end("second");
-    await sleep(50);
-    expect(text()).toBe("first");
-    mayRead = true;
-    const ended = once(adopted, "end");
-    adopted.resume();
-    await ended;
-    expect(text()).toBe("firstsecond");
-    adopted.end("bye");
-    const [bye] = (await once(client, "data")) as [Buffer];
-    expect(bye.toString()).toBe("bye");
-  });
+/** Reads the text that has arrived at a descriptor. */
+function textAt(fd: number): string {
+  const piece = readPiece(fd, 1000);
+  return typeof piece === "string" ? "" : piece.bytes.toString();
+}
 
-  test("stays open after its server has stopped listening", async () => {
-    const server = net.createServer({ pauseOnConnect: true });
-    const accepted = once(server, "connection") as Promise<[net.Socket]>;
-    const client = net.connect(await listen(server), "127.0.0.1");
-    cleanUps.push(() => client.destroy());
-    const adopted = adoptAccepted((await accepted)[0], collector(() => true).onread);
-    cleanUps.push(() => adopted.destroy());
-    server.close();
-    adopted.write("still here");
-    expect(String(await once(client, "data"))).toBe("still here");
+test("an accepted connection stays open after its listener is closed", async () => {
+  const accepted = Promise.withResolvers<number>();
+  const { port, listener } = listenBare(accepted.resolve);
+  const client = net.connect(port, "127.0.0.1");
+  cleanUps.push(() => client.destroy());
+  const fd = await accepted.promise;
+  cleanUps.push(() => closeDescriptor(fd));
+  listener.close();
+  client.write("still here");
+  await expect.poll(() => textAt(fd)).toBe("still here");
+});
+
+test("a listener accepts a burst that is larger than its batches", async () => {
+  const fds: number[] = [];
+  const { port, listener } = listenBare((fd) => fds.push(fd));
+  const clients = Array.from({ length: 200 }, () => net.connect(port, "127.0.0.1"));
+  cleanUps.push(() => {
+    listener.close();
+    for (const client of clients) client.destroy();
+    for (const fd of fds) closeDescriptor(fd);
   });
+  await expect.poll(() => fds.length).toBe(200);
 });
 
 describeUnlessMissing(missing, "a connection to a transparent listener", () => {
@@ -157,30 +139,34 @@ const bound = (source: Parameters<typeof bindTransparent>[0]): Promise<number> =
     bindTransparent(source, 0, (socket) => (typeof socket === "number" ? resolve(socket) : reject(socket))),
   );
 
-describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
-  test("uses that address and port, reads nothing until it is resumed, and reports when it is connected", async () => {
-    const port = await echoServer();
-    const sourcePort = await freePort();
-    const { onread, text } = collector(() => true);
-    const socket = socketFromFd(await bound(at("127.0.0.1", sourcePort)), onread);
-    cleanUps.push(() => socket.destroy());
-    socket.connect({ host: "127.0.0.1", port });
-    await once(socket, "connect");
-    await sleep(50);
-    expect(text()).toBe("");
-    socket.resume();
-    await expect.poll(text, { timeout: 60_000 }).toBe(`127.0.0.1 ${sourcePort}\n`);
+/** Dials from the first free source. Resolves with the descriptor, or with the reason for the failure. */
+const dialled = (port: number, ...sources: Parameters<typeof bindTransparent>[0][]): Promise<number | string> =>
+  new Promise((resolve) => {
+    const take = (fd: number): void => {
+      cleanUps.push(() => closeDescriptor(fd));
+      resolve(fd);
+    };
+    new ServerDial(
+      {
+        server: at("127.0.0.1", port),
+        timeoutMs: 60_000,
+        sources: sources.map((source) => (bind) => bindTransparent(source, 0, bind)),
+      },
+      { dialled: take, dialFailed: resolve },
+    );
   });
 
-  test("can use an address that no interface has", async () => {
+describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
+  test("uses that address and port, and reports when it is connected", async () => {
+    const sourcePort = await freePort();
+    const fd = await dialled(await echoServer(), at("127.0.0.1", sourcePort));
+    await expect.poll(() => textAt(Number(fd))).toBe(`127.0.0.1 ${sourcePort}\n`);
+  });
+
+  test("can use an address that no interface has, if the first source is taken", async () => {
     const port = await echoServer();
-    const { onread, text } = collector(() => true);
-    const socket = socketFromFd(await bound(at("127.9.9.9", 0)), onread);
-    cleanUps.push(() => socket.destroy());
-    socket.connect({ host: "127.0.0.1", port });
-    await once(socket, "connect");
-    socket.resume();
-    await expect.poll(text, { timeout: 60_000 }).toMatch(/^127\.9\.9\.9 \d+\n$/);
+    const fd = await dialled(port, at("127.0.0.1", port), at("127.9.9.9", 0));
+    await expect.poll(() => textAt(Number(fd))).toMatch(/^127\.9\.9\.9 \d+\n$/);
   });
 
   test("reports a port that is taken, so that the splice tries the next source", async () => {
@@ -190,14 +176,8 @@ describeUnlessMissing(missing, "a dial from a bound descriptor", () => {
     await expect(bound(at("127.0.0.1", takenPort))).rejects.toMatchObject({ code: "EADDRINUSE" });
   });
 
-  test("reports a refused connection as an error with its code", async () => {
-    const socket = socketFromFd(await bound(at("127.0.0.1", 0)), collector(() => true).onread);
-    socket.connect({ host: "127.0.0.1", port: await freePort() });
-    const [error] = (await once(socket, "close").then(
-      () => [undefined],
-      (reason: unknown) => [reason],
-    )) as [NodeJS.ErrnoException | undefined];
-    expect(error?.code).toBe("ECONNREFUSED");
+  test("reports a refused connection", async () => {
+    expect(await dialled(await freePort(), at("127.0.0.1", 0))).toBe("connect_refused");
   });
 });
 
@@ -239,40 +219,12 @@ describeUnlessMissing(missing, "a transparent listener", () => {
   });
 });
 
-test("a plain socket connects, reads through onread and ends", async () => {
-  const port = await echoServer();
-  const { onread, text } = collector(() => true);
-  const socket = plainSocket(onread);
-  socket.connect({ host: "127.0.0.1", port });
-  socket.resume();
-  socket.end("hello");
-  await once(socket, "close");
-  expect(text()).toMatch(/^127\.0\.0\.1 \d+\nhello$/);
-});
-
 test("fdOf returns the descriptor of a socket until it is closed", async () => {
   const socket = net.connect(await echoServer(), "127.0.0.1");
   await once(socket, "connect");
   expect(fstatSync(fdOf(socket) ?? -1).isSocket()).toBe(true);
   socket.destroy();
   expect(fdOf(socket)).toBeUndefined();
-});
-
-test("a socket whose write fails still delivers the data that arrived before the reset", async () => {
-  const server = net.createServer({ pauseOnConnect: true });
-  cleanUps.push(() => server.close());
-  const accepted = once(server, "connection") as Promise<[net.Socket]>;
-  const client = net.connect(await listen(server), "127.0.0.1");
-  const { onread, text } = collector(() => true);
-  // The socket stays paused, so Node itself reads nothing.
-  const socket = adoptAccepted((await accepted)[0], onread);
-  client.write("early answer", () => client.resetAndDestroy());
-  await once(client, "close");
-  expect(text()).toBe("");
-  const writer = setInterval(() => socket.write("upload"), 5);
-  cleanUps.push(() => clearInterval(writer));
-  await once(socket, "error");
-  expect([text(), fdOf(socket)]).toEqual(["early answer", undefined]);
 });
 
 test("an open TLS socket reads into one buffer from then on, and receives the end", async () => {
@@ -318,12 +270,12 @@ test.each([
     const client = net.connect(port, to);
     cleanUps.push(() => client.destroy());
     const [accepted] = (await once(server, "connection")) as [net.Socket];
-    expect(acceptedEndpoints(accepted)).toEqual({
+    expect(acceptedEndpoints(fdOf(accepted) ?? -1)).toEqual({
       source: at(to, accepted.remotePort ?? 0),
       destination: at(to, port),
     });
     accepted.destroy();
-    expect(acceptedEndpoints(accepted)).toBeUndefined();
+    expect(acceptedEndpoints(fdOf(accepted) ?? -1)).toBeUndefined();
   },
 );
 

@@ -4,11 +4,12 @@ import { existsSync, readlinkSync } from "node:fs";
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { libc } from "../../src/linux/libc.ts";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";
 import { Splice } from "../../src/pegasus/splice/splice.ts";
-import { createSpliceWorld, freePort, listen, type SpliceWorld } from "./pegasus/splice-world.ts";
+import { createSpliceWorld, freePort, listen, listenBare, type SpliceWorld } from "./pegasus/splice-world.ts";
 
 /** Tests splices over a real link. */
 
@@ -296,23 +297,60 @@ describe("a splice", () => {
   });
 
   test("resets a connection whose end was still to be sent, and frees its descriptor", async () => {
-    const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true });
-    servers.push(server);
-    const accepted = once(server, "connection") as Promise<[net.Socket]>;
-    const client = net.connect(await listen(server), "127.0.0.1");
+    const accepted = Promise.withResolvers<number>();
+    const { port, listener } = listenBare(accepted.resolve);
+    const client = net.connect(port, "127.0.0.1");
     sockets.push(client);
-    const [socket] = await accepted;
-    const fd = fdOf(socket);
+    const fd = await accepted.promise;
+    listener.close();
     const descriptor = readlinkSync(`/proc/self/fd/${fd}`);
     const flow = { attach: () => {}, end: () => {}, reset: () => {}, consume: () => {} } as unknown as Flow;
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
-    const handler = new Splice({ end: { type: "accepted", socket }, flow, limit: new Limiter(), watcher });
+    const handler = new Splice({ end: { type: "accepted", fd }, flow, limit: new Limiter(), watcher });
     const end = endOf(client);
     handler.ended(false);
     handler.reset("cancelled");
     expect(await end).toBe("ECONNRESET");
     const isOpen = () => existsSync(`/proc/self/fd/${fd}`) && readlinkSync(`/proc/self/fd/${fd}`) === descriptor;
     await until(() => !isOpen(), "the descriptor is closed");
+  });
+
+  test("delivers an answer that arrived before the reset, if a write meets that reset first", async () => {
+    const accepted = Promise.withResolvers<number>();
+    const { port, listener } = listenBare(accepted.resolve);
+    const server = net.connect(port, "127.0.0.1");
+    const fd = await accepted.promise;
+    listener.close();
+    server.write("early answer", () => server.resetAndDestroy());
+    await once(server, "close");
+    const seen: (string | boolean)[] = [];
+    const flow = {
+      attach: () => {},
+      consume: () => {},
+      write: (bytes: Buffer) => seen.push(bytes.toString()) > 0,
+      end: (isBroken: boolean) => seen.push(isBroken),
+    } as unknown as Flow;
+    const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
+    new Splice({ end: { type: "accepted", fd }, flow, limit: new Limiter(), watcher }).data(Buffer.alloc(MEGABYTE));
+    expect(seen).toEqual(["early answer", true]);
+  });
+
+  test("reads on past urgent data", async () => {
+    const { port, next } = await serve();
+    const client = await connect(port);
+    const server = await next();
+    const MSG_OOB = 1;
+    const parts = [
+      ["before ", 0],
+      ["!", MSG_OOB],
+      ["after", 0],
+    ] as const;
+    for (const [text, flags] of parts) libc().send(fdOf(client) ?? -1, Buffer.from(text), text.length, flags);
+    let text = "";
+    server.on("data", (chunk) => {
+      text += chunk;
+    });
+    await until(() => text === "before after", "the data after the urgent byte has arrived");
   });
 
   test("carries many short connections", async () => {

@@ -1,15 +1,14 @@
-import { once } from "node:events";
-import net from "node:net";
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import { listenTransparent } from "../link/socket.ts";
-import { prepareLanSocket } from "../splice/lan-socket.ts";
+import { prepareLanSocket, resetSocket } from "../splice/lan-socket.ts";
+import { Listener } from "../splice/listener.ts";
 import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 
 /** The listeners to which the kernel delivers captured connections. */
 
-/** Receives an accepted, paused connection. */
-type Take = (socket: net.Socket, opening: Opening, port: number) => void;
+/** Takes over the descriptor of an accepted connection. */
+type Take = (fd: number, opening: Opening, port: number) => void;
 
 /** Receives a new listener. Returns a function to call with the client of each connection that the listener accepts. */
 type WatchListener = (fd: number) => (client: IpAddress) => void;
@@ -21,7 +20,7 @@ export class CaptureServers {
   readonly #take: Take;
   readonly #onFault: (reason: string) => void;
   readonly #watchListener: WatchListener;
-  readonly #serversByPort = new Map<number, readonly net.Server[]>();
+  readonly #serversByPort = new Map<number, readonly Listener[]>();
   #isStopped = false;
 
   /** @param onFault called with the reason if accepting fails. */
@@ -46,27 +45,23 @@ export class CaptureServers {
   }
 
   /** Listens on the port of each address whose family the host has. */
-  async open(port: number, addresses: readonly string[], take: Take): Promise<net.Server[]> {
-    const servers: net.Server[] = [];
+  async open(port: number, addresses: readonly string[], take: Take): Promise<Listener[]> {
+    const servers: Listener[] = [];
     for (const text of addresses) {
       const address = parseSocketAddress(text);
       const fd = address === undefined ? undefined : await listenUnlessMissing({ address, port });
       if (fd === undefined) continue;
       const countAccepted = this.#watchListener(fd);
-      const server = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
-        // Ignore errors until a splice takes over the socket.
-        socket.on("error", () => {});
-        const opening = openingOf(socket);
+      const accepted = (connection: number): void => {
+        const opening = openingOf(connection);
         if (opening === undefined) {
-          socket.destroy();
+          resetSocket(connection);
           return;
         }
         countAccepted(opening.source.address);
-        take(socket, opening, port);
-      });
-      await once(server.listen({ fd, backlog: BACKLOG }), "listening");
-      // Accepting fails if no descriptor is free. The connection waits in the backlog until other flows end.
-      servers.push(server.on("error", (error) => this.#onFault(`accepting failed: ${error.message}`)));
+        take(connection, opening, port);
+      };
+      servers.push(new Listener(fd, accepted, this.#onFault));
     }
     return servers;
   }

@@ -1,4 +1,3 @@
-import type net from "node:net";
 import { joinsNetworks } from "../../contract/legs.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
@@ -8,6 +7,7 @@ import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
+import { resetSocket } from "../splice/lan-socket.ts";
 import { isLoopedPacket } from "./loop-detector.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
@@ -26,7 +26,7 @@ export interface ConnectFirstOptions {
   /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
   findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
   /** Splices the client's socket and a flow whose exit has connected. */
-  splice(socket: net.Socket, service: PegasusService, pending: PendingFlow): void;
+  splice(fd: number, service: PegasusService, pending: PendingFlow): void;
   /** Reports that the exit has connected. The SYN is reinjected with this mark. */
   connected(service: PegasusService, packet: FirstPacket, mark: number): void;
   /** Counts an attempt that failed after `afterMs`. */
@@ -84,10 +84,10 @@ export class ConnectFirst {
   }
 
   /** Handles a connection that the kernel has accepted for a reinjected SYN. */
-  take(socket: net.Socket, opening: Opening): void {
+  take(fd: number, opening: Opening): void {
     const pending = this.#pendingByClient.get(keyOf(opening));
-    if (pending === undefined) socket.resetAndDestroy();
-    else pending.take(socket);
+    if (pending === undefined) resetSocket(fd);
+    else pending.take(fd);
   }
 }
 
@@ -192,11 +192,11 @@ class PendingConnection {
     this.#options.failed(exit.service, exit.request, reason, performance.now() - exit.startedAt);
   }
 
-  take(socket: net.Socket): void {
+  take(fd: number): void {
     const exit = this.#exit;
     this.#end();
-    if (exit?.pending === undefined) socket.resetAndDestroy();
-    else this.#options.splice(socket, exit.service, exit.pending);
+    if (exit?.pending === undefined) resetSocket(fd);
+    else this.#options.splice(fd, exit.service, exit.pending);
   }
 
   #answer(service: PegasusService): void {

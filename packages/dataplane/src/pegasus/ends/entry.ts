@@ -1,4 +1,3 @@
-import type net from "node:net";
 import type { IpAddress } from "../../addresses/cidr.ts";
 import { EXCESS_LOG_PREFIX } from "../../contract/excess.ts";
 import { type LoggedPacket, type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
@@ -16,6 +15,7 @@ import type { FlowLog } from "../metrics/flow-log.ts";
 import { type FlowMetrics, outcomeOf } from "../metrics/flow-metrics.ts";
 import { watchAcceptQueue } from "../shares/accept-queue.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
+import { resetSocket } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
 import { Splice } from "../splice/splice.ts";
 import { CaptureServers } from "./capture-server.ts";
@@ -38,7 +38,7 @@ export interface EntryOptions extends EntryRoutesOptions {
   readonly packetLog: PacketLog | undefined;
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
-  readonly endpoints: EndpointWatch<net.Socket>;
+  readonly endpoints: EndpointWatch<number>;
   readonly halfOpen: HalfOpenResets;
   /** Absent if connections are not logged. */
   readonly flowLog: FlowLog | undefined;
@@ -75,7 +75,7 @@ export class Entry {
     const { metrics, shares } = options;
     this.#routes = new EntryRoutes(NO_PLAN, options);
     this.#servers = new CaptureServers(
-      (socket, opening, port) => this.#take(socket, opening, port),
+      (fd, opening, port) => this.#take(fd, opening, port),
       (reason) => metrics.refuseUnmatched(reason),
       (fd) => watchAcceptQueue(fd, shares),
     );
@@ -102,7 +102,7 @@ export class Entry {
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
-      splice: (socket, service, pending) => pending.replayTo(this.#splice(socket, service, pending.flow)),
+      splice: (fd, service, pending) => pending.replayTo(this.#splice(fd, service, pending.flow)),
       looped: (service, { destination }) => metrics.reportLoop(service, formatEndpoint(destination)),
       connected: (service, { destination }, mark) => this.#evidence.connectedFirst(service, destination, mark),
       failed: (service, request, code, afterMs) => {
@@ -118,8 +118,8 @@ export class Entry {
   async start(): Promise<void> {
     const { packetLog: log, capturePort } = this.#options;
     if (log === undefined) return;
-    await this.#servers.open(capturePort, Object.values(connectedListener(log.group)), (socket, opening) =>
-      this.#connectFirst.take(socket, opening),
+    await this.#servers.open(capturePort, Object.values(connectedListener(log.group)), (fd, opening) =>
+      this.#connectFirst.take(fd, opening),
     );
     receivePackets(log.fd, (packet) => {
       if (packet.prefix === EXCESS_LOG_PREFIX) this.#takeExcessSample(packet);
@@ -189,21 +189,21 @@ export class Entry {
     return () => MAX_FLOWS - (this.#options.linksOf(peerId)?.mux?.flowCount ?? 0);
   }
 
-  #take(socket: net.Socket, opening: Opening, port: number): void {
+  #take(fd: number, opening: Opening, port: number): void {
     const { source, destination } = opening;
     const services = this.#routes.servicesFor(opening, port);
     const { metrics } = this.#options;
     const service = typeof services === "string" ? undefined : services[0];
     if (service === undefined) {
       metrics.refuseUnmatched(`${formatEndpoint(source)} to ${formatEndpoint(destination)}: ${services}`);
-      socket.resetAndDestroy();
+      resetSocket(fd);
       return;
     }
     const client = source.address;
     if (service.refuse !== undefined || !this.#options.shares.admitsConnection(client, this.#roomAt(service))) {
       metrics.refuse(service, service.refuse ?? `${formatEndpoint(source)} exceeds its share of connections`);
       metrics.countConnect(service, "not_carried");
-      socket.resetAndDestroy();
+      resetSocket(fd);
       return;
     }
     const waiting: EntryFlow = {
@@ -214,7 +214,7 @@ export class Entry {
       reset: () => {
         if (!this.#flows.delete(waiting)) return;
         metrics.countConnect(service, "not_carried");
-        socket.resetAndDestroy();
+        resetSocket(fd);
       },
     };
     this.#flows.add(waiting);
@@ -226,7 +226,7 @@ export class Entry {
         return;
       }
       this.#flows.delete(waiting);
-      this.#splice(socket, service, mux.open(waiting.request));
+      this.#splice(fd, service, mux.open(waiting.request));
     });
   }
 
@@ -252,7 +252,7 @@ export class Entry {
       );
   }
 
-  #splice(socket: net.Socket, service: PegasusService, open: Flow<OpenRequest>): Splice {
+  #splice(fd: number, service: PegasusService, open: Flow<OpenRequest>): Splice {
     const { request } = open;
     const { shares } = this.#options;
     const client = this.#routes.clientOf(service, request);
@@ -273,7 +273,7 @@ export class Entry {
       },
     });
     const splice = new Splice({
-      end: { type: "accepted", socket },
+      end: { type: "accepted", fd },
       flow: request.destination.port === FTP_PORT ? this.#routes.asFtp(open) : open,
       limit: this.#options.limitOf(service),
       endpoint: { watch: this.#options.endpoints, host: request.source.address.value },

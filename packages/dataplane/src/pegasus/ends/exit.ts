@@ -1,5 +1,3 @@
-import type { Socket } from "node:net";
-import { formatAddress } from "../../addresses/cidr.ts";
 import type { Carried } from "../../contract/decide.ts";
 import { takeInnerSocket } from "../../linux/inner-sockets.ts";
 import { MASQUERADE_MARK } from "../../planning/mark.ts";
@@ -29,7 +27,7 @@ export interface ExitOptions {
   readonly metrics: FlowMetrics;
   readonly shares: FairShares;
   readonly host: HostAddresses;
-  readonly endpoints: EndpointWatch<Socket>;
+  readonly endpoints: EndpointWatch<number>;
   readonly halfOpen: HalfOpenResets;
   limitOf(service: ServiceEnd): Limiter;
 }
@@ -180,8 +178,7 @@ function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
   const header = { dscp, hopLimit: hopLimit === undefined || hasInnerNamespace ? hopLimit : hopLimit - 1 };
   return {
     type: "dial",
-    host: formatAddress(destination.address),
-    port: destination.port,
+    server: destination,
     timeoutMs: TIMERS.serverConnectMs,
     sources,
     prepare: (fd) => setIpHeader(fd, family, header),

@@ -1,5 +1,4 @@
 import { randomInt } from "node:crypto";
-import type { Socket } from "node:net";
 import { SIGNALS, type Signal } from "../../nftables/endpoint-chains.ts";
 import { TPROXY_MARK } from "../../planning/mark.ts";
 import type { Endpoint } from "../flows/frame.ts";
@@ -11,13 +10,13 @@ import { emptySegment, sendPacket } from "./syn-packet.ts";
 
 /** Carries out the decisions of pegasus/liveness. nftables/endpoint-chains.ts has the rules that receive the signals. */
 
-export const ENDPOINT_KERNEL: EndpointKernel<Socket> = {
+export const ENDPOINT_KERNEL: EndpointKernel<number> = {
   sample: sampleEndpoint,
   probe: probeNow,
   tolerateSilence,
-  mute: (socket, mute) => {
+  mute: (fd, mute) => {
     // The signal uses the addresses as they appear in incoming packets.
-    const ends = acceptedEndpoints(socket);
+    const ends = acceptedEndpoints(fd);
     if (ends !== undefined) sendSignal(`mute_${mute}`, ends.destination, ends.source, TPROXY_MARK);
   },
 };

@@ -1,9 +1,7 @@
-import type { Socket } from "node:net";
 import { checksumOf } from "../../addresses/checksum.ts";
 import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
 import type { Endpoint } from "../flows/frame.ts";
-import { fdOf } from "../link/node-internals.ts";
 import { acceptedEndpoints, setMark, socketAddress } from "../link/socket.ts";
 
 /** Parses the SYN of a TCP connection, reinjects it into the kernel, and builds the packets that refuse it. */
@@ -50,10 +48,10 @@ export function keepFirstPackets(fd: number): void {
 }
 
 /** Reads the saved SYN of an accepted connection. Call it once. Undefined if the connection has already ended. */
-export function openingOf(socket: Socket): Opening | undefined {
+export function openingOf(fd: number): Opening | undefined {
   savedLength.writeUInt32LE(saved.length);
-  const isRead = libc().getsockopt(fdOf(socket) ?? -1, IPPROTO_TCP, TCP_SAVED_SYN, saved, savedLength) === 0;
-  return (isRead ? readOpening(saved.subarray(0, savedLength.readUInt32LE())) : undefined) ?? acceptedEndpoints(socket);
+  const isRead = libc().getsockopt(fd, IPPROTO_TCP, TCP_SAVED_SYN, saved, savedLength) === 0;
+  return (isRead ? readOpening(saved.subarray(0, savedLength.readUInt32LE())) : undefined) ?? acceptedEndpoints(fd);
 }
 
 function readOpening(packet: Buffer): Required<Opening> | undefined {

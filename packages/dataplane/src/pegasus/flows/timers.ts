@@ -126,6 +126,8 @@ export const exitPingMs = 1000;
 export const clientLinkWaitMs = 5000;
 /** If a new client has heard nothing from the exit for this time plus three round trips, the path gets a PING. */
 export const clientPatienceMs = 500;
+/** The pause before accepting again if the worker had no free descriptor. */
+export const acceptRetryMs = 100;
 export const serverConnectMs = 10_000;
 /** How long the client may take to answer once the exit has connected. */
 export const clientAnswerMs = 5000;

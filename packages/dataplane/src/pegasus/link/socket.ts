@@ -25,8 +25,7 @@ import { fdOf } from "./node-internals.ts";
 
 /**
  * Linux sockets that Node cannot create: transparent listeners, which accept connections to addresses of other hosts,
- * and sockets that connect from such addresses. This file also sets and reads some options of open sockets. Node's
- * event loop then serves the descriptors.
+ * and sockets that connect from such addresses. This file also sets and reads some options of open sockets.
  */
 
 /**
@@ -97,9 +96,7 @@ export interface AcceptedEndpoints {
 }
 
 /** Undefined if the connection has already ended. */
-export function acceptedEndpoints(socket: net.Socket): AcceptedEndpoints | undefined {
-  const fd = fdOf(socket);
-  if (fd === undefined) return undefined;
+export function acceptedEndpoints(fd: number): AcceptedEndpoints | undefined {
   const source = endpointBy("getpeername", fd);
   const destination = endpointBy("getsockname", fd);
   return source === undefined || destination === undefined ? undefined : { source, destination };
@@ -298,7 +295,8 @@ function bindTo(fd: number, endpoint: Endpoint, what: Purpose): void {
  * are little-endian.
  */
 export function socketAddress({ address, port }: Endpoint): Buffer {
-  const bytes = Buffer.alloc(address.family === 4 ? 16 : 28);
+  // A buffer from Node's pool is cheaper to pass to the C library than a new buffer.
+  const bytes = Buffer.allocUnsafe(address.family === 4 ? 16 : 28).fill(0);
   bytes.writeUInt16LE(address.family === 4 ? AF_INET : AF_INET6, 0);
   bytes.writeUInt16BE(port, 2);
   bytes.set(addressToBytes(address), address.family === 4 ? 4 : 8);

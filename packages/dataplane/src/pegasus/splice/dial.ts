@@ -1,102 +1,117 @@
-import type { Socket } from "node:net";
-import { libc, type SocketError } from "../../linux/libc.ts";
-import type { ResetCode } from "../flows/frame.ts";
-import { type OnRead, plainSocket, socketFromFd } from "../link/node-internals.ts";
+import { lastErrorName, libc, SocketError } from "../../linux/libc.ts";
+import type { Endpoint, ResetCode } from "../flows/frame.ts";
+import { socketAddress } from "../link/socket.ts";
+import { takeSocketError } from "./lan-socket.ts";
+import { closeDescriptor, EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 
 /** Connects to a server from the first source address that is free. A connected socket keeps no reference to the dial. */
 
 export interface DialTarget {
-  readonly host: string;
-  readonly port: number;
+  readonly server: Endpoint;
   readonly timeoutMs: number;
-  /** If a source is in use, the dial tries the next source. If absent, the kernel chooses the source. */
-  readonly sources?: readonly DialSource[];
+  /** If a source is in use, the dial tries the next source. */
+  readonly sources: readonly DialSource[];
   /** Sets the options of a source's socket before it connects. */
   readonly prepare?: (fd: number) => void;
 }
 
-/** Creates a socket and passes on its descriptor. */
+/** Creates a non-blocking socket and passes on its descriptor. */
 export type DialSource = (take: (socket: number | SocketError) => void) => void;
 
-/**
- * Receives the connected socket or the reason for the failure. Called once, and never in the turn that started the
- * dial.
- */
-export type OnDialled = (result: Socket | ResetCode) => void;
+/** One of these is called once, and never in the turn that started the dial. */
+export interface DialHandler {
+  /**
+   * Takes over the descriptor and its watch.
+   * @param events the descriptor's present events.
+   * @param wasReset whether the server has already reset the connection. The socket no longer reports that error.
+   */
+  dialled(fd: number, events: number, wasReset: boolean): void;
+  dialFailed(code: ResetCode): void;
+}
 
 /**
  * The errors that mean that a source port is privileged, or is in use by another connection to the same destination.
  */
 const SOURCE_TAKEN: ReadonlySet<string> = new Set(["EADDRINUSE", "EADDRNOTAVAIL", "EACCES"]);
+/** The errors of a connection that was established before it failed. */
+const RESET_WHEN_OPEN: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE"]);
 
-export class ServerDial {
+export class ServerDial implements Polled {
   readonly #target: DialTarget;
-  readonly #onRead: OnRead;
-  readonly #onDialled: OnDialled;
+  readonly #handler: DialHandler;
   readonly #timeout: NodeJS.Timeout;
-  #socket: Socket | undefined;
+  #fd: number | undefined;
   #sourceIndex = 0;
   #isOver = false;
 
-  constructor(target: DialTarget, onRead: OnRead, onDialled: OnDialled) {
+  constructor(target: DialTarget, handler: DialHandler) {
     this.#target = target;
-    this.#onRead = onRead;
-    this.#onDialled = onDialled;
+    this.#handler = handler;
     this.#timeout = setTimeout(() => this.#fail("connect_timeout"), target.timeoutMs);
     this.#start();
   }
 
   /** Closes the socket, unless it has been handed over. No result follows. */
   cancel(): void {
-    if (this.#isOver) return;
+    this.#close();
     this.#end();
-    this.#socket?.destroy();
+  }
+
+  ready(events: number): void {
+    const fd = this.#fd;
+    if (fd === undefined || (events & (EVENTS.writable | EVENTS.broken)) === 0) return;
+    const error = (events & EVENTS.broken) === 0 ? undefined : takeSocketError(fd);
+    if (error !== undefined && !RESET_WHEN_OPEN.has(error)) {
+      this.#sourceFailed(error);
+      return;
+    }
+    this.#fd = undefined;
+    this.#end();
+    this.#handler.dialled(fd, events, error !== undefined);
   }
 
   #start(): void {
-    const source = this.#target.sources?.[this.#sourceIndex];
-    if (source === undefined) this.#connect(plainSocket(this.#onRead));
-    else source((socket) => this.#takeSourceSocket(socket));
+    this.#target.sources[this.#sourceIndex]?.((socket) => {
+      if (typeof socket !== "number") this.#sourceFailed(socket.code, "connect_failed");
+      else if (this.#isOver) closeDescriptor(socket);
+      else this.#connect(socket);
+    });
   }
 
-  #takeSourceSocket(socket: number | SocketError): void {
-    if (typeof socket !== "number") {
-      if (!this.#tryNextSource(socket.code)) setImmediate(() => this.#fail("connect_failed"));
-    } else if (this.#isOver) libc().close(socket);
-    else {
-      this.#target.prepare?.(socket);
-      this.#connect(socketFromFd(socket, this.#onRead));
+  #connect(fd: number): void {
+    this.#fd = fd;
+    this.#target.prepare?.(fd);
+    const address = socketAddress(this.#target.server);
+    const error = libc().connect(fd, address, address.length) === 0 ? undefined : lastErrorName();
+    if (error !== undefined && error !== "EINPROGRESS") {
+      this.#sourceFailed(error);
+      return;
+    }
+    try {
+      watchDescriptor(fd, this);
+    } catch (refusal) {
+      if (!(refusal instanceof SocketError)) throw refusal;
+      this.#sourceFailed(refusal.code);
     }
   }
 
-  #connect(socket: Socket): void {
-    this.#socket = socket;
-    const onError = ({ code }: NodeJS.ErrnoException): void => {
-      if (!this.#tryNextSource(code)) this.#fail(resetCodeOf(code));
-    };
-    socket.on("error", onError);
-    socket.once("connect", () => {
-      if (this.#isOver) return;
-      this.#end();
-      this.#onDialled(socket);
-      socket.off("error", onError);
-    });
-    socket.connect({ host: this.#target.host, port: this.#target.port });
-  }
-
-  /** Returns false if the error is final. */
-  #tryNextSource(errorCode = ""): boolean {
-    const hasNext = this.#sourceIndex + 1 < (this.#target.sources?.length ?? 0);
-    if (this.#isOver || !hasNext || !SOURCE_TAKEN.has(errorCode)) return false;
+  #sourceFailed(error: string, code = resetCodeOf(error)): void {
+    this.#close();
+    if (this.#isOver) return;
     this.#sourceIndex += 1;
-    this.#start();
-    return true;
+    if (this.#sourceIndex < this.#target.sources.length && SOURCE_TAKEN.has(error)) this.#start();
+    else setImmediate(() => this.#fail(code));
   }
 
   #fail(code: ResetCode): void {
     if (this.#isOver) return;
     this.cancel();
-    this.#onDialled(code);
+    this.#handler.dialFailed(code);
+  }
+
+  #close(): void {
+    if (this.#fd !== undefined) closeDescriptor(this.#fd);
+    this.#fd = undefined;
   }
 
   #end(): void {
@@ -105,8 +120,8 @@ export class ServerDial {
   }
 }
 
-function resetCodeOf(errorCode: string | undefined): ResetCode {
-  switch (errorCode) {
+function resetCodeOf(error: string): ResetCode {
+  switch (error) {
     case "ECONNREFUSED":
       return "connect_refused";
     case "ETIMEDOUT":

@@ -1,7 +1,6 @@
-import type { Socket } from "node:net";
-import { libc, SOL_SOCKET } from "../../linux/libc.ts";
-import { fdOf } from "../link/node-internals.ts";
+import { errorName, libc, SOL_SOCKET } from "../../linux/libc.ts";
 import type { EndpointSample } from "../liveness/watched-connection.ts";
+import { closeDescriptor } from "./poller.ts";
 
 /**
  * The socket options that make a connection to a client or a server behave as if it led directly to the other endpoint
@@ -47,47 +46,48 @@ export function setIpHeader(
 }
 
 /** Sets how the kernel ends the connection when its descriptor is closed, even if this process dies. */
-export function closeWith(fd: number, end: "reset" | "end_of_stream"): void {
+function closeWith(fd: number, end: "reset" | "end_of_stream"): void {
   libc().setsockopt(fd, SOL_SOCKET, SO_LINGER, LINGER[end], LINGER[end].length);
 }
 
-/**
- * Resets a connection, even if its FIN is waiting to be sent. In that case Node's `resetAndDestroy` would leave the
- * descriptor open.
- */
-export function resetSocket(socket: Socket): void {
-  const fd = fdOf(socket);
-  if (fd !== undefined) closeWith(fd, "reset");
-  socket.destroy();
+/** Resets a connection, even if its FIN is waiting to be sent, and closes its descriptor. */
+export function resetSocket(fd: number): void {
+  closeWith(fd, "reset");
+  closeDescriptor(fd);
 }
 
-/**
- * Whether the end of stream that Node has reported is really a reset. libuv mistakes a reset that arrives together with
- * data for the end of the stream.
- */
-export function wasReset(socket: Socket): boolean {
-  const fd = fdOf(socket);
-  return fd !== undefined && libc().recv(fd, optionBytes, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
+/** Closes the descriptor. The kernel still delivers the data that it holds, and then sends FIN. */
+export function closeSocket(fd: number): void {
+  closeWith(fd, "end_of_stream");
+  closeDescriptor(fd);
+}
+
+/** Returns the name of the socket's pending error, and clears that error. */
+export function takeSocketError(fd: number): string | undefined {
+  optionLength.writeUInt32LE(optionBytes.length);
+  const errno =
+    libc().getsockopt(fd, SOL_SOCKET, SO_ERROR, optionBytes, optionLength) === 0 ? optionBytes.readInt32LE() : 0;
+  return errno === 0 ? undefined : errorName(errno);
 }
 
 /** Whether the other side of a connection still has to acknowledge bytes that were written. */
-export function hasUnacknowledged(socket: Socket): boolean {
-  return readInfo(socket) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
+export function hasUnacknowledged(fd: number): boolean {
+  return readInfo(fd) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
 }
 
-/** Whether the connection has sent data in the last `ms`. */
-export function hasSentWithin(socket: Socket, ms: number): boolean {
-  return socket.bytesWritten > 0 && readInfo(socket) && info.readUInt32LE(LAST_SENT_MS_AT) < ms;
+/** Whether the connection has sent data, or was established, in the last `ms`. */
+export function hasSentWithin(fd: number, ms: number): boolean {
+  return readInfo(fd) && info.readUInt32LE(LAST_SENT_MS_AT) < ms;
 }
 
 /** The shortest round trip that the connection has seen. Undefined if the socket is closed. */
-export function minRoundTripMs(socket: Socket): number | undefined {
-  return readInfo(socket) ? info.readUInt32LE(MIN_RTT_AT) / 1000 : undefined;
+export function minRoundTripMs(fd: number): number | undefined {
+  return readInfo(fd) ? info.readUInt32LE(MIN_RTT_AT) / 1000 : undefined;
 }
 
 /** Undefined if the socket is closed. */
-export function sampleEndpoint(socket: Socket): EndpointSample | undefined {
-  if (!readInfo(socket)) return undefined;
+export function sampleEndpoint(fd: number): EndpointSample | undefined {
+  if (!readInfo(fd)) return undefined;
   const hasDataInFlight = info.readUInt32LE(UNACKED_AT) > 0;
   return {
     quietMs: Math.min(info.readUInt32LE(LAST_DATA_MS_AT), info.readUInt32LE(LAST_ACK_MS_AT)),
@@ -103,19 +103,17 @@ export function sampleEndpoint(socket: Socket): EndpointSample | undefined {
  * Sends a keepalive by setting the idle time to one second, which restarts the keepalive timer. The timer fires at once
  * if the other side has already been quiet for a second.
  */
-export function probeNow(socket: Socket): void {
-  const fd = fdOf(socket);
-  if (fd !== undefined) setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
+export function probeNow(fd: number): void {
+  setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, 1);
 }
 
 /**
  * Sets or clears a user timeout, with which the kernel limits the duration of the silence instead of counting probes.
  * It is not always on, because it would also end a connection whose reader pauses for long.
  */
-export function tolerateSilence(socket: Socket, isOn: boolean): void {
-  const fd = fdOf(socket);
+export function tolerateSilence(fd: number, isOn: boolean): void {
   const limitMs = KEEP_ALIVE.probes * KEEP_ALIVE.probeEveryS * 1000;
-  if (fd !== undefined) setOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, isOn ? limitMs : 0);
+  setOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, isOn ? limitMs : 0);
 }
 
 /** The beginning of struct tcp_info. Round trips are in microseconds. */
@@ -130,13 +128,13 @@ const SEGMENTS_IN_AT = 140;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
 
-function readInfo(socket: Socket): boolean {
-  const fd = fdOf(socket);
-  optionBytes.writeUInt32LE(info.length);
-  return fd !== undefined && libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, optionBytes) === 0;
+function readInfo(fd: number): boolean {
+  optionLength.writeUInt32LE(info.length);
+  return libc().getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, optionLength) === 0;
 }
 
 const optionBytes = Buffer.alloc(4);
+const optionLength = Buffer.alloc(4);
 
 /** Sets an option whose value is an integer. */
 export function setOption(fd: number, level: number, name: number, value: number): void {
@@ -148,8 +146,7 @@ export function setOption(fd: number, level: number, name: number, value: number
 const LINGER = { reset: Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]), end_of_stream: Buffer.alloc(8) } as const;
 /** IP_TOS and IP_TTL; IPV6_TCLASS and IPV6_UNICAST_HOPS. */
 const IP_OPTIONS = { 4: { level: 0, trafficClass: 1, hops: 2 }, 6: { level: 41, trafficClass: 67, hops: 16 } } as const;
-const MSG_PEEK = 0x2;
-const MSG_DONTWAIT = 0x40;
+const SO_ERROR = 4;
 const SO_KEEPALIVE = 9;
 const SO_LINGER = 13;
 const IPPROTO_TCP = 6;

@@ -1,6 +1,4 @@
-import type { Socket } from "node:net";
 import { libc, SOL_SOCKET } from "../../linux/libc.ts";
-import { fdOf } from "../link/node-internals.ts";
 import { minRoundTripMs, setOption } from "./lan-socket.ts";
 
 /**
@@ -11,7 +9,7 @@ import { minRoundTripMs, setOption } from "./lan-socket.ts";
  * silent long after the pause. So a buffer grows at once, but shrinks only by the space that the next read frees.
  */
 export class ReceiveBuffer {
-  readonly #socket: Socket;
+  readonly #fd: number;
   #limitBps = 0;
   #readBytes = 0;
   /** The SO_RCVBUF value that the buffer still has to shrink to. */
@@ -21,8 +19,8 @@ export class ReceiveBuffer {
    * Create it before the first read of a connected socket, because reads make the kernel enlarge the buffer.
    * @param limitBps 0 if there is no limit.
    */
-  constructor(socket: Socket, limitBps: number) {
-    this.#socket = socket;
+  constructor(fd: number, limitBps: number) {
+    this.#fd = fd;
     this.#chooseSize(limitBps);
   }
 
@@ -37,8 +35,7 @@ export class ReceiveBuffer {
   /** Shrinks a buffer that is too large. The caller must then read from the socket, with room for `readBytes`. */
   beforeResume(readBytes: number): void {
     if (this.#shrinkTo === undefined) return;
-    const fd = fdOf(this.#socket);
-    if (fd === undefined) return;
+    const fd = this.#fd;
     const { used, size } = memoryOf(fd);
     const freed = used <= readBytes ? used : readBytes - MAX_PACKET_BYTES;
     const bytes = Math.max(this.#shrinkTo, Math.ceil((size - freed) / 2));
@@ -52,9 +49,9 @@ export class ReceiveBuffer {
   #chooseSize(limitBps: number): void {
     this.#limitBps = limitBps;
     this.#shrinkTo = undefined;
-    const fd = fdOf(this.#socket);
-    const roundTripMs = minRoundTripMs(this.#socket);
-    if (fd === undefined || roundTripMs === undefined) return;
+    const fd = this.#fd;
+    const roundTripMs = minRoundTripMs(fd);
+    if (roundTripMs === undefined) return;
     const bytes = receiveBufferBytes(roundTripMs, limitBps);
     if (bytes === undefined) {
       setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);

@@ -1,20 +1,18 @@
-import type { Socket } from "node:net";
-import { buffers, keep, type PooledBuffer } from "../flows/buffer-pool.ts";
+import { libc, SocketError, wouldBlock } from "../../linux/libc.ts";
+import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
-import { adoptAccepted, fdOf, type OnRead } from "../link/node-internals.ts";
 import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { WatchedConnection } from "../liveness/watched-connection.ts";
-import { type DialTarget, ServerDial } from "./dial.ts";
-import { closeWith, hasSentWithin, hasUnacknowledged, prepareLanSocket, resetSocket, wasReset } from "./lan-socket.ts";
+import { type DialHandler, type DialTarget, ServerDial } from "./dial.ts";
+import { closeSocket, hasSentWithin, hasUnacknowledged, prepareLanSocket, resetSocket } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
+import { EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
+import { readPiece } from "./socket-reads.ts";
 
-/**
- * Copies bytes between a TCP socket and a flow. All sockets of a worker read into one buffer, and each read is copied
- * before the next read. An idle flow therefore needs no buffer, and a busy flow is read in large pieces.
- */
+/** Copies bytes between a flow and the bare descriptor of a TCP socket. An idle splice holds no buffer. */
 
 export interface SpliceJob {
   readonly end: SpliceEnd;
@@ -23,12 +21,12 @@ export interface SpliceJob {
   /** Limits how fast the splice reads the socket. Each host limits the bytes that enter its links. */
   readonly limit: Limiter;
   /** Checks whether the client or server with this address still answers. */
-  readonly endpoint?: { readonly watch: EndpointWatch<Socket>; readonly host: bigint };
+  readonly endpoint?: { readonly watch: EndpointWatch<number>; readonly host: bigint };
 }
 
 export type SpliceEnd =
-  /** An accepted, paused socket that nothing has read from. Its TCP options come from its listener. */
-  { readonly type: "accepted"; readonly socket: Socket } | ({ readonly type: "dial" } & DialTarget);
+  /** The non-blocking descriptor of an accepted connection. Its TCP options come from its listener. */
+  { readonly type: "accepted"; readonly fd: number } | ({ readonly type: "dial" } & DialTarget);
 
 export interface SpliceWatcher {
   /** The connection to the destination is established. */
@@ -49,36 +47,45 @@ const READ_BYTES = 4 * SENT_DATA_BYTES;
 /** The maximum number of bytes to collect for a socket before they are written. */
 const GATHER_BYTES = 256 * 1024;
 
-const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
+const MSG_NOSIGNAL = 0x4000;
+const MSG_MORE = 0x8000;
+const SHUT_WR = 1;
+const NO_DESCRIPTOR = -1;
 
-/**
- * A worker holds many idle splices, so a splice uses few closures, and keeps no reference to its dial once it has
- * connected.
- */
-export class Splice implements FlowHandler {
+/** The splices that have work at the end of this turn of the event loop. */
+let due: Splice[] = [];
+
+export class Splice implements FlowHandler, DialHandler, Polled {
   readonly #flow: Flow;
   readonly #watcher: SpliceWatcher;
   readonly #limit: Limiter;
   readonly #endpoint: SpliceJob["endpoint"];
   /** Present while the splice connects. */
   #dial: ServerDial | undefined;
-  /** Set when the state becomes `splicing`. */
-  #socket!: Socket;
+  /** Valid only in the state `splicing`. Once a descriptor is closed, its number belongs to the next connection. */
+  #fd = NO_DESCRIPTOR;
+  /** `broken`: the connection was reset. Its earlier data is still delivered, and data for it is dropped. */
+  #state: "connecting" | "splicing" | "broken" | "finished" = "connecting";
   readonly #fromSocket: Pacer;
-  #gathered: PooledBuffer[] = [];
-  #gatheredBytes = 0;
-  #isWriteDue = false;
+  /** The bytes that the kernel has not accepted yet. */
+  #unwritten: PooledBuffer[] = [];
+  #unwrittenBytes = 0;
+  #hasWritten = false;
+  #isDue = false;
+  /** The kernel accepts no more bytes until it reports the socket as writable. */
+  #isSocketFull = false;
+  /** Whether the socket may have something to read, and whether a short read fails to prove that it has nothing more. */
+  #isReadable = false;
+  #mustReadToEnd = false;
+  #hasSocketEnded = false;
+  #hasSentFin = false;
   /** The flow accepts no more bytes until it calls `writable`. */
   #isFlowFull = false;
   #hasFlowEnded = false;
-  /** The connection was reset. Its earlier data is still delivered, and data for it is dropped. */
-  #isBroken = false;
   /** Undefined until the socket is connected. */
   #receiveBuffer: ReceiveBuffer | undefined;
-  #watched: WatchedConnection<Socket> | undefined;
+  #watched: WatchedConnection<number> | undefined;
   #isPaused = false;
-  #nextReadBytes = READ_BYTES;
-  #state: "connecting" | "splicing" | "finished";
 
   constructor({ end, flow, watcher, limit, endpoint }: SpliceJob) {
     this.#flow = flow;
@@ -90,9 +97,8 @@ export class Splice implements FlowHandler {
       (piece) => this.#passToFlow(piece),
       () => this.#passEnd(),
     );
-    this.#state = "connecting";
-    if (end.type === "dial") this.#dial = new ServerDial(end, this.#onRead(), (result) => this.#afterDial(result));
-    else this.#start(adoptAccepted(end.socket, this.#onRead()));
+    if (end.type === "dial") this.#dial = new ServerDial(end, this);
+    else this.#start(end.fd);
     flow.attach(this);
   }
 
@@ -107,13 +113,27 @@ export class Splice implements FlowHandler {
     this.#watcher.connected();
   }
 
+  /** Collects the data of one turn of the event loop, so that it leaves in few packets. */
   data(bytes: Buffer, giveBack = keep): void {
-    this.#gather({ bytes, giveBack });
+    if (this.#state === "finished") return;
+    if (this.#state === "broken") {
+      this.#flow.consume(bytes.length);
+      return;
+    }
+    this.#unwritten.push({ bytes, giveBack });
+    this.#unwrittenBytes += bytes.length;
+    if (this.#unwrittenBytes >= GATHER_BYTES) this.#write();
+    else this.#continueSoon();
   }
 
   ended(isBroken: boolean): void {
-    if (isBroken) this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
-    else this.#endSocket();
+    if (isBroken) {
+      this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
+      return;
+    }
+    this.#hasFlowEnded = true;
+    this.#finishIfBroken();
+    this.#continueSoon();
   }
 
   reset(code: ResetCode): void {
@@ -129,86 +149,155 @@ export class Splice implements FlowHandler {
     this.#resumeIfClear();
   }
 
-  #afterDial(result: Socket | ResetCode): void {
-    if (typeof result === "string") {
-      this.resetBoth(result);
-      return;
-    }
+  dialled(fd: number, events: number, wasReset: boolean): void {
     this.#dial = undefined;
-    prepareLanSocket(fdOf(result) ?? -1);
-    this.#start(result);
+    prepareLanSocket(fd);
+    this.#start(fd);
     this.#flow.accept();
     this.#watcher.connected();
-    this.#writeGathered();
-    if (this.#hasFlowEnded) result.end();
+    if (wasReset) this.#break();
+    else this.ready(events);
   }
 
-  #start(socket: Socket): void {
-    this.#socket = socket;
+  dialFailed(code: ResetCode): void {
+    this.resetBoth(code);
+  }
+
+  ready(events: number): void {
+    if ((events & (EVENTS.writable | EVENTS.broken)) !== 0) this.#isSocketFull = false;
+    if ((events & ~EVENTS.writable) !== 0) this.#isReadable = true;
+    if ((events & (EVENTS.urgent | EVENTS.ended | EVENTS.broken)) !== 0) this.#mustReadToEnd = true;
+    this.#continue();
+  }
+
+  #start(fd: number): void {
+    this.#fd = fd;
     this.#state = "splicing";
-    socket.on("error", () => this.#break());
-    socket.on("end", () => this.#socketEnded());
-    socket.on("close", () => this.#socketClosed());
-    this.#watched = this.#endpoint?.watch.add(socket, this.#flow, this.#endpoint.host);
-    this.#receiveBuffer = new ReceiveBuffer(socket, this.#limit.bitsPerSecond);
-    socket.resume();
-  }
-
-  #onRead(): OnRead {
-    return {
-      buffer: readBuffer,
-      nextBytes: () => {
-        this.#nextReadBytes = this.#flow.readBytes ?? READ_BYTES;
-        return this.#nextReadBytes;
-      },
-      callback: (length, buffer) => this.#read(length, buffer),
-      onEnded: closeCleanly,
-    };
-  }
-
-  #socketEnded(): void {
-    if (wasReset(this.#socket)) {
-      this.#socket.destroy(new Error("the other side reset the connection"));
-      return;
+    this.#watched = this.#endpoint?.watch.add(fd, this.#flow, this.#endpoint.host);
+    this.#receiveBuffer = new ReceiveBuffer(fd, this.#limit.bitsPerSecond);
+    try {
+      watchDescriptor(fd, this);
+    } catch (error) {
+      if (!(error instanceof SocketError)) throw error;
+      setImmediate(() => this.resetBoth("cancelled"));
     }
-    this.#watched?.afterEnd();
-    this.#fromSocket.end();
   }
 
-  /** Passes on the bytes that were read. Returns false to pause the socket. The next read overwrites the buffer. */
-  #read(length: number, buffer: Uint8Array): boolean {
-    if (this.#state === "finished") return false;
-    this.#watched?.afterRead();
-    const piece = buffers.copy(buffer.subarray(0, length));
-    this.#watcher.fromSocket(length);
-    this.#receiveBuffer?.afterRead(length, this.#limit.bitsPerSecond);
-    // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
+  #continueSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    if (due.push(this) === 1) setImmediate(Splice.#continueAll);
+  }
+
+  static #continueAll(): void {
+    const splices = due;
+    due = [];
+    for (const splice of splices) {
+      splice.#isDue = false;
+      splice.#continue();
+    }
+  }
+
+  #continue(): void {
+    this.#write();
+    this.#read();
+    this.#endIfWritten();
+  }
+
+  /** Reads once, so that a fast sender does not starve the other connections. */
+  #read(): void {
+    if (this.#state !== "splicing" || !this.#isReadable || this.#isPaused || this.#hasSocketEnded) return;
+    const most = this.#flow.readBytes ?? READ_BYTES;
+    const piece = readPiece(this.#fd, most);
+    if (piece === "failed") this.#break();
+    else if (piece === "nothing") this.#isReadable = false;
+    else if (piece === "ended") {
+      this.#hasSocketEnded = true;
+      this.#watched?.afterEnd();
+      this.#fromSocket.end();
+    } else {
+      this.#isReadable = piece.bytes.length === most || this.#mustReadToEnd;
+      this.#watched?.afterRead();
+      this.#receiveBuffer?.afterRead(piece.bytes.length, this.#limit.bitsPerSecond);
+      this.#take(piece);
+      // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
+      this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;
+      if (this.#isReadable && !this.#isPaused) this.#continueSoon();
+    }
+  }
+
+  #take(piece: PooledBuffer): void {
+    this.#watcher.fromSocket(piece.bytes.length);
     this.#fromSocket.push(piece);
-    this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;
-    return !this.#isPaused;
   }
 
   #passToFlow({ bytes, giveBack }: PooledBuffer): void {
     this.#isFlowFull = !this.#flow.write(bytes, giveBack);
-    if (!this.#isFlowFull) this.#resumeIfClear();
+    this.#resumeIfClear();
   }
 
   #resumeIfClear(): void {
-    if (this.#state !== "splicing" || this.#fromSocket.waitingBytes > 0) return;
-    if (this.#isPaused) {
-      this.#watched?.beforeResume();
-      this.#receiveBuffer?.beforeResume(this.#nextReadBytes);
-    }
+    if (this.#state !== "splicing" || !this.#isPaused || this.#isFlowFull || this.#fromSocket.waitingBytes > 0) return;
+    this.#watched?.beforeResume();
+    this.#receiveBuffer?.beforeResume(this.#flow.readBytes ?? READ_BYTES);
     this.#isPaused = false;
-    this.#socket.resume();
+    if (this.#isReadable) this.#continueSoon();
   }
 
+  /** Gives the kernel as many bytes as it accepts. */
+  #write(): void {
+    if (this.#state !== "splicing" || this.#isSocketFull || this.#unwrittenBytes === 0) return;
+    this.#watched?.beforeWrite();
+    const pieces = this.#unwritten;
+    let sentPieces = 0;
+    let sentBytes = 0;
+    let hasFailed = false;
+    for (const { bytes, giveBack } of pieces) {
+      const flags = sentPieces < pieces.length - 1 ? MSG_NOSIGNAL | MSG_MORE : MSG_NOSIGNAL;
+      const sent = Number(libc().send(this.#fd, bytes, bytes.length, flags));
+      hasFailed = sent < 0 && !wouldBlock();
+      sentBytes += Math.max(0, sent);
+      if (sent < bytes.length) {
+        if (sent > 0) pieces[sentPieces] = { bytes: bytes.subarray(sent), giveBack };
+        this.#isSocketFull = true;
+        break;
+      }
+      giveBack();
+      sentPieces += 1;
+    }
+    pieces.splice(0, sentPieces);
+    this.#unwrittenBytes -= sentBytes;
+    if (sentBytes > 0) {
+      this.#hasWritten = true;
+      this.#watcher.toSocket(sentBytes);
+      this.#flow.consume(sentBytes);
+    }
+    if (hasFailed) this.#break();
+  }
+
+  /** Passes the flow's end on to the socket after the last byte, and finishes when both directions have ended. */
+  #endIfWritten(): void {
+    if (this.#state !== "splicing" || !this.#hasFlowEnded || this.#unwrittenBytes > 0) return;
+    if (!this.#hasSentFin) this.#watched?.beforeWrite();
+    if (this.#hasSocketEnded) this.#finish(undefined);
+    else if (!this.#hasSentFin) {
+      this.#hasSentFin = true;
+      if (libc().shutdown(this.#fd, SHUT_WR) !== 0) this.#break();
+    }
+  }
+
+  /** Handles a connection that was reset. The kernel still has what arrived earlier, such as an early answer to an upload. */
   #break(): void {
-    this.#isBroken = true;
+    if (this.#state !== "splicing") return;
+    const fd = this.#fd;
+    this.#state = "broken";
     this.#stopWatching();
-    for (const { bytes } of this.#gathered) this.#flow.consume(bytes.length);
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    for (let piece = readPiece(fd, READ_BYTES); typeof piece !== "string"; piece = readPiece(fd, READ_BYTES))
+      this.#take(piece);
+    resetSocket(fd);
+    this.#flow.consume(this.#unwrittenBytes);
+    this.#unwritten = [];
+    this.#unwrittenBytes = 0;
     // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
     if (this.#fromSocket.hasEnded) setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesMs).unref();
     this.#fromSocket.end();
@@ -217,82 +306,26 @@ export class Splice implements FlowHandler {
 
   /** Finishes a broken connection when its last bytes are passed on and the other side has ended. */
   #finishIfBroken(): void {
-    if (this.#isBroken && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0) this.#finish("cancelled");
+    if (this.#state === "broken" && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0)
+      this.#finish("cancelled");
   }
 
   #passEnd(): void {
-    this.#flow.end(this.#isBroken);
+    this.#flow.end(this.#state === "broken");
     this.#finishIfBroken();
-  }
-
-  #socketClosed(): void {
-    if (this.#state === "finished" || this.#isBroken) return;
-    // Both directions ended and the kernel has accepted all data. Otherwise, the socket was closed early.
-    if (this.#hasFlowEnded && this.#socket.readableEnded) this.#finish(undefined);
-    else this.resetBoth("cancelled");
-  }
-
-  /** Collects the data of one turn of the event loop into one write. */
-  #gather(piece: PooledBuffer): void {
-    if (this.#state === "finished") return;
-    if (this.#isBroken) {
-      this.#flow.consume(piece.bytes.length);
-      return;
-    }
-    this.#gathered.push(piece);
-    this.#gatheredBytes += piece.bytes.length;
-    if (this.#state === "connecting") return;
-    if (this.#gatheredBytes >= GATHER_BYTES) this.#writeGathered();
-    else if (!this.#isWriteDue) {
-      this.#isWriteDue = true;
-      setImmediate(() => {
-        this.#isWriteDue = false;
-        this.#writeGathered();
-      });
-    }
-  }
-
-  #writeGathered(): void {
-    const pieces = this.#gathered;
-    const bytes = this.#gatheredBytes;
-    if (this.#state !== "splicing" || bytes === 0) return;
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
-    const written = (error?: Error | null) => {
-      for (const { giveBack } of pieces) giveBack();
-      this.#flow.consume(bytes);
-      if (!error && this.#state !== "finished") this.#watcher.toSocket(bytes);
-    };
-    this.#watched?.beforeWrite();
-    this.#socket.cork();
-    for (const [at, piece] of pieces.entries())
-      this.#socket.write(piece.bytes, at === pieces.length - 1 ? written : undefined);
-    this.#socket.uncork();
   }
 
   /** Resets the connection as soon as the other side has received all earlier data. */
   #resetWhenRead(untilMs: number): void {
+    this.#write();
     if (this.#state === "finished") return;
-    this.#writeGathered();
-    const isWaiting =
-      this.#state === "connecting"
-        ? this.#gatheredBytes > 0
-        : this.#socket.writableLength > 0 || hasUnacknowledged(this.#socket);
+    const isOpen = this.#state === "splicing";
+    const isWaiting = this.#unwrittenBytes > 0 || (isOpen && hasUnacknowledged(this.#fd));
     if (isWaiting && performance.now() < untilMs)
       setTimeout(() => this.#resetWhenRead(untilMs), TIMERS.lastBytesPollMs);
-    else if (this.#state === "splicing" && hasSentWithin(this.#socket, TIMERS.lastBytesReadMs))
+    else if (isOpen && this.#hasWritten && hasSentWithin(this.#fd, TIMERS.lastBytesReadMs))
       setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesReadMs);
     else this.resetBoth("cancelled");
-  }
-
-  #endSocket(): void {
-    if (this.#state === "finished") return;
-    this.#hasFlowEnded = true;
-    this.#finishIfBroken();
-    if (this.#state !== "splicing" || this.#isBroken) return;
-    this.#writeGathered();
-    this.#watched?.beforeWrite();
-    this.#socket.end();
   }
 
   #stopWatching(): void {
@@ -302,15 +335,14 @@ export class Splice implements FlowHandler {
 
   #finish(reason: ResetCode | undefined): void {
     if (this.#state === "finished") return;
+    const isOpen = this.#state === "splicing";
     this.#state = "finished";
     this.#stopWatching();
-    this.#gathered = [];
+    this.#unwritten = [];
     this.#fromSocket.cancel();
-    if (this.#dial !== undefined) this.#dial.cancel();
-    // An error has already destroyed the socket. Resetting it would emit another error.
-    else if (reason !== undefined && !this.#socket.destroyed) resetSocket(this.#socket);
+    this.#dial?.cancel();
+    if (isOpen && reason === undefined) closeSocket(this.#fd);
+    else if (isOpen) resetSocket(this.#fd);
     this.#watcher.finished(reason);
   }
 }
-
-const closeCleanly = (fd: number): void => closeWith(fd, "end_of_stream");

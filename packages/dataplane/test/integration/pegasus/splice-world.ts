@@ -1,13 +1,17 @@
 import { once } from "node:events";
 import net from "node:net";
-import { parseSocketAddress } from "../../../src/addresses/cidr.ts";
+import { takeInnerSocket } from "../../../src/linux/inner-sockets.ts";
+import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM } from "../../../src/linux/libc.ts";
 import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import { createTlsIdentity } from "../../../src/pegasus/link/certificate.ts";
+import { acceptedEndpoints, socketAddress } from "../../../src/pegasus/link/socket.ts";
 import { systemNetwork } from "../../../src/pegasus/link/system-network.ts";
 import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
+import { resetSocket } from "../../../src/pegasus/splice/lan-socket.ts";
 import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
+import { Listener } from "../../../src/pegasus/splice/listener.ts";
 import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
 import { serveLinks } from "./served.ts";
 
@@ -52,9 +56,9 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     isKnown: (fingerprint) => fingerprint === identities.entry.tlsFingerprint,
     onOpen: (flow) => {
       if ("type" in flow.request) throw new Error("the flow carries no connection");
-      const { port } = flow.request.destination;
+      const { destination } = flow.request;
       new Splice({
-        end: { type: "dial", host: "127.0.0.1", port, timeoutMs: 5000 },
+        end: { type: "dial", server: destination, sources: [(take) => takeInnerSocket(4, take)], timeoutMs: 5000 },
         flow,
         limit: limits.exit,
         watcher: watcherOf(exit),
@@ -76,27 +80,26 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     links.whenUp(5000, (mux) => (mux === undefined ? reject(new Error(links.lastError)) : resolve())),
   );
   let serverPort = 0;
-  const capture = net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
+  const capture = listenBare((fd) => {
     const { mux } = links;
-    const address = parseSocketAddress("127.0.0.1");
-    if (mux === undefined || address === undefined) return void socket.destroy();
+    const { source } = acceptedEndpoints(fd) ?? {};
+    if (mux === undefined || source === undefined) return resetSocket(fd);
     const flow = mux.open({
       serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV",
-      source: { address, port: socket.remotePort ?? 0 },
-      destination: { address, port: serverPort },
+      source,
+      destination: { ...source, port: serverPort },
       transparent: false,
       byInterface: false,
     });
-    new Splice({ end: { type: "accepted", socket }, flow, limit: limits.entry, watcher: watcherOf(entry) });
+    new Splice({ end: { type: "accepted", fd }, flow, limit: limits.entry, watcher: watcherOf(entry) });
   });
-  const capturePort = await listen(capture);
   return {
     entry,
     exit,
     limits,
     connect: async (port) => {
       serverPort = port;
-      const socket = net.connect({ port: capturePort, host: "127.0.0.1", allowHalfOpen: true });
+      const socket = net.connect({ port: capture.port, host: "127.0.0.1", allowHalfOpen: true });
       await once(socket, "connect");
       return socket;
     },
@@ -111,10 +114,23 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     close: async () => {
       links.close("the test is over");
       stop();
-      capture.close();
-      await once(capture, "close");
+      capture.listener.close();
     },
   };
+}
+
+/** Listens on a free loopback port as a worker does, but without root. */
+export function listenBare(take: (fd: number) => void): { port: number; listener: Listener } {
+  const fd = libc().socket(2, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  const address = socketAddress({ address: { family: 4, value: 0x7f000001n }, port: 0 });
+  const length = Buffer.from([address.length, 0, 0, 0]);
+  if (libc().bind(fd, address, address.length) !== 0 || libc().listen(fd, 1024) !== 0)
+    throw lastError("listen", "a test");
+  libc().getsockname(fd, address, length);
+  const fail = (reason: string): never => {
+    throw new Error(reason);
+  };
+  return { port: address.readUInt16BE(2), listener: new Listener(fd, take, fail) };
 }
 
 export async function listen(server: net.Server): Promise<number> {

@@ -1,0 +1,81 @@
+import koffi from "koffi";
+import { lastError, libc } from "../../linux/libc.ts";
+
+/**
+ * Watches the descriptors of clients and servers, which need none of `net.Socket`'s streams and events. They are in one
+ * epoll set (epoll(7)), and Node's event loop watches that set. Events are edge-triggered, and closing a descriptor ends
+ * its watch.
+ */
+
+export interface Polled {
+  /** @param events a combination of the {@link EVENTS}. */
+  ready(events: number): void;
+}
+
+export const EVENTS = {
+  readable: 0x1,
+  /** A read stops at urgent data, even if more data follows. */
+  urgent: 0x2,
+  writable: 0x4,
+  /** The connection has failed, or both directions have ended. */
+  broken: 0x8 | 0x10,
+  /** The other side has ended its direction. */
+  ended: 0x2000,
+} as const;
+
+const EPOLL_CLOEXEC = 0o2000000;
+const EPOLL_CTL_ADD = 1;
+const EPOLLET = 2 ** 31;
+const WATCHED = EVENTS.readable + EVENTS.urgent + EVENTS.writable + EVENTS.ended + EPOLLET;
+/** struct epoll_event in 32-bit words. It is packed only on x86-64. */
+const LAYOUT = process.arch === "x64" ? { words: 3, fdAt: 1 } : { words: 4, fdAt: 2 };
+const EVENTS_PER_TURN = 256;
+
+const request = new Uint32Array(LAYOUT.words);
+const events = new Uint32Array(LAYOUT.words * EVENTS_PER_TURN);
+const ownerByFd: (Polled | undefined)[] = [];
+/** The epoll set. The garbage collector would end the event loop's watch if nothing referred to `poll`. */
+let set: { readonly fd: number; readonly poll: ReturnType<typeof koffi.node.poll> } | undefined;
+
+/**
+ * Reports the descriptor's events to `owner`, beginning with its present state. A later call replaces the owner.
+ * @throws SocketError if the kernel refuses the watch.
+ */
+export function watchDescriptor(fd: number, owner: Polled): void {
+  if (ownerByFd[fd] === undefined) {
+    set ??= openSet();
+    request[0] = WATCHED;
+    request[LAYOUT.fdAt] = fd;
+    if (libc().epoll_ctl(set.fd, EPOLL_CTL_ADD, fd, request) !== 0) throw lastError("epoll_ctl", `descriptor ${fd}`);
+  }
+  ownerByFd[fd] = owner;
+}
+
+/** Closes a descriptor, whether or not it is watched. */
+export function closeDescriptor(fd: number): void {
+  ownerByFd[fd] = undefined;
+  libc().close(fd);
+}
+
+function openSet(): NonNullable<typeof set> {
+  const fd = libc().epoll_create1(EPOLL_CLOEXEC);
+  if (fd < 0) throw lastError("epoll_create1", "the connections of clients and servers");
+  const poll = koffi.node.poll(fd, { readable: true }, () => dispatch(fd));
+  poll.unref();
+  return { fd, poll };
+}
+
+function dispatch(fd: number): void {
+  const count = libc().epoll_wait(fd, events, EVENTS_PER_TURN, 0);
+  // Find all owners first, because a handler may close a descriptor, and a new connection may then get its number.
+  const owners: (Polled | undefined)[] = [];
+  for (let at = 0; at < count; at += 1) owners.push(ownerByFd[events[at * LAYOUT.words + LAYOUT.fdAt] ?? -1]);
+  try {
+    for (let at = 0; at < count; at += 1) owners[at]?.ready(events[at * LAYOUT.words] ?? 0);
+  } catch (error) {
+    // Node does not see an exception in koffi's callback.
+    setImmediate(() => {
+      throw error;
+    });
+  }
+}
