@@ -8,8 +8,10 @@ import {
   connectionContender,
   connectionRow,
   cpuRow,
+  requestContender,
   SERVER,
   traffic,
+  warmed,
 } from "./dataplane/tcp-contenders.ts";
 import {
   arcticTestbed,
@@ -25,12 +27,12 @@ import {
   tlsPerConnection,
   withTestbeds,
 } from "./dataplane/testbeds.ts";
-import { limited, type Row, report, row } from "./support/report.ts";
+import { limited, type Row, report, row, shown } from "./support/report.ts";
 
 /** Compares TCP through Pegasus with HAProxy and Nebula, in network namespaces of a real kernel. */
 
 /** `--part NAME` runs one part and can be repeated. `--rounds N` sets the number of undisturbed rounds. */
-const PARTS = { "one-hop": oneHop, bulk, connections, latency, memory } as const;
+const PARTS = { "one-hop": oneHop, bulk, busy, connections, latency, memory } as const;
 
 const { values } = parseArgs({
   options: {
@@ -67,7 +69,10 @@ async function bulk(open: Open): Promise<Row[]> {
   const arctic = await open(arcticTestbed(1));
   const rival = await open(haproxyPair());
   const nebula = await open(nebulaPair());
-  const rounds = await interleave([arctic, rival, nebula].map(bulkContender), plan([arctic, rival, nebula]));
+  const rounds = await interleave(
+    await warmed([arctic, rival, nebula].map(bulkContender)),
+    plan([arctic, rival, nebula]),
+  );
   return [
     bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
@@ -75,12 +80,33 @@ async function bulk(open: Open): Promise<Row[]> {
   ];
 }
 
+async function busy(open: Open): Promise<Row[]> {
+  const both = [await open(arcticTestbed(1)), await open(haproxyPair())] as const;
+  const rounds = await interleave(await warmed(both.map(requestContender("requests"))), plan(both));
+  return [
+    medianRow({
+      name: "40 busy connections",
+      unit: "requests/s",
+      rounds,
+      ours: both[0].name,
+      rival: both[1].name,
+      of: ({ perSecond }) => perSecond,
+      target: { atLeast: 0.75 },
+    }),
+  ];
+}
+
 async function connections(open: Open): Promise<Row[]> {
   const arctic = await open(arcticTestbed(1));
   const tls = await open(tlsPerConnection());
   const rival = await open(haproxyPair());
-  const rounds = await interleave([arctic, tls, rival].map(connectionContender), plan([arctic, tls, rival]));
+  const cold = await connectionContender(arctic).measure();
+  const rounds = await interleave(
+    await warmed([arctic, tls, rival].map(connectionContender)),
+    plan([arctic, tls, rival]),
+  );
   return [
+    shown("new connections in a cold worker's first two seconds", "conn/s", cold.perSecond),
     connectionRow("new connections", rounds, arctic, tls, 4),
     connectionRow("new connections, against HAProxy, which resumes its sessions", rounds, arctic, rival, 0),
   ];

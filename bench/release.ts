@@ -9,6 +9,8 @@ import {
   busyServerContender,
   connectionContender,
   connectionRow,
+  requestContender,
+  warmed,
 } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
@@ -36,10 +38,10 @@ const RELEASE = join(releaseCheckout(), "packages/dataplane/dist/main.js");
 
 type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
 
-function roundsOf<C extends Testbed, T>(testbeds: readonly C[], contender: (testbed: C) => Contender<T>) {
+async function roundsOf<C extends Testbed, T>(testbeds: readonly C[], contender: (testbed: C) => Contender<T>) {
   const namespaces = new Set(testbeds.flatMap(namespacesOf));
   const wanted = Number(values.rounds);
-  return interleave(testbeds.map(contender), { namespaces, wanted, most: wanted });
+  return interleave(await warmed(testbeds.map(contender)), { namespaces, wanted, most: wanted });
 }
 
 async function lan(open: Open): Promise<Row[]> {
@@ -49,8 +51,27 @@ async function lan(open: Open): Promise<Row[]> {
   const bulk = await roundsOf(both, bulkContender);
   const connections = await roundsOf(both, connectionContender);
   const toBusyServer = await roundsOf(both, busyServerContender);
+  const busy = await roundsOf(both, requestContender("requests"));
+  const sparse = await roundsOf(both, requestContender("sparse"));
+  const names = { ours: ours.name, rival: release.name };
   return [
     bulkRow("LAN: one stream", bulk, ours, release, { atLeast: 0.95 }),
+    medianRow({
+      ...names,
+      name: "LAN: 40 busy connections",
+      unit: "requests/s",
+      rounds: busy,
+      of: ({ perSecond }) => perSecond,
+      target: { atLeast: 0.95 },
+    }),
+    medianRow({
+      ...names,
+      name: "LAN: the workers' CPU time per sparse request",
+      unit: "µs",
+      rounds: sparse,
+      of: ({ cpuMicroseconds }) => cpuMicroseconds,
+      target: { atMost: 1.05 },
+    }),
     connectionRow("LAN: new connections", connections, ours, release, 0.95),
     connectionRow("LAN: new connections to a busy server", toBusyServer, ours, release, 0.95),
     medianRow({

@@ -3,18 +3,13 @@ import { parseArgs } from "node:util";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
-import {
-  INNER_SERVER,
-  namespacesOf,
-  rawTunnelTestbed,
-  SERVICE,
-  type Testbed,
-  tempestTestbed,
-  withTestbeds,
-} from "./dataplane/testbeds.ts";
-import { limited, type Row, report } from "./support/report.ts";
+import { requestContender } from "./dataplane/tcp-contenders.ts";
+import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
+import { rawTunnelTestbed, tempestTestbed } from "./dataplane/tunnel-testbeds.ts";
+import { limited, type Row, report, row } from "./support/report.ts";
 
-/** Compares Tempest with a bare wireguard-go between the same hosts: bulk data, echoes, and memory with 100 peers. */
+/** Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
+ * bytes added to a packet, and memory with 100 peers. */
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
@@ -25,6 +20,7 @@ interface Measured {
   readonly mbps: number;
   readonly cpuPerGb: number;
   readonly echoMs: number;
+  readonly datagramsPerSecond: number;
 }
 
 async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>): Promise<Row[]> {
@@ -35,21 +31,32 @@ async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise
     wanted: Number(values.rounds),
     most: 2 * Number(values.rounds),
   });
-  const row = (name: string, unit: string, of: (value: Measured) => number, target: { atLeast: number }) =>
+  const rowOf = (name: string, unit: string, of: (value: Measured) => number, target: { atLeast: number }) =>
     medianRow({ name, unit, rounds, ours: tempest.name, rival: raw.name, of, target });
   const added = rounds
     .map(({ byName }) => (byName.get(tempest.name)?.echoMs ?? NaN) - (byName.get(raw.name)?.echoMs ?? NaN))
     .sort((a, b) => a - b)[Math.floor(rounds.length / 2)];
   return [
-    row("one stream through the tunnel", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85 }),
-    row("the tunnel processes' CPU", "CPU-s/GB", ({ cpuPerGb }) => cpuPerGb, { atLeast: 0 }),
+    rowOf("one TCP stream with `--no-proxy`", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85 }),
+    rowOf("the tunnel processes' CPU", "CPU-s/GB", ({ cpuPerGb }) => cpuPerGb, { atLeast: 0 }),
+    rowOf("small UDP echoes", "echoes/s", ({ datagramsPerSecond }) => datagramsPerSecond, { atLeast: 0 }),
+    row("bytes added to a packet", "bytes", await addedBytes(tempest), raw.name, await addedBytes(raw), { atMost: 1 }),
     limited("latency added to an echo", "ms", Math.max(0.001, added ?? NaN), 0.1),
   ];
 }
 
-/**
- * Runs TCP inside a VXLAN from the client, because plain TCP does not use the tunnel. Checks the kernel's counters.
- */
+/** Sends pings that WireGuard need not pad, and returns what the gateway has added to each on its uplink. */
+async function addedBytes({ world }: Testbed): Promise<number> {
+  const pings = 500;
+  const packetBytes = 1008;
+  const ethernetBytes = 14;
+  const sentBytes = async () => Number(await world.inside("a", "cat", "/sys/class/net/wan0/statistics/tx_bytes"));
+  const before = await sentBytes();
+  await world.inside("client", "ping", "-nqf", "-c", String(pings), "-s", String(packetBytes - 28), SERVER);
+  return Math.floor(((await sentBytes()) - before) / pings) - ethernetBytes - packetBytes;
+}
+
+/** Checks by the kernel's counters that the tunnel has carried the stream. */
 function contender(testbed: Testbed): Contender<Measured> {
   return {
     name: testbed.name,
@@ -58,7 +65,7 @@ function contender(testbed: Testbed): Contender<Measured> {
       const relays = testbed.relays();
       const carried = await testbed.carried();
       const before = loadNow(new Set(namespacesOf(testbed)));
-      const argv = ["iperf3", "-c", INNER_SERVER, "-t", String(SECONDS), "-J"];
+      const argv = ["iperf3", "-c", SERVER, "-t", String(SECONDS), "-J"];
       const { end } = JSON.parse(await world.inside("client", ...argv));
       const cpu = secondsBetween(before, loadNow(new Set(namespacesOf(testbed))), relays);
       const { bytes } = end.sum_received;
@@ -67,7 +74,8 @@ function contender(testbed: Testbed): Contender<Measured> {
         throw new Error(`${bytes} bytes arrived, but the tunnel counted ${now - carried}`);
       const echo = await world.inside("client", "ping", "-n", "-q", "-c", "200", "-i", "0.005", SERVER);
       const echoMs = Number(/= [0-9.]+\/([0-9.]+)\//.exec(echo)?.[1]);
-      return { mbps: (bytes * 8) / SECONDS / 1e6, cpuPerGb: cpu / (bytes / 1e9), echoMs };
+      const datagramsPerSecond = (await requestContender("datagrams")(testbed).measure()).perSecond;
+      return { mbps: (bytes * 8) / SECONDS / 1e6, cpuPerGb: cpu / (bytes / 1e9), echoMs, datagramsPerSecond };
     },
   };
 }

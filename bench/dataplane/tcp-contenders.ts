@@ -66,6 +66,34 @@ function contenderOf(testbed: Testbed, role: string): Contender<ConnectionRate> 
   };
 }
 
+export interface Requests {
+  readonly perSecond: number;
+  /** The relays' CPU time for each request. */
+  readonly cpuMicroseconds: number;
+}
+
+/** Counts answered requests for a few seconds. programs/traffic.ts describes the roles. */
+export const requestContender =
+  (role: "requests" | "sparse" | "datagrams") =>
+  (testbed: Testbed): Contender<Requests> => ({
+    name: testbed.name,
+    measure: async () => {
+      const seconds = role === "sparse" ? 4 : 2;
+      const namespaces = new Set(namespacesOf(testbed));
+      const relays = testbed.relays();
+      const before = loadNow(namespaces);
+      const { answered } = JSON.parse(await traffic(testbed, role, String(seconds)));
+      const cpu = secondsBetween(before, loadNow(namespaces), relays);
+      return { perSecond: answered / seconds, cpuMicroseconds: (cpu * 1e6) / answered };
+    },
+  });
+
+/** Runs each contender without counting the result, so that its code is compiled and its pools are filled. */
+export async function warmed<T>(contenders: readonly Contender<T>[]): Promise<readonly Contender<T>[]> {
+  for (const contender of [...contenders, ...contenders]) await contender.measure();
+  return contenders;
+}
+
 export const traffic = ({ world }: Testbed, role: string, amount: string): Promise<string> =>
   world.inside("client", ...NODE, program("traffic"), role, SERVER, String(ECHO_PORT), amount);
 

@@ -1,3 +1,4 @@
+import { createSocket } from "node:dgram";
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -5,6 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
  * `echo PORT` sends back all data. `latency HOST PORT COUNT`, `connections HOST PORT SECONDS` and
  * `idle HOST PORT COUNT` measure against that server, and each prints one JSON line. `busy-connections` is like
  * `connections`, but its rate excludes the first second, in which the server becomes busy.
+ *
+ * Three more roles take HOST PORT SECONDS, and count answered requests: `requests` keeps 40 connections busy, `sparse`
+ * sends 400 requests a second, and `datagrams` keeps 32 small datagrams in flight.
  */
 
 const [role = "", host = "", portText = "0", amount = "0"] = process.argv.slice(2);
@@ -12,9 +16,14 @@ const port = Number(portText);
 const PAYLOAD = Buffer.alloc(64, 7);
 const SMALL = Buffer.alloc(16, 7);
 const THREADS = 16;
+const BUSY_CONNECTIONS = 40;
+const SPARSE = { connections: 4, pauseMs: 10 } as const;
+const DATAGRAMS_IN_FLIGHT = 32;
+const DATAGRAM_LOST_MS = 200;
 
 switch (role) {
   case "echo":
+    echoDatagrams(Number(host));
     createServer({ noDelay: true }, (socket) => void socket.on("error", () => {}).pipe(socket)).listen(
       Number(host),
       () => process.stdout.write("listening\n"),
@@ -32,6 +41,15 @@ switch (role) {
     print({ perSecond, failed: failed + warmUp.failed, bytes: bytes + warmUp.bytes });
     break;
   }
+  case "requests":
+    print(await requests(BUSY_CONNECTIONS, 0, Number(amount)));
+    break;
+  case "sparse":
+    print(await requests(SPARSE.connections, SPARSE.pauseMs, Number(amount)));
+    break;
+  case "datagrams":
+    print(await datagrams(Number(amount)));
+    break;
   case "idle":
     await idle(Number(amount));
     break;
@@ -70,6 +88,48 @@ async function connections(seconds: number): Promise<{ perSecond: number; failed
   const startedAt = performance.now();
   await Promise.all(Array.from({ length: THREADS }, work));
   return { perSecond: (done * 1000) / (performance.now() - startedAt), failed, bytes: done * 2 * SMALL.length };
+}
+
+async function requests(count: number, pauseMs: number, seconds: number): Promise<{ answered: number }> {
+  const sockets = await Promise.all(Array.from({ length: count }, open));
+  const startedAt = performance.now();
+  let answered = 0;
+  const work = async (socket: Socket, at: number): Promise<void> => {
+    // Spread the connections over the pause, so that each request travels alone.
+    if (pauseMs > 0) await sleep((at * pauseMs) / count);
+    while (performance.now() < startedAt + seconds * 1000) {
+      await exchange(socket, PAYLOAD);
+      answered += 1;
+      if (pauseMs > 0) await sleep(pauseMs);
+    }
+  };
+  await Promise.all(sockets.map(work));
+  return { answered };
+}
+
+function echoDatagrams(ownPort: number): void {
+  const socket = createSocket("udp4");
+  socket.on("message", (bytes, from) => socket.send(bytes, from.port, from.address)).bind(ownPort);
+}
+
+async function datagrams(seconds: number): Promise<{ answered: number }> {
+  const socket = createSocket("udp4");
+  await new Promise<void>((resolve) => socket.connect(port, host, resolve));
+  let answered = 0;
+  let answeredBefore = -1;
+  socket.on("message", () => {
+    answered += 1;
+    socket.send(PAYLOAD);
+  });
+  const fillIfStalled = (): void => {
+    if (answered === answeredBefore || answeredBefore < 0)
+      for (let sent = 0; sent < DATAGRAMS_IN_FLIGHT; sent += 1) socket.send(PAYLOAD);
+    answeredBefore = answered;
+  };
+  fillIfStalled();
+  setInterval(fillIfStalled, DATAGRAM_LOST_MS);
+  await sleep(seconds * 1000);
+  return { answered };
 }
 
 /** Opens connections and sends data on each. Sends data again when a line arrives on standard input. */
