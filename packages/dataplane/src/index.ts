@@ -3,13 +3,8 @@ export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
 export { connectDataplane, type ObservedChange } from "./compat/exports/watch.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
 export { decide, type Flow, type Verdict } from "./contract/decide.ts";
-export {
-  type GatewayReport,
-  gatewayReportSchema,
-  type HostFacts,
-  hostFactsOf,
-  type ProbedMachines,
-} from "./contract/gateway-report.ts";
+export { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "./contract/gateway-report.ts";
+export { type HostFacts, hostFactsOf } from "./contract/host-facts.ts";
 export type { HostFault, Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
 export type { PathRepair } from "./contract/loss-repair.ts";
 export {

@@ -1,4 +1,5 @@
-import * as z from "zod";
+// `z.core` would keep all of zod's locales in the bundle.
+import { toDotPath } from "zod/v4/core";
 import { parseCidr } from "../addresses/cidr.ts";
 import { type NetworkPlan, networkPlanSchema } from "./plan.ts";
 
@@ -12,7 +13,7 @@ export function checkPlan(value: unknown): PlanCheck {
   const parsed = networkPlanSchema.safeParse(value);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    const path = z.core.toDotPath(issue?.path ?? []);
+    const path = toDotPath(issue?.path ?? []);
     return { ok: false, problem: `${path || "plan"}: ${issue?.message ?? "malformed"}` };
   }
   const problem = planProblem(parsed.data);

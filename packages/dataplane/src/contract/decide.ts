@@ -10,7 +10,7 @@ import {
   single,
 } from "../addresses/cidr.ts";
 import { forbiddenKindOf } from "../addresses/forbidden-addresses.ts";
-import type { HostFacts } from "./gateway-report.ts";
+import type { HostFacts } from "./host-facts.ts";
 import { joinsNetworks, type Leg } from "./legs.ts";
 import { policyWithinSite } from "./mapped-addresses.ts";
 import type { RouteKind, RouteMatch } from "./match.ts";

@@ -5,7 +5,7 @@ import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.t
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
-import { DroppedValues } from "../linux/plausible.ts";
+import { DroppedValues } from "../linux/reading/plausible.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 

@@ -1,6 +1,6 @@
 /** Tests the two ends of a traced connection from their gateways: whether they answer, and whether their packets pass the gateway. */
 import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
-import type { HostFacts } from "../contract/gateway-report.ts";
+import type { HostFacts } from "../contract/host-facts.ts";
 import type { Hop } from "../contract/inspection.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import { INNER_ADDRESS } from "../planning/veth.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
-import { lenient, nftJsonFrom, nftObjects } from "../contract/tool-json.ts";
+import { lenient, nftJsonFrom, nftObjects } from "../linux/reading/tool-json.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { NFT_TABLE, REPAIR_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE } from "../planning/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";

@@ -1,6 +1,7 @@
 import { type Fault, faultText } from "@arctic/core/faults";
 import { type Cidr, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
-import { hostFactsOf, type NetworkFaultCode, type Site } from "../contract/gateway-report.ts";
+import type { NetworkFaultCode, Site } from "../contract/gateway-report.ts";
+import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";

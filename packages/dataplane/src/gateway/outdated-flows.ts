@@ -2,7 +2,7 @@ import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../addresses/cidr.ts";
 import { wasMappedOnHost } from "../compat/kernel/host-mapping.ts";
 import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
-import type { HostFacts } from "../contract/gateway-report.ts";
+import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { TrackedFlow, Tuple } from "../linux/netlink/conntrack.ts";

@@ -3,7 +3,7 @@ import { without } from "@arctic/core/match";
 import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../addresses/forbidden-addresses.ts";
 import { refusalOf } from "../contract/decide.ts";
-import { hostFactsOf } from "../contract/gateway-report.ts";
+import { hostFactsOf } from "../contract/host-facts.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { inBothForms, policyWithinSite, realRules, withMapped } from "../contract/mapped-addresses.ts";

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import * as z from "zod";
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
-import { entriesOf, lenient, listFrom } from "../contract/tool-json.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
+import { entriesOf, lenient, listFrom } from "../linux/reading/tool-json.ts";
 import { type Runner, runOrThrow, TooMuchOutput } from "../linux/runner.ts";
 import { COUNTED, type Counts, countKey, type ObservedTable } from "../nftables/nft.ts";
 import type { DesiredRule } from "../planning/desired.ts";

@@ -1,7 +1,7 @@
 import { hasPorts, PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
 import { decide } from "../contract/decide.ts";
-import { hostFactsOf } from "../contract/gateway-report.ts";
+import { hostFactsOf } from "../contract/host-facts.ts";
 import { atOtherSites, type RouteTable } from "../contract/route-table.ts";
 import { unpackAddress } from "../linux/netlink/conntrack-accounting.ts";
 import type { EndedConnection } from "../pegasus/contract.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { decide, routeText } from "../../src/contract/decide.ts";
 import type { ExitReports } from "../../src/contract/exit-report.ts";
-import { hostFactsOf } from "../../src/contract/gateway-report.ts";
+import { hostFactsOf } from "../../src/contract/host-facts.ts";
 import type { NetworkPlan, PlanRoute } from "../../src/contract/plan.ts";
 import { routeTableOf } from "../../src/contract/route-table.ts";
 import { hopsOfProbe } from "../../src/diagnose/trace.ts";

@@ -1,7 +1,8 @@
 import { fault } from "@arctic/core/faults";
 import { PROTOCOLS } from "@arctic/core/match";
 import { decide, refusalOf, refused, type Verdict } from "../../contract/decide.ts";
-import { type HostFacts, hostFactsOf, type Site } from "../../contract/gateway-report.ts";
+import type { Site } from "../../contract/gateway-report.ts";
+import { type HostFacts, hostFactsOf } from "../../contract/host-facts.ts";
 import { RouteTable } from "../../contract/route-table.ts";
 import type { PegasusPlan } from "../contract.ts";
 import type { OpenRequest } from "../flows/frame.ts";

@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { forFormerWorker } from "../../compat/pegasus/worker-plan.ts";
 import { createLineReader } from "../../control/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../linux/hangs.ts";
-import { DroppedValues } from "../../linux/plausible.ts";
+import { DroppedValues } from "../../linux/reading/plausible.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
 import { workerCountsSchema } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";

@@ -1,6 +1,6 @@
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type { DroppedValues } from "../../linux/plausible.ts";
+import type { DroppedValues } from "../../linux/reading/plausible.ts";
 import {
   type LimitedUse,
   NO_PLAN,

@@ -10,7 +10,7 @@ import { HUNG, makesProgress, runsEventLoop, watchForHang } from "../../linux/ha
 import { libc } from "../../linux/libc.ts";
 import { messageOf } from "../../linux/log.ts";
 import { openOwnNamespace } from "../../linux/namespace.ts";
-import type { DroppedValues } from "../../linux/plausible.ts";
+import type { DroppedValues } from "../../linux/reading/plausible.ts";
 import { startProcess } from "../../linux/runner.ts";
 import { listenUnix } from "../../linux/unix-socket.ts";
 import { type LinkAlert, type PegasusPlan, type ProbeOutcome, serviceKey } from "../contract.ts";

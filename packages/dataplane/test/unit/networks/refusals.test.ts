@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { REFUSAL_FAULTS } from "../../../../core/src/faults/refusals.ts";
 import { decide, type Flow, type Verdict } from "../../../src/contract/decide.ts";
-import { hostFactsOf } from "../../../src/contract/gateway-report.ts";
+import { hostFactsOf } from "../../../src/contract/host-facts.ts";
 import { legsOf } from "../../../src/contract/legs.ts";
 import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { formatAddress, formatCidr } from "../../../src/addresses/cidr.ts";
 import { forFormerWorker } from "../../../src/compat/pegasus/worker-plan.ts";
 import { decide } from "../../../src/contract/decide.ts";
-import { hostFactsOf } from "../../../src/contract/gateway-report.ts";
+import { hostFactsOf } from "../../../src/contract/host-facts.ts";
 import { legsOf } from "../../../src/contract/legs.ts";
 import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
 import type { HostInfo } from "../../../src/planning/host-info.ts";
