@@ -41,7 +41,6 @@ export function meterAttempt(family: 4 | 6): string {
  * socket.
  */
 export const TRACK_EXCESS: readonly string[] = [
-  "socket transparent 1 socket wildcard 0 notrack accept",
   `${IS_SYN} goto track_syn`,
   // An earlier connection with the same ports may have left a socket in TIME-WAIT, which must not take the server's replies.
   ...FAMILIES.map((family) => `${FAMILY[family].ip} daddr @tunnelled${family} accept`),

@@ -19,6 +19,8 @@ export function hiddenHopChains(): Chain[] {
       name: "hidden_hop",
       hook: { hook: "prerouting", type: "filter", priority: PRIORITY.filter },
       rules: [
+        `ip ttl > ${HIGHEST} return`,
+        `ip6 hoplimit > ${HIGHEST} return`,
         // Skip the TCP that Pegasus proxies, because Pegasus passes the hop limit on unchanged.
         "meta l4proto tcp ct state untracked return",
         "meta l4proto tcp ct mark 0 return",

@@ -15,6 +15,7 @@ import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./n
 import {
   connectedChain,
   connectResultRules,
+  HAS_OPEN_SOCKET,
   RETURN_TO_PEGASUS,
   serviceLinkRules,
   TAKE_OPEN_CONNECTIONS,
@@ -106,6 +107,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
         // WireGuard authenticates its packets by itself, so they need no connection tracking.
         `iifname "${ruleset.tunnelInterface}" notrack accept`,
         ...deviceMappingRules(ruleset).tracked,
+        // The short cut for proxied TCP: one lookup finds the socket, and `capture` then trusts the mark.
+        `iifname "${VETH.inner.name}" meta l4proto tcp ${HAS_OPEN_SOCKET} notrack meta mark set ${markText(TPROXY_MARK)} accept`,
         `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
         // Networks do not overlap, so a flow keeps its entry when it moves to another gateway.
         ...fromNetworks(ruleset).map((match) => `${match} accept`),
@@ -132,8 +135,9 @@ function prerouting(ruleset: Ruleset): Chain[] {
         `iifname "${ruleset.tunnelInterface}" return`,
         `iifname ${VXLAN_LINKS} goto from_tunnel`,
         ...DROP_MUTED_INPUT,
+        `iifname "${VETH.inner.name}" meta mark ${markText(TPROXY_MARK)} accept`,
         TAKE_OPEN_CONNECTIONS,
-        `meta l4proto { icmp, ${ICMPV6} } socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`,
+        `meta l4proto { icmp, ${ICMPV6} } ${HAS_OPEN_SOCKET} meta mark set ${markText(TPROXY_MARK)} accept`,
         ...toConnected(ruleset),
         'iifname "lo" return',
         ...(captures.length === 0 ? [] : [`iifname vmap { ${captures.join(", ")} }`]),
@@ -163,8 +167,8 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "untracked",
       hook: { hook: "output", type: "filter", priority: PRIORITY.raw },
       rules: [
-        `oifname ${TO_HOST} meta l4proto tcp notrack`,
-        `oifname "${tunnelInterface}" notrack`,
+        `oifname "${tunnelInterface}" notrack accept`,
+        ...[VETH.inner, VETH.masqueraded].map(({ name }) => `oifname "${name}" meta l4proto tcp notrack`),
         ...untrackedRules(ruleset),
         ...SIGNALS_AND_MUTED_OUTPUT,
       ],
@@ -238,6 +242,12 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "output",
       hook: { hook: "output", type: "route", priority: PRIORITY.mangle },
       rules: [
+        // The short cut for Pegasus' own segments and for the tunnel's packets. Signals and SYNs have the mark's lowest bit.
+        ...(ruleset.isInHostNamespace
+          ? []
+          : ["tcp", "udp"].map(
+              (one) => `meta l4proto ${one} ct state untracked meta mark & ${markText(TPROXY_MARK)} == 0 accept`,
+            )),
         TAKE_EXCESS_SIGNALS,
         ...connectResultRules(ruleset),
         ...FAMILIES.map((family) => {

@@ -14,12 +14,15 @@ import { type Chain, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
 const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = IS_SYN;
 
+/** Matches a packet of a connection that Pegasus has, but not a packet for one of its listeners. */
+export const HAS_OPEN_SOCKET = "socket transparent 1 socket wildcard 0";
+
 /**
  * Delivers the packets of open connections to Pegasus. That includes the SYN of a client that has restarted: the kernel
  * answers it with an ACK, and the client resets the old connection (RFC 9293, section 3.5.1). A socket in TIME-WAIT
  * does not match.
  */
-export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp socket transparent 1 socket wildcard 0 meta mark set ${markText(TPROXY_MARK)} accept`;
+export const TAKE_OPEN_CONNECTIONS = `meta l4proto tcp ${HAS_OPEN_SOCKET} meta mark set ${markText(TPROXY_MARK)} accept`;
 
 type Capture = Pick<Ruleset, "capturePort" | "packetLogGroup">;
 

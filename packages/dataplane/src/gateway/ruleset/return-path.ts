@@ -58,24 +58,29 @@ const CHAINS: readonly Chain[] = [
   step("veth_zone", [`iifname ${VETH_NAME} ct original zone set ${VETH_ZONE}`]),
   // A masqueraded client must not take over a connection that has the same addresses but does not lead to that client.
   { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
-  step("veth_return", [
-    `iifname ${VETH_NAME} ct direction original ct label set ${LABEL.fromVeth}`,
+  step("veth_request", [
+    `iifname != ${VETH_NAME} return`,
+    `ct direction original ct label set ${LABEL.fromVeth}`,
     ...FAMILIES.flatMap((family) => {
       const { ip, nf } = FAMILY[family];
-      const isZoneless = `iifname ${VETH_NAME} ct direction original ct original zone 0`;
+      const isZoneless = "ct direction original ct original zone 0";
       const flow = [`${ip} saddr`, `${ip} daddr`, "proto-src", "proto-dst"].map((field) => `ct original ${field}`);
       return [
         `${isZoneless} update @helped${family} { ${ip} saddr . ${ip} daddr }`,
         `${isZoneless} meta nfproto ${nf} meta l4proto tcp update @zoneless${family} { ${flow.join(" . ")} }`,
       ];
     }),
-    `iifname ${VETH_NAME} ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
-    `iifname ${VETH_NAME} ${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${LABEL.masqueraded}`,
-    ...RETURNING.flatMap((packets) => [
-      `${packets} iifname ${VETH_NAME} ${setMark(HOST_MARK.hairpin)} return`,
-      `${packets} ${setMark(HOST_MARK.veth)} return`,
-    ]),
+    `ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
+    `${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${LABEL.masqueraded}`,
   ]),
+  {
+    name: "into_veth",
+    rules: [`iifname != ${VETH_NAME} ${setMark(HOST_MARK.veth)} return`, setMark(HOST_MARK.hairpin)],
+  },
+  step(
+    "veth_return",
+    RETURNING.map((packets) => `${packets} goto into_veth`),
+  ),
   step("veth_own_return", [`${RETURNING[0]} ${setMark(HOST_MARK.veth)}`]),
   step("clear_marks", [CLEAR_MARK]),
   step(

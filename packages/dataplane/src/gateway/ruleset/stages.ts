@@ -1,4 +1,6 @@
 import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
+import { LABEL, VETH_ZONE } from "../../planning/mark.ts";
+import { VETH_NAME } from "./expressions.ts";
 
 /**
  * The base chains of the host's table. Each base chain is a stage, which only jumps to its steps in the order given
@@ -6,6 +8,10 @@ import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
  *
  * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because accepting skips
  * the later steps.
+ *
+ * A stage may begin with short cuts. A short cut names a kind of known packet, and the only steps of the stage that can
+ * affect such a packet. It therefore saves work, and never changes a verdict. A new step must be added to the short
+ * cuts of its stage unless it ignores their packets.
  */
 
 /** A marker in a stage's list of steps. Bridged frames and the packets of a VRF skip the steps that follow it. */
@@ -16,9 +22,33 @@ const FIRST = -450;
 /** After the chains of all other programs. */
 const LAST = 450;
 
+const IS_OPEN = "ct state established";
+
+/** The kinds of packets that have short cuts. Nearly all packets belong to a flow that the host has seen before. */
+const KNOWN = {
+  /** Any packet of a flow that has had an answer. */
+  answered: IS_OPEN,
+  /** A TCP segment that neither opens nor resets its connection, and does not close its window. */
+  segment: `${IS_OPEN} tcp flags & (syn | rst) == 0 tcp window != 0`,
+  /** A datagram after the first. It need not have had an answer, because some UDP flows never get one. */
+  datagram: "meta l4proto udp ct status confirmed",
+  /** A tracked packet that has arrived at a LAN's interface, an uplink or the devices' interface. */
+  trackedOutside: `iifname != ${VETH_NAME} ct state != untracked`,
+  /** At the client's gateway: a request, and its reply. */
+  request: `iifname != ${VETH_NAME} ct direction original ${IS_OPEN}`,
+  replyFromVeth: `iifname ${VETH_NAME} ct direction reply ct label ${LABEL.captured}`,
+  /** At the server's gateway: a request, and its reply. */
+  requestFromVeth: `iifname ${VETH_NAME} ct direction original ${IS_OPEN} ct original zone ${VETH_ZONE} ct label ${LABEL.fromVeth}`,
+  reply: `iifname != ${VETH_NAME} ct direction reply ct label ${LABEL.fromVeth}`,
+  /** Any packet that is routed into the veth. It cannot leak, so the leak guard has nothing to check. */
+  intoVeth: `oifname ${VETH_NAME} iifname != ${VETH_NAME}`,
+} as const;
+
 interface Stage extends Hook {
   readonly name: string;
   readonly steps: readonly string[];
+  /** For each kind of known packet, the steps that it still passes. The first kind that matches applies. */
+  readonly shortCuts?: { readonly [Kind in keyof typeof KNOWN]?: readonly string[] };
 }
 
 /** The stages, in the order in which packets pass them. No two stages of a hook have the same priority. */
@@ -38,6 +68,7 @@ export const STAGES = [
     type: "filter",
     priority: PRIORITY.conntrack - 2,
     steps: ["veth_zoneless", "udp_tracked"],
+    shortCuts: { trackedOutside: [] },
   },
   {
     name: "prerouting_zone",
@@ -52,6 +83,7 @@ export const STAGES = [
     type: "filter",
     priority: PRIORITY.conntrack + 10,
     steps: ["device_ipv6", "own_source_forged", "tcp_answers"],
+    shortCuts: { segment: ["device_ipv6"], datagram: ["device_ipv6"] },
   },
   {
     name: "prerouting_draining",
@@ -66,7 +98,13 @@ export const STAGES = [
     hook: "prerouting",
     type: "filter",
     priority: LAST,
-    steps: ["outside", "veth_return", "untracked_return", "device_marks"],
+    steps: ["outside", "veth_request", "veth_return", "untracked_return", "device_marks"],
+    shortCuts: {
+      request: ["veth_return", "device_marks"],
+      reply: ["veth_return"],
+      requestFromVeth: [],
+      replyFromVeth: ["veth_return"],
+    },
   },
   // This stage reads the mark that the next stage clears.
   { name: "input_marked", hook: "input", type: "filter", priority: FIRST - 1, steps: ["device_unmarked"] },
@@ -85,6 +123,7 @@ export const STAGES = [
     type: "filter",
     priority: FIRST,
     steps: ["clear_marks", BYSTANDERS, "forwarded", "reply_guard", "passing", "outdated_connections", "device_forward"],
+    shortCuts: { intoVeth: ["clear_marks", "device_forward"] },
   },
   {
     name: "forward_last",
@@ -92,6 +131,7 @@ export const STAGES = [
     type: "filter",
     priority: LAST,
     steps: [BYSTANDERS, "udp_timeout", "datagrams"],
+    shortCuts: { answered: [] },
   },
   { name: "output_raw", hook: "output", type: "filter", priority: PRIORITY.raw, steps: ["stun_out"] },
   // NAT reroutes the packet, and drops it if the host has no route to the client. The return path therefore also runs
@@ -133,6 +173,7 @@ export const STAGES = [
       "device_routed",
       "outdated_flows",
     ],
+    shortCuts: { intoVeth: ["clear_marks", "trace_answered", "device_routed"] },
   },
   // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stages
   // yield to it.
@@ -164,6 +205,7 @@ export const STAGES = [
     type: "filter",
     priority: LAST,
     steps: [BYSTANDERS, "network_transit", "entering_veth", "udp_asked", "answer_guard", "device_own"],
+    shortCuts: { answered: ["network_transit", "device_own"] },
   },
 ] as const satisfies readonly Stage[];
 
@@ -193,13 +235,23 @@ export type Exemptions = Readonly<Partial<Record<Hook["hook"], readonly string[]
  */
 export function withStages(chains: readonly Chain[], exemptions: Exemptions = {}): Chain[] {
   const present = new Set(chains.map(({ name }) => name));
-  const stages = STAGES.flatMap(({ name, steps, ...hook }: Stage): Chain[] => {
+  const stages = STAGES.flatMap(({ name, steps, shortCuts = {}, ...hook }: Stage): Chain[] => {
     const used = steps.slice(0, steps.findLastIndex((one) => present.has(one)) + 1);
     const rules = used.flatMap((one) => {
       if (one === BYSTANDERS) return exemptions[hook.hook] ?? [];
       return present.has(one) ? [`jump ${one}`] : [];
     });
-    return rules.length === 0 ? [] : [{ name, hook, rules }];
+    const first = Object.entries(shortCuts).flatMap(([kind, only]) => {
+      const kept = only.filter((one) => present.has(one));
+      return rules.length > kept.length ? shortCutRules(KNOWN[kind as keyof typeof KNOWN], kept) : [];
+    });
+    return rules.length === 0 ? [] : [{ name, hook, rules: [...first, ...rules] }];
   });
   return [...stages, ...chains];
+}
+
+/** A `goto` from a base chain does not return, so the last step also ends the stage. */
+function shortCutRules(match: string, steps: readonly string[]): string[] {
+  if (steps.length === 0) return [`${match} accept`];
+  return steps.map((name, at) => `${match} ${at === steps.length - 1 ? "goto" : "jump"} ${name}`);
 }

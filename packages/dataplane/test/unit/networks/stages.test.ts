@@ -39,6 +39,14 @@ test("the chains of each hook have rising priorities, so their order is defined"
   expect(places).toEqual([...new Set(places)]);
 });
 
+test("a short cut visits steps of its own stage, in the stage's order", () => {
+  const stages = STAGES.filter((stage) => "shortCuts" in stage);
+  expect(stages.length).toBeGreaterThan(0);
+  for (const { steps, shortCuts } of stages)
+    for (const visited of Object.values(shortCuts))
+      expect(steps.filter((name) => visited.includes(name))).toEqual(visited);
+});
+
 test("no two marks or labels have the same number", () => {
   for (const numbers of [Object.values(HOST_MARK), Object.values(LABEL)])
     expect(numbers).toEqual([...new Set<number>(numbers)]);
