@@ -8,8 +8,10 @@ import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "./dataplane/t
 import { rawTunnelTestbed, tempestTestbed } from "./dataplane/tunnel-testbeds.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 
-/** Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
- * bytes added to a packet, and memory with 100 peers. */
+/**
+ * Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
+ * bytes added to a packet, and memory with 100 peers.
+ */
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
