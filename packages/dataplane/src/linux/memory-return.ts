@@ -16,26 +16,35 @@ export interface ProcessSize {
 const CHECK_EVERY_MS = 5000;
 /** The process is quiet if it uses less than this fraction of a CPU. */
 const QUIET_SHARE = 0.1;
-/**
- * The number of quiet checks before a collection. Shorter pauses count as part of the load, because a collection also
- * discards optimised code, and the next load then starts slowly.
- */
+/** The number of quiet checks before a collection. Shorter pauses count as part of the load. */
 const QUIET_CHECKS = 4;
 const MOST_QUIET_CHECKS = 64;
 const WORTH_BYTES = 16 * 1024 * 1024;
+/**
+ * A collection also discards optimised code, and the next load then starts at half the speed. A worker
+ * therefore keeps this much memory for this long after a load.
+ */
+const WARM = { bytes: 64 * 1024 * 1024, ms: 600_000 } as const;
 
-/** @param release frees the memory that the program keeps for reuse. */
-export function returnMemoryWhenQuiet(flowCount = (): number => 0, release = (): void => {}): void {
-  const size = (): ProcessSize => ({ residentBytes: process.memoryUsage.rss(), flows: flowCount() });
+/**
+ * @param flowCount given only by a worker.
+ * @param release frees the memory that the program keeps for reuse.
+ */
+export function returnMemoryWhenQuiet(flowCount?: () => number, release = (): void => {}): void {
+  const size = (): ProcessSize => ({ residentBytes: process.memoryUsage.rss(), flows: flowCount?.() ?? 0 });
   const startBytes = size().residentBytes;
   // Start from zero, so that the first collection frees the garbage left by startup.
   let last = { residentBytes: 0, flows: 0 };
   const quiet = new QuietTime();
+  let loadedAt = Number.NEGATIVE_INFINITY;
   let usedBefore = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(usedBefore);
-    quiet.note((user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS);
-    if (quiet.isLongEnough && isWorthCollecting(size(), last, startBytes)) {
+    const isQuiet = (user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS;
+    quiet.note(isQuiet);
+    if (!isQuiet && flowCount !== undefined) loadedAt = performance.now();
+    const isWarm = staysWarm(size().residentBytes - startBytes, performance.now() - loadedAt);
+    if (quiet.isLongEnough && !isWarm && isWorthCollecting(size(), last, startBytes)) {
       release();
       returnMemory();
       last = size();
@@ -67,6 +76,9 @@ export class QuietTime {
     this.#nextPause = Math.min(MOST_QUIET_CHECKS, 4 * this.#nextPause);
   }
 }
+
+/** Whether a process that has grown by this much since its start keeps its memory, this long after a load. */
+export const staysWarm = (grownBytes: number, pauseMs: number): boolean => grownBytes < WARM.bytes && pauseMs < WARM.ms;
 
 /**
  * Whether the process has grown, or is large and has lost half of the flows that made it large.

@@ -16,9 +16,10 @@ interface SocketOptions extends net.SocketConstructorOpts {
   readonly pauseOnCreate?: boolean;
 }
 
-const [kBuffer, kBufferCb] = ["kBuffer", "kBufferCb"].map((name) =>
-  Object.getOwnPropertySymbols(new net.Socket()).find(({ description }) => description === name),
-);
+const socketSymbol = (name: string): symbol | undefined =>
+  Object.getOwnPropertySymbols(new net.Socket()).find(({ description }) => description === name);
+const kBuffer = socketSymbol("kBuffer");
+const kBufferCb = socketSymbol("kBufferCb");
 
 /**
  * Makes an open socket read into one buffer, which saves an allocation for each read. Node offers `onread` only for

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isWorthCollecting, QuietTime } from "../../../src/linux/memory-return.ts";
+import { isWorthCollecting, QuietTime, staysWarm } from "../../../src/linux/memory-return.ts";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
 import { flowsAtMost } from "../../../src/pegasus/shares/descriptors.ts";
@@ -47,6 +47,13 @@ test("a worker collects garbage if it has grown or most of its flows have ended,
   expect(isWorthCollecting(size(150, 10), size(150, 10_000), start.residentBytes)).toBe(true);
   expect(isWorthCollecting(size(155, 9000), size(150, 10_000), start.residentBytes)).toBe(false);
   expect(isWorthCollecting(size(90, 0), size(90, 0), start.residentBytes)).toBe(false);
+});
+
+test("a worker stays warm through a pause of minutes, unless it has grown much", () => {
+  const megabytes = 2 ** 20;
+  expect(staysWarm(40 * megabytes, 300_000)).toBe(true);
+  expect(staysWarm(40 * megabytes, 900_000)).toBe(false);
+  expect(staysWarm(200 * megabytes, 20_000)).toBe(false);
 });
 
 test("a quiet process that always grows again collects ever more rarely, but soon after a load", () => {
