@@ -3,6 +3,7 @@ import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
 import { ActivityMeter } from "./activity/activity-meter.ts";
 import type { ActivityReport } from "./activity/contract.ts";
 import { PathChecks } from "./activity/path-checks.ts";
+import { TunnelCounters } from "./activity/tunnel-counters.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
@@ -85,7 +86,7 @@ export class Dataplane {
     this.missingWireguard = found.missing;
     this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
-    const activity = new ActivityMeter(inner?.within ?? HERE);
+    const activity = new ActivityMeter(new TunnelCounters(inner?.within ?? HERE, inner?.setCounters));
     this.#activity = activity;
     this.#tunnels = new Tunnels(options, found, {
       activity,
@@ -156,9 +157,9 @@ export class Dataplane {
     return { peers: this.#checks.counts, dropped_values: this.pegasus.running?.droppedValues?.() ?? 0 };
   }
 
-  /** The route table in force. Undefined until the kernel has a plan. */
-  get routes(): KernelReport["desired"]["routes"] | undefined {
-    return this.#desired?.routes;
+  /** The state in force. Undefined until the kernel has a plan. */
+  get desired(): KernelReport["desired"] | undefined {
+    return this.#desired;
   }
 
   async start(): Promise<void> {
@@ -296,6 +297,7 @@ export class Dataplane {
     const report = await applying;
     const { hostInfo, desired } = report;
     this.#desired = desired;
+    this.#activity.counters.follow(desired.tunnel, hostInfo.allocations);
     this.#options.uplinks?.follow(plan, hostInfo);
     this.#twins.follow(desired.routes.networks, hostInfo);
     if (!this.#queue.isClosed) await this.lossRepair?.follow(plan);
@@ -374,10 +376,10 @@ export class Dataplane {
     this.#isSilenced = isSilent;
   }
 
-  /** Checks which key, which endpoint and which MTU work for each peer. */
+  /** Checks which key, which endpoint, which MTU and which plain networks work for each peer. */
   async #pollTunnel(): Promise<void> {
     await this.#tunnels.tempest.poll();
-    if (this.#reconciler.hasMtuChanged()) await this.#applyKernel(this.#plan);
+    if (this.#reconciler.havePathsChanged()) await this.#applyKernel(this.#plan);
   }
 
   #doubt(peerId: string | undefined): void {

@@ -84,6 +84,7 @@ async function traceHost(
     routes,
     chains,
     observation,
+    tunnel: dataplane.desired?.tunnel,
     hasVeth: options.host.hasInnerNamespace,
     routing,
     faults: ({ service_id }, part) => faultsFor(service_id, part),

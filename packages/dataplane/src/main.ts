@@ -107,7 +107,7 @@ async function run(config: Config): Promise<void> {
   const traffic: TrafficMeter = new TrafficMeter({
     ...config,
     accounting: KERNEL_ACCOUNTING,
-    routes: () => dataplane.routes,
+    routes: () => dataplane.desired?.routes,
     sysctls: options.sysctls,
     log,
     flowEventLog: createBatchedLog({ format: config.logFormat, level: config.logLevel }),

@@ -45,6 +45,7 @@ export class Tunnels {
       activity: events.activity,
       onAsked: events.onAsked,
       onMoved: events.onMoved,
+      onOffered: () => this.schedulePoll(),
     });
     const cause = inner === undefined ? "no_namespace" : found.missing;
     const missing = cause && fault("devices_failed", { cause });
@@ -71,6 +72,7 @@ export class Tunnels {
       },
       onFailed: (error) => log.error({ reason: messageOf(error) }, "tunnel_key_failed"),
     });
+    await this.tempest.recallOffers();
     const cause = this.#found.missing;
     if (cause !== undefined)
       log.error({ reason: faultText(fault("wireguard_failed", { cause })) }, "wireguard_missing");

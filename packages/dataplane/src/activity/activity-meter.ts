@@ -1,8 +1,7 @@
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
-import type { Within } from "../linux/namespace.ts";
 import type { LinkTraffic } from "./contract.ts";
 import { PathActivity } from "./path-activity.ts";
-import { type MaxAge, TunnelCounters } from "./tunnel-counters.ts";
+import type { MaxAge, TunnelCounters } from "./tunnel-counters.ts";
 
 /** Feeds each peer's {@link PathActivity} with the tunnel's counters and the workers' reports, and acts on its changes. */
 
@@ -27,9 +26,8 @@ export class ActivityMeter {
   #readAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param within enters the namespace of the tunnel's interfaces. */
-  constructor(within: Within) {
-    this.counters = new TunnelCounters(within);
+  constructor(counters: TunnelCounters) {
+    this.counters = counters;
   }
 
   start(events: ActivityEvents): void {

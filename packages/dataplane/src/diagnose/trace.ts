@@ -15,9 +15,12 @@ import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts"
 import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
 import type { ProbeOutcome } from "../pegasus/contract.ts";
 import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
+import type { DesiredTunnel } from "../planning/desired.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";
 import { serviceLinkName } from "../planning/names.ts";
+import { isPlain } from "../planning/plain/plain-networks.ts";
+import { tunnelBytes } from "../planning/tunnel.ts";
 import {
   clientRouteHop,
   type DestinationContext,
@@ -42,6 +45,7 @@ export interface TraceContext extends HostContext, DestinationContext, Pick<Host
   readonly plan: NetworkPlan;
   readonly routing: RouteTableInput;
   readonly observation: Observation;
+  readonly tunnel?: DesiredTunnel | undefined;
   /** The reasons why this host cannot carry this kind of traffic for the service. */
   readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
@@ -176,7 +180,7 @@ async function entryHops(
   if (fault !== undefined) return [failing("entry", fault)];
   const captured = context.hasVeth ? await entryHop(connection, client, context) : unknown("entry", NO_INNER_NAMESPACE);
   if (captured.status === "failing") return [captured];
-  const tunnel = isProxied ? undefined : tunnelHop(service, context);
+  const tunnel = isProxied ? undefined : tunnelHop(service, connection, context);
   if (tunnel !== undefined && (connection.protocol !== "tcp" || tunnel.status !== "ok")) return [captured, tunnel];
   const { destination, port = ANY_PORT } = connection;
   const outcome = await context.probe(service.peer_id, {
@@ -240,11 +244,15 @@ const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${st
     connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
   };
 
-function tunnelHop(service: PlanService, { plan, observation }: TraceContext): Hop {
+function tunnelHop(service: PlanService, connection: TracedConnection, context: TraceContext): Hop {
+  const { plan, observation, tunnel, routing } = context;
   const peer = peerName(service, plan);
   const { probed_at: at, reason } =
     observation.services.find(({ service_id }) => service_id === service.service_id) ?? {};
-  const mtu = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.mtu;
+  const vxlanMtu = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.mtu ?? 0;
+  const plain = tunnel?.peers.find(({ peerId }) => peerId === service.peer_id)?.plain;
+  const isBetweenNetworks = routing.services.some((leg) => leg.serviceId === service.service_id && joinsNetworks(leg));
+  const mtu = isBetweenNetworks && plain !== undefined && isPlain(plain, connection) ? tunnelBytes(vxlanMtu) : vxlanMtu;
   if (at === undefined) return failing("tunnel", reason ?? `no probe has come back from ${peer} yet`);
   const seconds = Math.round((Date.parse(observation.observed_at) - Date.parse(at)) / 1000);
   return ok(

@@ -103,7 +103,7 @@ export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostCon
         captures,
         hasGuard: hasTraffic(plan),
       }),
-    returnPath: config.hasInnerNamespace ? keptTable(routes) : undefined,
+    returnPath: config.hasInnerNamespace ? keptTable(routes, config) : undefined,
     // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     expectedRoutes: expectedRoutesOf(networks, hostInfo),

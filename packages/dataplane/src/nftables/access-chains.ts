@@ -3,7 +3,6 @@ import { isWholeProtocol, type Match, type PortRange, PROTOCOLS } from "@arctic/
 import { type Cidr, formatCidr } from "../addresses/cidr.ts";
 import type { Rule } from "../contract/route-table.ts";
 import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.ts";
-import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { DIVERT_EXCESS, TRACK_EXCESS } from "./excess-chains.ts";
@@ -16,7 +15,6 @@ import {
   ICMPV6,
   IS_FIRST,
   type NftSet,
-  PRIORITY,
   setOf,
 } from "./nft-objects.ts";
 
@@ -179,7 +177,6 @@ function resumingChain(toClient: readonly string[]): Chain {
   };
 }
 
-const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
 const hasRole = (role: number): string => `ct mark & ${markText(role)} != 0`;
 
 /**
@@ -187,25 +184,32 @@ const hasRole = (role: number): string => `ct mark & ${markText(role)} != 0`;
  * (udp-answers.ts).
  */
 const ANSWER_CHAINS: readonly Chain[] = [
-  { name: "rule_reply", rules: ["jump to_client", `${IS_ALLOWED} accept`, "jump denied", "drop"] },
+  { name: "rule_reply", rules: ["jump to_client", `${IS_ALLOWED} return`, "jump denied", "drop"] },
   {
     // The server may have a rule of its own for this flow.
     name: "rule_answer",
-    rules: ["jump to_server", `${IS_ALLOWED} accept`, FORGET_REFUSAL, "goto rule_reply"],
+    rules: ["jump to_server", `${IS_ALLOWED} return`, FORGET_REFUSAL, "goto rule_reply"],
   },
-  {
-    name: "rule_flows",
-    hook: { hook: "forward", type: "filter", priority: PRIORITY.mangle - 1 },
-    rules: [
-      "ct mark != @by_rules accept",
-      `iifname ${VXLAN_LINKS} ct direction original ${hasRole(ENTRY_ROLE)} goto rule_answer`,
-      `iifname ${VXLAN_LINKS} ct direction reply ${hasRole(EXIT_ROLE)} goto rule_answer`,
-      `oifname ${VXLAN_LINKS} ct direction original ${hasRole(EXIT_ROLE)} goto rule_answer`,
-      `oifname ${VXLAN_LINKS} ct direction reply ${hasRole(ENTRY_ROLE)} goto rule_answer`,
-      "ct direction reply goto rule_reply",
-    ],
-  },
+  flowChain("rule_from_tunnel", ENTRY_ROLE, EXIT_ROLE),
+  flowChain("rule_to_tunnel", EXIT_ROLE, ENTRY_ROLE),
 ];
+
+/** The roles are those of the flows that a server has started, for a packet in the original and in the reply direction. */
+function flowChain(name: string, originalRole: number, replyRole: number): Chain {
+  return {
+    name,
+    rules: [
+      `ct direction original ${hasRole(originalRole)} goto rule_answer`,
+      "ct direction original return",
+      `${hasRole(replyRole)} goto rule_answer`,
+      "goto rule_reply",
+    ],
+  };
+}
+
+/** For the forward hook: checks a packet against the rules if its flow joins networks. */
+export const checkFlow = ({ access }: Ruleset, way: "from_tunnel" | "to_tunnel"): string[] =>
+  access === undefined ? [] : [`ct mark @by_rules jump rule_${way}`];
 
 function portsText(ranges: readonly PortRange[]): string {
   const texts = ranges.map(({ first, last }) => (first === last ? first : `${first}-${last}`));

@@ -1,5 +1,5 @@
 import type { ExitPolicy } from "../contract/plan.ts";
-import { LABEL, MASQUERADE_MARK, markText, peerMark } from "../planning/mark.ts";
+import { LABEL, MASQUERADE_MARK, markText, peerMark, peerTag } from "../planning/mark.ts";
 import type { MatchMap, Ruleset } from "../planning/ruleset.ts";
 import { countDenial } from "./access-chains.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
@@ -15,6 +15,7 @@ import {
   keyExpression,
   mapName,
 } from "./nft-objects.ts";
+import { FROM_PEER } from "./tunnel-chains.ts";
 import { ACCEPT_ANSWERS } from "./udp-answers.ts";
 
 /** The chains of the inner table that filter packets from other sites. */
@@ -35,7 +36,7 @@ const filteredMaps = (maps: readonly MatchMap[]): MatchMap[] => maps.filter(({ p
 export function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
   const lookUp = (map: MatchMap, prefix = "exit"): string =>
-    `ct mark set iifname . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.ports === "all" ? "goto exit_allowed" : "jump rule_exit"}`;
+    `ct mark set ${FROM_PEER} . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.ports === "all" ? "goto exit_allowed" : "jump rule_exit"}`;
   const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
   const toInternet = filteredMaps(ruleset.exitMaps).filter(({ destinationLength }) => destinationLength === 0);
   // The rules of this site's networks do not apply to packets that come from another site.
@@ -95,7 +96,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     {
       name: "from_tunnel",
       rules: [
-        "ct direction reply iifname . ct mark @tunnel_flows accept",
+        `ct direction reply ${FROM_PEER} . ct mark @tunnel_flows accept`,
         // Another gateway of the server's network may send the reply.
         ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
         "ct direction reply drop",
@@ -134,11 +135,13 @@ export function outsideOf(direction: "saddr" | "daddr", networks: readonly strin
 function answerChains({ exitMaps, access }: Ruleset): Chain[] {
   const masquerading = filteredMaps(exitMaps)
     .filter(({ family, destinationLength }) => family === 4 && destinationLength !== 0)
-    .map((map) => `meta mark set iifname . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`);
+    .map(
+      (map) => `meta mark set ${FROM_PEER} . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`,
+    );
   // The request may have used another gateway, or a leg that no longer exists. The answer then needs a route of its
   // own.
   const rules = [
-    "iifname . ct mark != @tunnel_flows return",
+    `${FROM_PEER} . ct mark != @tunnel_flows return`,
     ...(access === undefined ? [] : masquerading.map((match) => `${match} jump rule_masquerade`)),
     "meta mark set 0 accept",
   ];
@@ -157,7 +160,7 @@ export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
 
 /** Matches the packets that another gateway sends from its network to one of this host's networks. */
 export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
-  filteredMaps(exitMaps).map((map) => isKeyOf(mapName("exit", map), `iifname . ${keyExpression(map)}`));
+  filteredMaps(exitMaps).map((map) => isKeyOf(mapName("exit", map), `${FROM_PEER} . ${keyExpression(map)}`));
 
 /**
  * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's mark for
@@ -165,7 +168,7 @@ export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
  * the packet's sender, at a limited rate.
  */
 function refusalChains({ tunnels }: Ruleset): Chain[] {
-  const byTunnel = tunnels.map(({ link, peerIndex }) => `"${link}" : goto refusal_${peerIndex}`);
+  const byTunnel = tunnels.map(({ peerIndex }) => `${peerTag(peerIndex)} : goto refusal_${peerIndex}`);
   return [
     ...tunnels.map(({ peerIndex }) => ({
       name: `refusal_${peerIndex}`,
@@ -182,7 +185,7 @@ function refusalChains({ tunnels }: Ruleset): Chain[] {
       name: "exit_denied",
       rules: [
         "fib saddr type != unicast drop",
-        ...(byTunnel.length === 0 ? [] : [`iifname vmap { ${byTunnel.join(", ")} }`]),
+        ...(byTunnel.length === 0 ? [] : [`${FROM_PEER} vmap { ${byTunnel.join(", ")} }`]),
         "drop",
       ],
     },

@@ -1,18 +1,19 @@
 import { type Cidr, formatAddress, formatCidr } from "../addresses/cidr.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
 import { MAPPED_DEVICE_MARK, markText } from "../planning/mark.ts";
-import { VXLAN_PREFIX } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { type Chain, FAMILY, PRIORITY } from "./nft-objects.ts";
+import { tunnelLinks } from "./tunnel-chains.ts";
 
 /**
  * One-to-one NAT for this site's mapped networks. It applies where packets enter and leave the tunnels, and to this
  * host's devices. Pegasus does the same for TCP. This keeps destination NAT out of the host's namespace, where
  * firewalld would accept every translated packet.
  */
-export function mappingChains({ mapped, countedMarks, deviceMapping }: Ruleset): Chain[] {
+export function mappingChains(ruleset: Ruleset): Chain[] {
+  const { mapped, countedMarks, deviceMapping } = ruleset;
   const rules = (side: Side, inTunnel: string): string[] => [
-    ...mappingRules(side, mapped).map((rule) => `${inTunnel} "${VXLAN_PREFIX}*" ${rule}`),
+    ...tunnelLinks(ruleset).flatMap((link) => mappingRules(side, mapped).map((rule) => `${inTunnel} ${link} ${rule}`)),
     ...mappingRules(side, deviceMapping?.networks ?? []).map(
       (rule) => `ct mark ${markText(MAPPED_DEVICE_MARK)} ${rule}`,
     ),

@@ -1,10 +1,10 @@
 import { SHARE_SEED } from "../addresses/client-hash.ts";
 import { OVERLAY_NETWORK } from "../addresses/overlay.ts";
-import { ENTRY_ROLE, EXIT_ROLE, markText, PEER_MASK, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
-import { PATH_PROBE_PORT, VXLAN_PORT, VXLAN_PREFIX } from "../planning/names.ts";
+import { ENTRY_ROLE, EXIT_ROLE, markText, PEER_MASK, peerTag, REFUSE_ROLE, TPROXY_MARK } from "../planning/mark.ts";
+import { PATH_PROBE_PORT, VXLAN_PORT } from "../planning/names.ts";
 import type { Ruleset, SharedMark } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
-import { denyRest } from "./access-chains.ts";
+import { checkFlow, denyRest } from "./access-chains.ts";
 import { deviceMappingChains, deviceMappingRules } from "./device-mapping-chains.ts";
 import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
@@ -23,18 +23,19 @@ import {
   tproxyRules,
   untrackedRules,
 } from "./pegasus-chains.ts";
-import { ANSWER_CHAINS, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
+import { FROM_PEER, tagRules, tunnelChains, tunnelLinks, VXLAN_LINKS } from "./tunnel-chains.ts";
+import { answerChains, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
 
 /**
  * The chains of the inner table. Start reading at `capture`, in the prerouting hook:
  *
- *     entry: capture → captured → to_pegasus (TCP), to_tunnel (the rest) or refused
+ *     entry: capture → entry_routes → captured → to_pegasus (TCP), to_tunnel (the rest) or refused
  *     exit:  capture → from_tunnel → exit_lookup → exit_allowed or exit_denied
  *
  * `forward` drops a service's packet that would leave outside its tunnel. planning/mark.ts explains the marks.
  */
 
-const VXLAN_LINKS = `"${VXLAN_PREFIX}*"`;
+const IS_TUNNELLED = `ct state established ct mark & ${markText(PEER_MASK)} != 0 iifname "${VETH.inner.name}"`;
 const TO_HOST = `{ "${VETH.inner.name}", "${VETH.masqueraded.name}" }`;
 
 /** Returns all chains of the table. */
@@ -45,6 +46,7 @@ export function chains(ruleset: Ruleset): Chain[] {
       // The VXLAN header follows eight bytes of UDP header. Its bytes 4 to 6 are the network id.
       rules: [`@th,96,24 0x${tunnel.vni.toString(16).padStart(6, "0")} accept`, "drop"],
     })),
+    ...tunnelChains(ruleset),
     ...entryChains(ruleset),
     ...excessChains(ruleset),
     ...ENDPOINT_CHAINS,
@@ -80,7 +82,7 @@ function entryChains(ruleset: Ruleset): Chain[] {
       rules: [
         ...(ruleset.sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
         "meta mark @without_tunnel reject with icmpx type host-unreachable",
-        "ct mark set meta mark accept",
+        "ct mark set meta mark goto choose_carrier",
       ],
     },
   ];
@@ -97,43 +99,47 @@ function shareRules({ mark, slots }: SharedMark): string[] {
 }
 
 function prerouting(ruleset: Ruleset): Chain[] {
-  const zones = ruleset.tunnels.map(({ link, peerIndex }) => `"${link}" : ${peerIndex}`);
+  const zones = ruleset.tunnels.map(({ peerIndex }) => `${peerTag(peerIndex)} : ${peerIndex}`);
   const captures = ruleset.serviceLinks.map(({ link, serviceIndex }) => `"${link}" : goto service_${serviceIndex}`);
   return [
     {
       name: "peer_zone",
       hook: { hook: "prerouting", type: "filter", priority: PRIORITY.raw },
       rules: [
-        // WireGuard authenticates its packets by itself, so they need no connection tracking.
-        `iifname "${ruleset.tunnelInterface}" notrack accept`,
+        ...tagRules(ruleset),
         ...deviceMappingRules(ruleset).tracked,
         // The short cut for proxied TCP: one lookup finds the socket, and `capture` then trusts the mark.
         `iifname "${VETH.inner.name}" meta l4proto tcp ${HAS_OPEN_SOCKET} notrack meta mark set ${markText(TPROXY_MARK)} accept`,
         `iifname "${VETH.inner.name}" meta l4proto tcp goto track_unproxied`,
+      ],
+    },
+    {
+      name: "from_peer",
+      rules: [
         // Networks do not overlap, so a flow keeps its entry when it moves to another gateway.
         ...fromNetworks(ruleset).map((match) => `${match} accept`),
         // Set the zone for the original direction only: replies arrive on another interface, and NAT distinguishes
         // them.
-        ...(zones.length === 0
-          ? []
-          : [`iifname ${VXLAN_LINKS} ct original zone set iifname map { ${zones.join(", ")} }`]),
+        ...(zones.length === 0 ? [] : [`ct original zone set ${FROM_PEER} map { ${zones.join(", ")} }`]),
       ],
     },
     {
       name: "replies",
       rules: [
         FOLLOW_ANSWER,
-        "ct mark @exit_flows meta mark set ct mark accept",
+        "ct mark @exit_flows meta mark set ct mark goto choose_carrier",
         `ct mark & ${markText(EXIT_ROLE)} != 0 drop`,
       ],
     },
     {
-      // The tunnel's own packets pass here twice for each inner packet, so they return before the lookups.
       name: "capture",
       hook: { hook: "prerouting", type: "filter", priority: PRIORITY.mangle },
       rules: [
-        `iifname "${ruleset.tunnelInterface}" return`,
-        `iifname ${VXLAN_LINKS} goto from_tunnel`,
+        `iifname "${ruleset.tunnelInterface}" ct state untracked return`,
+        ...tunnelLinks(ruleset).map((link) => `iifname ${link} goto from_tunnel`),
+        // The short cuts for the flows that already use the tunnel. Pegasus has no socket for them.
+        `${IS_TUNNELLED} ct direction reply goto replies`,
+        `${IS_TUNNELLED} ct mark & ${markText(ENTRY_ROLE)} != 0 goto entry_routes`,
         ...DROP_MUTED_INPUT,
         `iifname "${VETH.inner.name}" meta mark ${markText(TPROXY_MARK)} accept`,
         TAKE_OPEN_CONNECTIONS,
@@ -149,6 +155,12 @@ function prerouting(ruleset: Ruleset): Chain[] {
         ),
         "fib daddr type { local, broadcast, anycast, multicast } return",
         ...deviceMappingRules(ruleset).captured,
+        "goto entry_routes",
+      ],
+    },
+    {
+      name: "entry_routes",
+      rules: [
         ...ruleset.entryMaps.map(
           (map) => `${entryLookup(ruleset, map)} ${map.ports === "all" ? "goto captured" : "jump rule_entry"}`,
         ),
@@ -203,12 +215,17 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     {
       name: "leaves_tunnel",
-      rules: [`oifname ${VXLAN_LINKS} drop`, "ct direction . ct mark @counted"],
+      rules: [
+        ...tunnelLinks(ruleset).map((link) => `oifname ${link} drop`),
+        ...checkFlow(ruleset, "from_tunnel"),
+        "ct direction . ct mark @counted",
+      ],
     },
     {
       name: "enters_tunnel",
       rules: [
         `meta mark & ${markText(PEER_MASK)} == 0 drop`,
+        ...checkFlow(ruleset, "to_tunnel"),
         // Clamp the MSS, except with TCP-AO, which also signs the options.
         "tcp flags & syn == syn tcp option 29 missing tcp option maxseg size set rt mtu",
         "ct direction . meta mark @counted",
@@ -221,13 +238,14 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       name: "forward",
       hook: { hook: "forward", type: "filter", priority: PRIORITY.mangle },
       rules: [
-        `iifname "${tunnelInterface}" drop`,
-        `oifname "${tunnelInterface}" drop`,
-        `iifname ${VXLAN_LINKS} goto leaves_tunnel`,
+        `iifname "${tunnelInterface}" ct state untracked drop`,
+        ...tunnelLinks(ruleset).map((link) => `iifname ${link} goto leaves_tunnel`),
+        `oifname "${tunnelInterface}" goto enters_plain`,
         `oifname ${VXLAN_LINKS} goto enters_tunnel`,
         // Keep packets that belong in a tunnel from leaving through another interface.
         `meta mark & ${markText(ENTRY_ROLE)} != 0 meta mark & ${markText(PEER_MASK)} != 0 drop`,
         `ct direction reply ct mark & ${markText(EXIT_ROLE)} != 0 drop`,
+        ...(ruleset.access === undefined ? [] : ["ct direction reply ct mark @by_rules jump rule_reply"]),
         ...deviceMappingRules(ruleset).forwarded,
         // Refuse a packet that no service has matched.
         `oifname ${TO_HOST} goto refused`,
@@ -259,7 +277,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         ...(ruleset.isInHostNamespace ? RETURN_TO_PEGASUS : []),
       ],
     },
-    ...ANSWER_CHAINS,
+    ...answerChains(ruleset),
     ...mappingChains(ruleset),
   ];
 }

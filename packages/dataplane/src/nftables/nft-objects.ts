@@ -1,5 +1,5 @@
 import { type Cidr, formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../addresses/cidr.ts";
-import { markText } from "../planning/mark.ts";
+import { markText, peerTag } from "../planning/mark.ts";
 import type { MatchElement, MatchMap, Ruleset } from "../planning/ruleset.ts";
 
 /** The chains, sets and maps that the table consists of, and their text for nft. */
@@ -74,7 +74,7 @@ type MapShape = Pick<MatchMap, "family" | "sourceLength" | "destinationLength"> 
  */
 export function matchMap(prefix: string, map: MatchMap): NftSet {
   const types = [
-    ...(prefix.startsWith("exit") ? ["ifname"] : []),
+    ...(prefix.startsWith("exit") ? ["classid"] : []),
     ...(map.sourceLength === undefined ? [] : [FAMILY[map.family].type]),
     ...(map.destinationLength === undefined ? [] : [FAMILY[map.family].type]),
   ];
@@ -86,9 +86,9 @@ export function matchMap(prefix: string, map: MatchMap): NftSet {
   };
 }
 
-function element({ link, source, destination, mark }: MatchElement): NftElement {
+function element({ peerIndex, source, destination, mark }: MatchElement): NftElement {
   const key = [
-    ...(link === undefined ? [] : [`"${link}"`]),
+    ...(peerIndex === undefined ? [] : [peerTag(peerIndex)]),
     ...(source === undefined ? [] : [networkAddress(source)]),
     ...(destination === undefined ? [] : [networkAddress(destination)]),
   ];

@@ -1,4 +1,4 @@
-import { markText } from "../planning/mark.ts";
+import { markText, peerTag } from "../planning/mark.ts";
 import { classId, NFT_TABLE } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { accessParts } from "./access-chains.ts";
@@ -19,6 +19,7 @@ import {
   setOf as set,
   setText,
 } from "./nft-objects.ts";
+import { tunnelSets } from "./tunnel-chains.ts";
 import { ANSWER_MAPS } from "./udp-answers.ts";
 
 /** For maps whose elements the kernel adds and removes while it processes packets. */
@@ -124,8 +125,8 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
     set(COUNTED, "ct_dir . mark; counter", countedElements(ruleset, counts)),
     set(
       "tunnel_flows",
-      "ifname . mark",
-      ruleset.tunnelFlows.map((flow) => `"${flow.link}" . ${markText(flow.mark)}`),
+      "classid . mark",
+      ruleset.tunnelFlows.map((flow) => `${peerTag(flow.peerIndex)} . ${markText(flow.mark)}`),
     ),
     set("without_tunnel", "mark", ruleset.marksWithoutTunnel.map(markText)),
     set("exit_flows", "mark", ruleset.exitFlows.map(markText)),
@@ -150,6 +151,7 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       intervalSet("host", family, ruleset.hostAddresses),
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
     ]),
+    ...tunnelSets(ruleset),
     ...ANSWER_MAPS,
     ...EXCESS_SETS,
     ...ENDPOINT_SETS,

@@ -1,6 +1,7 @@
 import { ENTRY_ROLE, markText } from "../planning/mark.ts";
-import { VXLAN_PREFIX } from "../planning/names.ts";
+import type { Ruleset } from "../planning/ruleset.ts";
 import { type Chain, expiring, type NftSet, PRIORITY } from "./nft-objects.ts";
+import { tunnelLinks } from "./tunnel-chains.ts";
 
 /**
  * Lets a server answer a client from any of its ports, as RFC 4787 asks of NATs (address-dependent filtering). TFTP
@@ -38,7 +39,7 @@ export const ACCEPT_ANSWERS = [
 ];
 
 /** At the entry, for the client's packets to the port that has answered. */
-export const FOLLOW_ANSWER = `ct mark & ${markText(ENTRY_ROLE)} != 0 meta mark set ct mark accept`;
+export const FOLLOW_ANSWER = `ct mark & ${markText(ENTRY_ROLE)} != 0 meta mark set ct mark goto choose_carrier`;
 
 /** At the exit, for packets from a server. For traffic under access rules, the server's own route takes precedence. */
 export const RETURN_ANSWERS = [
@@ -46,7 +47,7 @@ export const RETURN_ANSWERS = [
   "ct mark @exit_flows ct mark != @by_rules goto replies",
 ];
 
-export const ANSWER_CHAINS: readonly Chain[] = [
+export const answerChains = (ruleset: Ruleset): Chain[] => [
   {
     // Records requests with the address and the port that they leave with.
     name: "record_udp_requests",
@@ -54,8 +55,13 @@ export const ANSWER_CHAINS: readonly Chain[] = [
     rules: [
       "meta l4proto != udp return",
       "ct state != new return",
-      `oifname != "${VXLAN_PREFIX}*" ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,
-      `oifname != "${VXLAN_PREFIX}*" return`,
+      ...tunnelLinks(ruleset).map((link) => `oifname ${link} goto record_udp_sent`),
+      `ct mark @exit_flows update @udp_requests { ${REQUEST_KEY} : ct mark }`,
+    ],
+  },
+  {
+    name: "record_udp_sent",
+    rules: [
       `ct mark & ${markText(ENTRY_ROLE)} != 0 update @udp_sent { ${REQUEST_KEY} : ct mark }`,
       `ct mark & ${markText(ENTRY_ROLE)} != 0 ct mark @by_rules ip saddr @host4 update @udp_own { ip daddr . udp sport : ct mark }`,
     ],

@@ -25,7 +25,7 @@ import { connectedNetworksOf } from "./host-links.ts";
 import { interfacesFrom, usesDhcp } from "./macvlan.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PEER_MASK, peerMark, REFUSE_ROLE, serviceMark, TPROXY_MARK } from "./mark.ts";
 import { type LegMarks, matchMaps } from "./matching.ts";
-import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable, vxlanName } from "./names.ts";
+import { LAST_RESORT_METRIC, RULE_PRIORITY, TPROXY_TABLE, tunnelTable } from "./names.ts";
 import type { AccessRuleset, DeviceMapping, Ruleset } from "./ruleset.ts";
 import { siteOf } from "./site.ts";
 import { type TunnelledPeer, tunnelledPeers, tunnelParts } from "./tunnel.ts";
@@ -39,7 +39,7 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
   const site = siteOf(table, hostInfo, config);
   const numbered = numberServices(plan, hostInfo.allocations);
   const services = numbered.services;
-  const tunnelled = tunnelledPeers(plan, hostInfo, config);
+  const tunnelled = tunnelledPeers(plan, table, hostInfo, config);
   const interfaces = interfacesFrom(services, hostInfo);
   const tunnel = tunnelParts(plan.peer_id, tunnelled.peers, hostInfo, config);
   // An exit's connections also need the route back to Pegasus.
@@ -161,6 +161,11 @@ function rulesetFrom(
     new Map(own.map((one) => [legById.get(one.service.service_id) as Leg, marksOf(one)]));
   const marksWhere = (isWanted: (leg: Leg) => boolean | undefined): number[] =>
     [...byLeg(services, (one) => one)].flatMap(([leg, { mark }]) => (isWanted(leg) ? mark : []));
+  // Only a VXLAN device has queues for bandwidth limits.
+  const plainMarks = Map.groupBy(
+    marksWhere((leg) => joinsNetworks(leg) && leg.limitBps === 0),
+    (mark) => mark & PEER_MASK,
+  );
   const entryMaps = matchMaps(
     table.routes("entry"),
     byLeg(entries, ({ mark }) => ({ mark })),
@@ -176,11 +181,17 @@ function rulesetFrom(
       mark: numbered.mark,
       capturePort,
     })),
-    tunnels: tunnelled.map(({ link, peerIndex, overlayAddress, vni }) => ({ link, peerIndex, overlayAddress, vni })),
-    tunnelFlows: [...liveEntries, ...carriedExits].flatMap(({ service, mark }) => {
-      const link = linksByPeer.get(service.peer_id);
-      return link === undefined ? [] : [{ link, mark }];
-    }),
+    tunnels: tunnelled.map(({ link, peerIndex, overlayAddress, vni, plain }) => ({
+      link,
+      peerIndex,
+      overlayAddress,
+      vni,
+      plain,
+      plainMarks: plainMarks.get(peerMark(peerIndex)) ?? [],
+    })),
+    tunnelFlows: [...liveEntries, ...carriedExits].flatMap(({ service, peerIndex, mark }) =>
+      linksByPeer.has(service.peer_id) ? { peerIndex, mark } : [],
+    ),
     marksWithoutTunnel: liveEntries.filter(({ service }) => !linksByPeer.has(service.peer_id)).map(({ mark }) => mark),
     limited: limitsFrom(services, tunnelled).map(({ mark, serviceIndex }) => ({ mark, serviceIndex })),
     exitFlows: carriedExits.map(({ mark }) => mark),
@@ -255,10 +266,10 @@ function limitsFrom(services: readonly NumberedService[], tunnelled: readonly Tu
   });
 }
 
-function exitMarks({ service, mark }: NumberedService): LegMarks {
+function exitMarks({ service, peerIndex, mark }: NumberedService): LegMarks {
   // Allow any source with DHCP, because only the entry knows the leased address.
   const networks = usesDhcp(service)
     ? ["0.0.0.0/0"]
     : [service.interface?.ipv4_cidr, service.interface?.ipv6_cidr].filter((cidr) => cidr !== undefined);
-  return { mark, link: vxlanName(service.peer_id), interfaceNetworks: networks };
+  return { mark, peerIndex, interfaceNetworks: networks };
 }

@@ -3,6 +3,7 @@ import type { Site } from "../contract/gateway-report.ts";
 import type { Finding } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
+import type { PlainNetworks } from "./plain/plain-networks.ts";
 import type { Ruleset } from "./ruleset.ts";
 
 /**
@@ -85,6 +86,8 @@ export interface DesiredTunnelPeer {
   readonly overlayAddress: string;
   /** Present if the path is metered: `here` if this site pays for it, otherwise `there`. */
   readonly metered?: "here" | "there";
+  /** The networks whose packets travel without VXLAN. */
+  readonly plain?: PlainNetworks;
 }
 
 export type DesiredLink = DesiredVxlan | DesiredMacvlan | DesiredVeth | DesiredGivenLink;
@@ -148,6 +151,8 @@ export interface DesiredRoute {
   readonly link?: string;
   readonly gateway?: string;
   readonly metric?: number;
+  /** Replaces the interface's MTU. */
+  readonly mtu?: number;
   readonly owner: string;
 }
 

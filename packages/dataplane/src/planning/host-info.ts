@@ -4,6 +4,7 @@ import type { ExitReports } from "../contract/exit-report.ts";
 import type { ExitPolicy, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { HostLink } from "./host-links.ts";
+import type { PlainHistory } from "./plain/plain-networks.ts";
 
 /** The settings of the host's owner. */
 export interface HostConfig {
@@ -53,6 +54,7 @@ export interface HostInfo {
   readonly hasWorkersInHostNamespace: boolean;
   /** The measured path MTU of the tunnel by peer id, for paths where it is smaller than usual. */
   readonly pathMtus: ReadonlyMap<string, number>;
+  readonly plain?: PlainHistory | undefined;
   readonly allocations: Allocations;
   /** Undefined if the host can run WireGuard. */
   readonly missingWireguard: MissingWireguard | undefined;

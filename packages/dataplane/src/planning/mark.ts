@@ -7,7 +7,7 @@
  *     service index     peer index   role
  *
  * The role is one bit: 1 goes to Pegasus (all other bits are zero), 2 was captured at an entry, 4 may leave at an exit,
- * 8 is refused. The routing rules use only the peer index. That index is also the conntrack zone of a service's flows from the peer.
+ * 8 is refused. The peer index selects the routing table. It is also the conntrack zone of a service's flows from the peer.
  */
 
 export const TPROXY_MARK = 0x1;
@@ -16,6 +16,8 @@ export const EXIT_ROLE = 0x4;
 export const REFUSE_ROLE = 0x8;
 /** The exit role without a peer: the host masquerades the connection. */
 export const MASQUERADE_MARK = 0x4;
+/** Added to a packet's entry or exit role while the packet is routed into plain WireGuard. */
+export const PLAIN_BIT = 0x1;
 export const PEER_MASK = 0x0000fff0;
 
 export const MAX_PEER_INDEX = 0xfff;
@@ -37,6 +39,12 @@ export const OWN_SERVER_MARK = serviceMark(MAX_SERVICE_INDEX - 1, 0, TPROXY_MARK
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 
 export const peerMark = (peerIndex: number): number => peerIndex * 0x10;
+
+/**
+ * The packet priority that names the peer from which a packet has come, in nft's notation. It equals the peer's mark,
+ * so it selects no class of a queue, and the default band.
+ */
+export const peerTag = (peerIndex: number): string => `0:${peerMark(peerIndex).toString(16)}`;
 
 /**
  * The bits of a packet mark that Arctic uses in the host's namespace, from the first hook until the packet is routed.

@@ -6,8 +6,8 @@ import type { MatchElement, MatchMap, SharedMark } from "./ruleset.ts";
 /** The values of a leg's map elements. */
 export interface LegMarks {
   readonly mark: number;
-  /** At an exit: the VXLAN device on which its packets arrive. */
-  readonly link?: string;
+  /** At an exit: the peer that sends its packets. */
+  readonly peerIndex?: number;
   /** Networks of the service's interface at the entry. Their packets may go to any destination. */
   readonly interfaceNetworks?: readonly string[];
 }
@@ -32,19 +32,19 @@ export function matchMaps<S extends RoutedService>(
 ): MatchMaps {
   const ranked = table.filter(({ service }) => marksByLeg.has(service));
   const marksOf = ({ service }: { readonly service: S }): LegMarks => marksByLeg.get(service) ?? { mark: 0 };
-  // An exit does not choose among alternatives, because the entry already has. The exit's keys include the tunnel.
-  const isExit = [...marksByLeg.values()].some(({ link }) => link !== undefined);
+  // An exit does not choose among alternatives, because the entry already has. The exit's keys include the peer.
+  const isExit = [...marksByLeg.values()].some(({ peerIndex }) => peerIndex !== undefined);
   const alternatives = isExit ? ranked.map((route) => [route] as const) : alternativesIn(ranked);
   const shared = new Map<string, SharedMark>();
   const routes = alternatives.map((all): Candidate => {
     const slots = sharedSlots(all).map((one) => marksOf(one).mark);
-    const { mark, link } = marksOf(all[0]);
-    return { ...all[0], link, mark: new Set(slots).size < 2 ? (slots[0] ?? mark) : markFor(slots, shared) };
+    const { mark, peerIndex } = marksOf(all[0]);
+    return { ...all[0], peerIndex, mark: new Set(slots).size < 2 ? (slots[0] ?? mark) : markFor(slots, shared) };
   });
-  const interfaceNetworks = [...marksByLeg.values()].flatMap(({ mark, link, interfaceNetworks: texts = [] }) =>
+  const interfaceNetworks = [...marksByLeg.values()].flatMap(({ mark, peerIndex, interfaceNetworks: texts = [] }) =>
     texts
       .flatMap((text) => networkOf(text) ?? [])
-      .map((source): Candidate => ({ mark, link, family: source.family, class: "source", ports: "all", source })),
+      .map((source): Candidate => ({ mark, peerIndex, family: source.family, class: "source", ports: "all", source })),
   );
   const builders = new Map<string, Builder>();
   for (const route of routes) if (route.class === "source_and_destination") add(builders, "route", route);
@@ -72,12 +72,12 @@ interface Builder {
 
 type Candidate = Pick<RankedRoute<RoutedService>, "family" | "class" | "ports" | "source" | "destination"> & {
   readonly mark: number;
-  readonly link: string | undefined;
+  readonly peerIndex: number | undefined;
 };
 
 /** Adds the candidate to the map for its prefix lengths, unless that map already has an element with the same key. */
 function add(builders: Map<string, Builder>, group: "route" | "interface", candidate: Candidate): void {
-  const { family, ports, source, destination, mark, link } = candidate;
+  const { family, ports, source, destination, mark, peerIndex } = candidate;
   const lengths = { sourceLength: source?.prefix, destinationLength: destination?.prefix };
   const name = [group, family, lengths.destinationLength, lengths.sourceLength, ports].join(" ");
   const builder = builders.get(name) ?? {
@@ -85,10 +85,10 @@ function add(builders: Map<string, Builder>, group: "route" | "interface", candi
     elementsByKey: new Map<string, MatchElement>(),
   };
   builders.set(name, builder);
-  const key = [link, source?.network, destination?.network].join(" ");
+  const key = [peerIndex, source?.network, destination?.network].join(" ");
   if (builder.elementsByKey.has(key)) return;
   builder.elementsByKey.set(key, {
-    link,
+    peerIndex,
     source: source && formatCidr(source),
     destination: destination && formatCidr(destination),
     mark,

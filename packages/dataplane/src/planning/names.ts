@@ -27,11 +27,13 @@ export const SERVICE_LINK_PREFIX = "svc-";
 export const ALIAS_PREFIX = "arctic:";
 
 /** The priorities of the inner part's routing rules. These rules match only Arctic's own marks. */
-export const RULE_PRIORITY = { tproxy: 1, tunnel: 2 } as const;
+export const RULE_PRIORITY = { tproxy: 1, plain: 1, tunnel: 2 } as const;
 
 /** The metric of the `unreachable` routes that back up Arctic's routes. */
 export const LAST_RESORT_METRIC = 4_000_000;
 
+/** In the inner namespace: leads into plain WireGuard. */
+export const PLAIN_TABLE = 60_995;
 /** On the host: leads into the veth. */
 export const VETH_TABLE = 60_998;
 /** In the inner namespace: leads to the host, for connections that it masquerades. */

@@ -2,6 +2,7 @@ import type { Cidr } from "../addresses/cidr.ts";
 import type { RouteClass, RoutePorts } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 import type { OwnNetwork, Rule } from "../contract/route-table.ts";
+import type { PlainNetworks } from "./plain/plain-networks.ts";
 
 /** The contents of the inner nftables table, as data. `nft.ts` converts it to text. */
 export interface Ruleset {
@@ -11,12 +12,12 @@ export interface Ruleset {
   readonly entryMaps: readonly MatchMap[];
   /** Marks in the entry maps that stand for several services. */
   readonly sharedMarks: readonly SharedMark[];
-  /** Tried in this order at the exit, with the tunnel as part of the key. Packets without a match are dropped. */
+  /** Tried in this order at the exit, with the peer as part of the key. Packets without a match are dropped. */
   readonly exitMaps: readonly MatchMap[];
   readonly serviceLinks: readonly ServiceLinkCapture[];
   readonly tunnels: readonly TunnelFilter[];
-  /** Marks of services, by the VXLAN device through which they are carried. */
-  readonly tunnelFlows: readonly { readonly link: string; readonly mark: number }[];
+  /** Marks of services, with the peer whose tunnel carries them. */
+  readonly tunnelFlows: readonly { readonly peerIndex: number; readonly mark: number }[];
   /** Marks of entry services whose peer has no tunnel. Everything except TCP is refused. */
   readonly marksWithoutTunnel: readonly number[];
   readonly exitFlows: readonly number[];
@@ -94,8 +95,8 @@ export interface SharedMark {
 }
 
 export interface MatchElement {
-  /** At an exit: the VXLAN device. */
-  readonly link?: string | undefined;
+  /** At an exit: the peer that sends the packets. */
+  readonly peerIndex?: number | undefined;
   readonly source?: string | undefined;
   readonly destination?: string | undefined;
   readonly mark: number;
@@ -115,4 +116,7 @@ export interface TunnelFilter {
   /** Only VXLAN frames from this address are valid for the device. */
   readonly overlayAddress: string;
   readonly vni: number;
+  readonly plain: PlainNetworks;
+  /** The marks of the legs whose packets may be plain. */
+  readonly plainMarks: readonly number[];
 }

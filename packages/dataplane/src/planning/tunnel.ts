@@ -2,12 +2,14 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { OVERLAY_NETWORK, overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } from "../addresses/overlay.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanPeer } from "../contract/plan.ts";
+import type { RouteTable } from "../contract/route-table.ts";
 import { packetPort } from "./allocation.ts";
 import type {
   DesiredAddress,
   DesiredLink,
   DesiredNeighbour,
   DesiredRoute,
+  DesiredRule,
   DesiredSysctl,
   DesiredTunnel,
   DesiredTunnelPeer,
@@ -15,19 +17,22 @@ import type {
 import { notCarried } from "./faults.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./host-info.ts";
 import { type HostLink, isTunnelLink } from "./host-links.ts";
-import { ALIAS_PREFIX, LAST_RESORT_METRIC, tunnelTable, vxlanName } from "./names.ts";
+import { ENTRY_ROLE, EXIT_ROLE, PLAIN_BIT } from "./mark.ts";
+import { ALIAS_PREFIX, LAST_RESORT_METRIC, PLAIN_TABLE, RULE_PRIORITY, tunnelTable, vxlanName } from "./names.ts";
+import { NO_PLAIN_NETWORKS, type PlainNetworks, plainNetworksOf } from "./plain/plain-networks.ts";
 
 /** A peer with a tunnel. */
 export interface TunnelledPeer extends DesiredTunnelPeer {
   readonly peerIndex: number;
   readonly link: string;
   readonly vni: number;
+  readonly plain: PlainNetworks;
 }
 
 /** VXLAN over IPv6: 40 bytes of IP, 8 of UDP, 8 of VXLAN, 14 of Ethernet. */
 const VXLAN_OVERHEAD = 70;
 /**
- * The MTUs that the tunnel to a peer may have, in descending order. The first fits a path of 1,500 bytes, and the last
+ * The MTUs that the VXLAN device of a peer may have, in descending order. The first fits a path of 1,500 bytes, and the last
  * is the minimum for IPv6. WireGuard pads its packets to multiples of 16 bytes, so values in between gain nothing.
  */
 export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
@@ -38,7 +43,7 @@ export const INNER_MTUS = [1350, 1338, 1322, 1306, 1280] as const;
 export const UNFRAGMENTED_MTUS: readonly number[] = INNER_MTUS.slice(0, -1);
 /** The nftables set of the endpoints from which a packet of this MTU has recently arrived in fragments. */
 export const fragmentSendersSet = (family: 4 | 6, mtu: number): string => `fragmented${family}_${mtu}`;
-/** The size of an inner packet after VXLAN encapsulation, as WireGuard receives it. */
+/** The size of an inner packet after VXLAN encapsulation, as WireGuard receives it. A plain packet may be as large. */
 export const tunnelBytes = (innerBytes: number): number => innerBytes + VXLAN_OVERHEAD;
 
 /** The owner of objects that all tunnels share. */
@@ -47,17 +52,21 @@ export const TUNNEL_OWNER = "tunnel";
 /** Returns the peers of active services that can have a tunnel, and why the others cannot. */
 export function tunnelledPeers(
   plan: NetworkPlan,
+  table: RouteTable,
   hostInfo: HostInfo,
   config: HostConfig,
 ): { peers: TunnelledPeer[]; faults: Finding[] } {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
   const live = plan.services.filter((service) => service.refuse === undefined);
+  // In the host's namespace, firewalls and the leak guard know the users' packets by their VXLAN devices.
+  const plainByPeer = config.hasInnerNamespace ? plainNetworksOf(table, hostInfo.plain) : undefined;
   const peerIdByVni = new Map<number, string>();
   const peers: TunnelledPeer[] = [];
   const faults: Finding[] = [];
   for (const peerId of [...new Set(live.map((service) => service.peer_id))].sort()) {
     const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), hostInfo, config, peerIdByVni);
-    if (!("code" in found)) peers.push({ ...found, ...meteredEnd(plan, peersById.get(peerId)) });
+    const plain = plainByPeer?.get(peerId) ?? NO_PLAIN_NETWORKS;
+    if (!("code" in found)) peers.push({ ...found, ...meteredEnd(plan, peersById.get(peerId)), plain });
     else {
       const own = live.filter((service) => service.peer_id === peerId);
       faults.push(...own.map((service) => stopping("tunnel", found, service.service_id)));
@@ -77,6 +86,7 @@ export interface TunnelParts {
   readonly addresses: DesiredAddress[];
   readonly neighbours: DesiredNeighbour[];
   readonly routes: DesiredRoute[];
+  readonly rules: DesiredRule[];
   readonly sysctls: DesiredSysctl[];
 }
 
@@ -87,10 +97,11 @@ export function tunnelParts(
   hostInfo: HostInfo,
   config: HostConfig,
 ): TunnelParts {
-  if (peers.length === 0) return { links: [], addresses: [], neighbours: [], routes: [], sysctls: [] };
+  if (peers.length === 0) return { links: [], addresses: [], neighbours: [], routes: [], rules: [], sysctls: [] };
   const name = config.tunnelInterface;
   const own = overlayAddress(ownPeerId);
   const per = peers.map((peer) => partsOfPeer(ownPeerId, peer, hostInfo, config));
+  const plainRoutes = peers.flatMap((peer) => plainRoutesTo(peer, hostInfo, config));
   const links: DesiredLink[] = [
     { kind: "given", name, alias: `${ALIAS_PREFIX}tunnel`, mtu: tunnelBytes(INNER_MTUS[0]), owner: TUNNEL_OWNER },
     ...per.flatMap((parts) => parts.links),
@@ -108,8 +119,36 @@ export function tunnelParts(
       // Keep packets to the overlay from leaving through another interface while the tunnel is down.
       { family: 6, type: "unreachable", destination: OVERLAY_NETWORK, metric: LAST_RESORT_METRIC, owner: TUNNEL_OWNER },
       ...per.flatMap((parts) => parts.routes),
+      ...plainRoutes,
     ],
+    rules: [...new Set(plainRoutes.map(({ family }) => family))].flatMap(plainRules),
   };
+}
+
+const vxlanMtuOf = (peerId: string, { pathMtus }: HostInfo): number => pathMtus.get(peerId) ?? INNER_MTUS[0];
+
+function plainRoutesTo({ peerId, plain }: TunnelledPeer, hostInfo: HostInfo, config: HostConfig): DesiredRoute[] {
+  return plain.offered.map((destination) => ({
+    family: destination.includes(":") ? 6 : 4,
+    table: PLAIN_TABLE,
+    type: "unicast",
+    destination,
+    link: config.tunnelInterface,
+    mtu: tunnelBytes(vxlanMtuOf(peerId, hostInfo)),
+    owner: peerId,
+  }));
+}
+
+/** A plain packet that finds no route in this table continues to its peer's table, and so to VXLAN. */
+function plainRules(family: 4 | 6): DesiredRule[] {
+  return [ENTRY_ROLE, EXIT_ROLE].map((role) => ({
+    family,
+    priority: RULE_PRIORITY.plain,
+    action: `lookup ${PLAIN_TABLE}`,
+    mark: role | PLAIN_BIT,
+    mask: 0xf,
+    owner: TUNNEL_OWNER,
+  }));
 }
 
 function tunnelledPeer(
@@ -119,7 +158,7 @@ function tunnelledPeer(
   hostInfo: HostInfo,
   config: HostConfig,
   peerIdByVni: Map<number, string>,
-): TunnelledPeer | Fault<"traffic_not_carried" | "wireguard_failed"> {
+): Omit<TunnelledPeer, "plain"> | Fault<"traffic_not_carried" | "wireguard_failed"> {
   const peerIndex = hostInfo.allocations.peers.taken[peerId];
   if (peer === undefined || peerIndex === undefined) return notCarried({ cause: "peer_unknown", unknown_id: peerId });
   if (hostInfo.missingWireguard !== undefined) return fault("wireguard_failed", { cause: hostInfo.missingWireguard });
@@ -161,9 +200,9 @@ function isOwnTunnel(link: HostLink, config: HostConfig): boolean {
 function partsOfPeer(
   ownPeerId: string,
   { peerId, peerIndex, link, vni, overlayAddress: remote }: TunnelledPeer,
-  { pathMtus }: HostInfo,
+  hostInfo: HostInfo,
   config: HostConfig,
-): Omit<TunnelParts, "tunnel" | "addresses" | "sysctls"> {
+): Pick<TunnelParts, "links" | "neighbours" | "routes"> {
   const table = tunnelTable(peerIndex);
   const lower = config.tunnelInterface;
   const families = [4, 6] as const;
@@ -178,7 +217,7 @@ function partsOfPeer(
         remote,
         lower,
         mac: overlayMac(ownPeerId),
-        mtu: pathMtus.get(peerId) ?? INNER_MTUS[0],
+        mtu: vxlanMtuOf(peerId, hostInfo),
         owner: peerId,
       },
     ],

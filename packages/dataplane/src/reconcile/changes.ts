@@ -270,10 +270,14 @@ const linkOf = ({ type, link }: Route): string | undefined =>
 const isSamePlace = (one: Route, other: Route): boolean =>
   one.family === other.family && metricOf(one) === metricOf(other);
 const isSameRoute = (one: Route, other: Route): boolean =>
-  isSamePlace(one, other) && one.type === other.type && one.gateway === other.gateway && linkOf(one) === linkOf(other);
+  isSamePlace(one, other) &&
+  one.type === other.type &&
+  one.gateway === other.gateway &&
+  one.mtu === other.mtu &&
+  linkOf(one) === linkOf(other);
 
 function addRoute(route: DesiredRoute): Change {
-  const { type, destination, gateway, link, metric, table, owner } = route;
+  const { type, destination, gateway, link, metric, mtu, table, owner } = route;
   const line = [
     "route replace",
     ...(type === "unicast" ? [] : [type]),
@@ -282,6 +286,8 @@ function addRoute(route: DesiredRoute): Change {
     ...(link === undefined ? [] : [`dev ${link}`]),
     ...(gateway === undefined ? [] : ["onlink"]),
     ...(metric === undefined ? [] : [`metric ${metric}`]),
+    // IPv6 applies a route's MTU to forwarded packets only if it is locked.
+    ...(mtu === undefined ? [] : [`mtu lock ${mtu}`]),
     ...(table === undefined ? [] : [`table ${table}`]),
     `proto ${ROUTE_PROTOCOL}`,
   ].join(" ");

@@ -52,6 +52,7 @@ export interface ObservedRoute {
   readonly link: string | undefined;
   readonly gateway: string | undefined;
   readonly metric: number;
+  readonly mtu?: number | undefined;
 }
 
 export type ObservedRule = Omit<DesiredRule, "owner">;
@@ -182,6 +183,7 @@ const routeSchema = hopSchema.extend({
   prefsrc: text,
   protocol: text,
   metric: z.int().default(0).catch(0),
+  metrics: lenient(z.array(z.object({ mtu: number }))),
   nexthops: z.unknown().optional(),
 });
 
@@ -236,13 +238,14 @@ export function routingFromIp(family: 4 | 6, rulesJson: string, routesJson: stri
     rules.filter((rule) => !isOurs(rule)),
   );
   return {
-    routes: routes.filter(isOurs).map(({ table, type, dst, metric, ...hop }) => ({
+    routes: routes.filter(isOurs).map(({ table, type, dst, metric, metrics, ...hop }) => ({
       family,
       table,
       type,
       link: hop.dev,
       gateway: gatewayOf(hop),
       metric,
+      mtu: metrics?.[0]?.mtu,
       destination: withLength(family, dst),
     })),
     rules: rules.filter(isOurs).map((rule) => ruleFrom(family, rule)),

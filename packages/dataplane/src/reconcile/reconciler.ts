@@ -158,6 +158,7 @@ export class Reconciler {
       await tunnel.start(desired.tunnel);
       applied.push(await this.#inner.apply(this.#withClassRates(desired.inner)));
     }
+    tunnel.makeOffers();
     if (await tunnel.stopIfUnwanted(desired.tunnel)) this.#inner.forget();
     if (desired.returnPath === undefined) await returnPath.set(undefined);
     const hasHadTraffic = hasTraffic(plan) || (before !== undefined && hasTraffic(before.plan));
@@ -186,10 +187,12 @@ export class Reconciler {
     return this.#isOutdated || this.#host.mayHaveChanged() || this.#inner.mayHaveChanged();
   }
 
-  /** Whether the probes have found another MTU for a peer since the last {@link apply}. */
-  hasMtuChanged(): boolean {
-    const applied = this.#last?.hostInfo.pathMtus;
-    return [...this.#options.tunnel.pathMtus].some(([peerId, mtu]) => mtu !== (applied?.get(peerId) ?? INNER_MTUS[0]));
+  /** Whether the probes have found another MTU or another offer for a peer since the last {@link apply}. */
+  havePathsChanged(): boolean {
+    const { pathMtus, plain } = this.#last?.hostInfo ?? {};
+    const { tunnel } = this.#options;
+    if (plain !== undefined && plain.heard !== tunnel.heardOffers) return true;
+    return [...tunnel.pathMtus].some(([peerId, mtu]) => mtu !== (pathMtus?.get(peerId) ?? INNER_MTUS[0]));
   }
 
   /** Whether another program removed the host's whole table. */
@@ -227,6 +230,7 @@ export class Reconciler {
       expectedRoutes: this.#last?.desired.expectedRoutes,
       hasWorkersInHostNamespace: await options.hasWorkersInHostNamespace(),
       pathMtus: options.tunnel.pathMtus,
+      plain: { heard: options.tunnel.heardOffers, accepted: acceptedIn(this.#last?.desired) },
       missingWireguard: options.missingWireguard,
       leasedCidrs: new Map(options.leasedCidrs()),
       exitReports: options.exitReports(),
@@ -322,3 +326,6 @@ export class Reconciler {
 }
 
 const keyOf = ({ link, serviceIndex }: DesiredLimit): string => `${link} ${serviceIndex}`;
+
+const acceptedIn = (desired: DesiredState | undefined): Map<string, readonly string[]> =>
+  new Map(desired?.tunnel?.peers.map(({ peerId, plain }) => [peerId, plain?.accepted ?? []]));

@@ -7,11 +7,13 @@ import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { NFT_TABLE, PATH_PROBE_PORT } from "../planning/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../planning/tunnel.ts";
 import { IDLE_PACES, type IdlePace, PathMtu, SMALL } from "./path-mtu.ts";
+import { MESSAGE_TYPE, offerMessage, parseMessage, SMALL_BYTES, smallMessage } from "./probes/messages.ts";
+import { Offers } from "./probes/offers.ts";
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Sends probes through the tunnel to each peer, and echoes the peers' probes. A probe or an answer that arrives in
- * fragments counts as lost.
+ * fragments counts as lost. The small probes also keep the offers for plain packets current.
  */
 
 export interface PathProbesOptions {
@@ -23,20 +25,19 @@ export interface PathProbesOptions {
   endpointOf(peerId: string): WireguardEndpoint | undefined;
   /** Called when a peer asks this host to check its side of the path. */
   onAsked?(peerId: string): void;
+  /** Called when a peer's offer has changed. `delayMs` is then 0. */
+  onOffered?(): void;
 }
 
-const PROBE = 1;
-const ANSWER = 2;
-/** A probe of this length also asks the receiver for a check. Every peer echoes it, like any other probe. */
-const ASKING_BYTES = 2;
 /** The headers of IPv6 and UDP. */
 const HEADER_BYTES = 48;
 const LONGEST_DELAY_MS = 15_000;
 
-const bytesOf = (size: number): number => (size === SMALL ? 1 : tunnelBytes(size) - HEADER_BYTES);
-const sizeOf = (bytes: number): number => (bytes <= ASKING_BYTES ? SMALL : bytes - bytesOf(1) + 1);
+const bytesOf = (size: number): number => tunnelBytes(size) - HEADER_BYTES;
+const sizeOf = (bytes: number): number => (bytes <= SMALL_BYTES ? SMALL : bytes - bytesOf(0));
 
 export class PathProbes {
+  readonly offers = new Offers();
   readonly #options: PathProbesOptions;
   readonly #isInSet = kernelSetLookup();
   #pathByPeer = new Map<string, PathMtu>();
@@ -50,6 +51,7 @@ export class PathProbes {
   /** The peers whose packets the links carried at the last call of `advance`. */
   readonly #overLinks = new Set<string>();
   #socket: Socket | undefined;
+  #hasNewOffers = false;
 
   constructor(options: PathProbesOptions) {
     this.#options = options;
@@ -62,6 +64,7 @@ export class PathProbes {
 
   /** How soon to call `advance` again. */
   delayMs(now: number): number {
+    if (this.#hasNewOffers) return 0;
     const dueAt = [...this.#reachable].flatMap((peerId) => this.#pathByPeer.get(peerId)?.dueAt ?? []);
     return Math.max(Math.min(now + LONGEST_DELAY_MS, ...dueAt) - now, 0);
   }
@@ -84,6 +87,7 @@ export class PathProbes {
     now: number,
   ): string[] {
     this.#socket ??= this.#open(overlayAddress);
+    this.#hasNewOffers = false;
     const reachable = new Set<string>();
     for (const peer of peers) {
       const status = statusOf(peer.peerId);
@@ -97,7 +101,10 @@ export class PathProbes {
     return peers.flatMap(({ peerId, overlayAddress: address }) => {
       const { sizes = [], isNarrow = false } = this.#pathByPeer.get(peerId)?.advance(now) ?? {};
       for (const size of reachable.has(peerId) ? sizes : []) {
-        this.#send(Buffer.alloc(bytesOf(size), PROBE), address);
+        this.#send(
+          size === SMALL ? this.#smallProbe(peerId) : Buffer.alloc(bytesOf(size), MESSAGE_TYPE.probe),
+          address,
+        );
         // The answer is as large as the probe.
         this.#options.activity?.of(peerId)?.budget.spendOnCheck(2 * size);
       }
@@ -107,13 +114,18 @@ export class PathProbes {
 
   /** Sends a small probe to each of these peers. */
   greet(peers: DesiredTunnel["peers"]): void {
-    for (const { overlayAddress } of peers) this.#send(Buffer.of(PROBE), overlayAddress);
+    for (const { peerId, overlayAddress } of peers) this.#send(this.#smallProbe(peerId), overlayAddress);
+  }
+
+  /** Whether the peer had a session at the last call of `advance`. */
+  isReachable(peerId: string): boolean {
+    return this.#reachable.has(peerId);
   }
 
   /** Asks a peer with a session to check its side of the path, and probes the tunnel at the next call of `advance`. */
   ask({ peerId, overlayAddress }: DesiredTunnelPeer): void {
     if (!this.#reachable.has(peerId)) return;
-    this.#send(Buffer.alloc(ASKING_BYTES, PROBE), overlayAddress);
+    this.#send(this.#smallProbe(peerId, true), overlayAddress);
     this.#pathByPeer.get(peerId)?.check();
   }
 
@@ -160,14 +172,40 @@ export class PathProbes {
 
   #receive(packet: Buffer, address: string): void {
     const peerId = this.#peerIdByAddress.get(address);
-    const size = sizeOf(packet.length);
-    if (peerId === undefined || this.#wasFragmented(peerId, size)) return;
-    if (packet[0] !== PROBE) {
-      this.#pathByPeer.get(peerId)?.receive(size, performance.now());
+    const message = parseMessage(packet);
+    if (peerId === undefined || message === undefined) return;
+    if (message.type === "offer") {
+      this.#hear(peerId, message.networks);
       return;
     }
-    this.#send(Buffer.alloc(packet.length, ANSWER), address);
-    if (packet.length === ASKING_BYTES) this.#options.onAsked?.(peerId);
+    const size = sizeOf(packet.length);
+    if (this.#wasFragmented(peerId, size)) return;
+    const { type, knownOffer, isAsking } = message;
+    if (type === "answer") this.#pathByPeer.get(peerId)?.receive(size, performance.now());
+    else if (knownOffer === undefined) this.#send(Buffer.alloc(packet.length, MESSAGE_TYPE.answer), address);
+    else this.#send(smallMessage("answer", this.offers.of(peerId)), address);
+    if (size === SMALL) this.#compareOffers(peerId, address, knownOffer);
+    if (isAsking) this.#options.onAsked?.(peerId);
+  }
+
+  /** @param knownOffer undefined if the peer takes no plain packets, even if it has offered to before. */
+  #compareOffers(peerId: string, address: string, knownOffer: number | undefined): void {
+    if (knownOffer === undefined) {
+      this.#hear(peerId, []);
+      return;
+    }
+    const correction = this.offers.correctionFor(peerId, knownOffer);
+    if (correction !== undefined) this.#send(offerMessage(correction), address);
+  }
+
+  #hear(peerId: string, networks: readonly string[]): void {
+    if (!this.offers.hear(peerId, networks) || this.#hasNewOffers) return;
+    this.#hasNewOffers = true;
+    this.#options.onOffered?.();
+  }
+
+  #smallProbe(peerId: string, isAsking = false): Buffer {
+    return smallMessage("probe", this.offers.of(peerId), isAsking);
   }
 
   /**

@@ -78,12 +78,13 @@ export class PeerKeys {
     return peers.flatMap((peer): WireguardPeer[] => {
       const key = keyOf(peer.publicKey, this.#keysByPeer.get(peer.peerId), now);
       this.#keysByPeer.set(peer.peerId, key);
-      const { endpoint, overlayAddress, keepaliveS } = peer;
+      const { endpoint, overlayAddress, keepaliveS, plain } = peer;
       const carrying: WireguardPeer = {
         type: "carrying",
         publicKey: key.carrying,
         endpoint,
         overlayAddress,
+        ...(plain === undefined ? {} : { networks: plain.accepted }),
         ...(absent?.has(peer.peerId) === true ? { isAbsent: true } : {}),
         ...(keepaliveS === undefined ? {} : { keepaliveS }),
       };

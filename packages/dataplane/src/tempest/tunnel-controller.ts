@@ -7,6 +7,7 @@ import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes, type PathProbesOptions } from "./path-probes.ts";
 import { type LocatedPeer, type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
+import { storedOffersSchema } from "./probes/offers.ts";
 import { SteadyClock } from "./steady-clock.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
 import {
@@ -43,6 +44,7 @@ const POLL_MS_PER_PEER = 2;
 const GREET_AFTER_MS = [0, 50, 150];
 const NONE: ReadonlySet<string> = new Set();
 const PEER_KEYS_FILE = "peer-keys.json";
+const OFFERS_FILE = "peer-offers.json";
 
 /** Keeps the host's WireGuard interface as desired, and tracks the peers' keys. Call one method at a time. */
 export class TunnelController {
@@ -88,6 +90,26 @@ export class TunnelController {
     return new Map([...this.#probes.paths].map(([peerId, { mtu }]) => [peerId, mtu]));
   }
 
+  /** The networks from which each peer takes plain packets, by peer id. The object stays the same until an offer changes. */
+  get heardOffers(): ReadonlyMap<string, readonly string[]> {
+    return this.#probes.offers.heard;
+  }
+
+  /** Reads the offers that the last data plane has heard. */
+  async recallOffers(): Promise<void> {
+    const stored = await this.#options.state.recall(OFFERS_FILE, storedOffersSchema);
+    this.#probes.offers.heard = new Map(Object.entries(stored ?? {}));
+  }
+
+  /** Makes the tunnel's offers to its peers. Call it once the kernel is ready for their plain packets. */
+  makeOffers(): void {
+    const peers = this.#tunnel?.peers ?? [];
+    const own = new Map(peers.map(({ peerId, plain }) => [peerId, plain?.offered ?? []]));
+    const changed = new Set(this.#probes.offers.setOwn(own));
+    // The answers show that the peers know another offer. Peers without a session get their first probe later anyway.
+    this.#greet(peers.filter(({ peerId }) => changed.has(peerId) && this.#probes.isReachable(peerId)));
+  }
+
   /**
    * WireGuard's UDP endpoints at the last poll, by peer id, without absent peers. The object stays the same until an
    * endpoint changes.
@@ -98,8 +120,7 @@ export class TunnelController {
 
   /** Sends packets to all peers, so that they learn this host's current address. May be called at any time. */
   greetPeers(): void {
-    const present = this.#tunnel?.peers.filter(({ peerId }) => !this.#endpoints.absent.has(peerId)) ?? [];
-    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(present), delayMs).unref();
+    this.#greet(this.#tunnel?.peers.filter(({ peerId }) => !this.#endpoints.absent.has(peerId)) ?? []);
   }
 
   /** Asks a peer to check its side of the path, and probes the tunnel. May be called at any time. */
@@ -193,6 +214,11 @@ export class TunnelController {
     // Greet the peers without keepalives. A peer switches to the new key only after a handshake, and nothing else would
     // start that handshake.
     if (hasRotated) this.#probes.greet(tunnel.peers.filter(({ peerId }) => this.#withoutKeepalive.has(peerId)));
+    const { heard } = this.#probes.offers;
+    await this.#options.state.save(
+      OFFERS_FILE,
+      heard.size === 0 ? undefined : JSON.stringify(Object.fromEntries(heard)),
+    );
   }
 
   /** Returns the status of each peer by its public key in the plan. Empty if WireGuard does not answer. */
@@ -207,6 +233,11 @@ export class TunnelController {
         return status === undefined ? [] : [[publicKey, { ...status, probeAgeMs, mtu }] as const];
       }),
     );
+  }
+
+  #greet(peers: readonly DesiredTunnelPeer[]): void {
+    if (peers.length === 0) return;
+    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(peers), delayMs).unref();
   }
 
   /** Chooses the peers that need no keepalives. Returns whether the choice has changed. */

@@ -131,7 +131,8 @@ function keepaliveOf(peer: WireguardPeer): number {
 
 /** The addresses that a peer may use. A peer without addresses gets no traffic. */
 function allowedIpsOf(peer: WireguardPeer): readonly string[] {
-  return peer.type === "carrying" ? [`${peer.overlayAddress}/128`] : peer.type === "roaming" ? peer.allowedIps : [];
+  if (peer.type === "carrying") return [`${peer.overlayAddress}/128`, ...(peer.networks ?? [])];
+  return peer.type === "roaming" ? peer.allowedIps : [];
 }
 
 /** Normalises a list of CIDRs for comparison. WireGuard lists each network once, in its own order and notation. */

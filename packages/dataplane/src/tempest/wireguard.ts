@@ -49,6 +49,8 @@ export type WireguardPeer =
       /** `address:port` at which the peer was last seen. A key that takes over the traffic starts there instead of at `endpoint`. */
       readonly lastEndpoint?: string | undefined;
       readonly overlayAddress: string;
+      /** The CIDRs of the networks whose packets travel without VXLAN. */
+      readonly networks?: readonly string[];
       /** WireGuard sends an absent peer no keepalives, and so no handshakes without traffic. */
       readonly isAbsent?: boolean;
       /** The interval between keepalives, or 0 for none. Default: {@link KEEPALIVE_S}. */

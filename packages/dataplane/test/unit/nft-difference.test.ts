@@ -42,10 +42,10 @@ test("references are deleted before their targets and created after them", () =>
   const place = (text: string, line: RegExp): number => text.split("\n").findIndex((one) => line.test(one));
   const added = nftDifference(bare, full);
   expect(place(added, /^add chain .* service_2/)).toBeLessThan(place(added, /^add rule .* capture .*service_2/));
-  expect(place(added, /^add map .* entry4_d25/)).toBeLessThan(place(added, /^add rule .* capture .*entry4_d25/));
+  expect(place(added, /^add map .* entry4_d25/)).toBeLessThan(place(added, /^add rule .* entry_routes .*entry4_d25/));
   const removed = nftDifference(full, bare);
   expect(place(removed, /^flush chain .* capture/)).toBeLessThan(place(removed, /^delete chain .* service_2/));
-  expect(place(removed, /^flush chain .* capture/)).toBeLessThan(place(removed, /^delete map .* entry4_d25/));
+  expect(place(removed, /^flush chain .* entry_routes/)).toBeLessThan(place(removed, /^delete map .* entry4_d25/));
 });
 
 /** A kernel with a generation counter. `others` simulates a change by another program. */

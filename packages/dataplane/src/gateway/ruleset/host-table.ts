@@ -64,11 +64,11 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   if (hasDevices) parts.push(deviceParts({ table, site, links, config }));
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(config));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
-  return staged(parts, bystanderExemptions(links));
+  return staged(parts, config, bystanderExemptions(links));
 }
 
 /** The table of a relay that carries no traffic of its own. */
-export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }]);
+export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }], config);
 
 /**
  * The table that survives a firewall reload. Undefined if the host has neither exits nor devices.
@@ -76,13 +76,13 @@ export const relayTable = (config: HostConfig): TableParts => staged([{ sets: []
  * Only services get the answer guard, which drops answers for two minutes after a request, even if the plan changes
  * meanwhile. Rules do not need it, because the host captures all packets to their clients.
  */
-export function keptTable(table: RouteTable): TableParts | undefined {
+export function keptTable(table: RouteTable, config: HostConfig): TableParts | undefined {
   const parts = [
     ...(needsReturnPath(table) ? [RETURN_PATH] : []),
     ...(table.serviceExits.length > 0 ? [ANSWER_GUARD] : []),
     ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
   ];
-  return parts.length === 0 ? undefined : staged(parts);
+  return parts.length === 0 ? undefined : staged(parts, config);
 }
 
 /** Whether requests come out of the veth: requests of exits, or requests from devices to mapped addresses. */
@@ -100,7 +100,7 @@ function sharedAddressParts({ devicePort = 0 }: HostConfig): TableParts {
   return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };
 }
 
-function staged(parts: readonly TableParts[], exemptions?: Exemptions): TableParts {
+function staged(parts: readonly TableParts[], { tunnelPort }: HostConfig, exemptions?: Exemptions): TableParts {
   const { sets, chains } = joinedParts(parts);
-  return { sets, chains: withStages(chains, exemptions) };
+  return { sets, chains: withStages(chains, tunnelPort, exemptions) };
 }

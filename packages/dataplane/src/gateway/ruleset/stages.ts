@@ -25,7 +25,7 @@ const LAST = 450;
 const IS_OPEN = "ct state established";
 
 /** The kinds of packets that have short cuts. Nearly all packets belong to a flow that the host has seen before. */
-const KNOWN = {
+const knownPackets = (tunnelPort: number) => ({
   /** Any packet of a flow that has had an answer. */
   answered: IS_OPEN,
   /** A TCP segment that neither opens nor resets its connection, and does not close its window. */
@@ -42,13 +42,17 @@ const KNOWN = {
   reply: `iifname != ${VETH_NAME} ct direction reply ct label ${LABEL.fromVeth}`,
   /** Any packet that is routed into the veth. It cannot leak, so the leak guard has nothing to check. */
   intoVeth: `oifname ${VETH_NAME} iifname != ${VETH_NAME}`,
-} as const;
+  /** An encrypted packet that this host's WireGuard sends. It is exempt from capture, and so from the leak guard. */
+  tunnelSent: `udp sport ${tunnelPort} iif 0`,
+});
+
+type Kind = keyof ReturnType<typeof knownPackets>;
 
 interface Stage extends Hook {
   readonly name: string;
   readonly steps: readonly string[];
   /** For each kind of known packet, the steps that it still passes. The first kind that matches applies. */
-  readonly shortCuts?: { readonly [Kind in keyof typeof KNOWN]?: readonly string[] };
+  readonly shortCuts?: { readonly [One in Kind]?: readonly string[] };
 }
 
 /** The stages, in the order in which packets pass them. No two stages of a hook have the same priority. */
@@ -157,6 +161,7 @@ export const STAGES = [
       "own_untracked_return",
       "own_errors",
     ],
+    shortCuts: { tunnelSent: ["veth_own_return"] },
   },
   {
     name: "postrouting_first",
@@ -173,7 +178,10 @@ export const STAGES = [
       "device_routed",
       "outdated_flows",
     ],
-    shortCuts: { intoVeth: ["clear_marks", "trace_answered", "device_routed"] },
+    shortCuts: {
+      tunnelSent: ["clear_marks", "veth_routed", "device_routed"],
+      intoVeth: ["clear_marks", "trace_answered", "device_routed"],
+    },
   },
   // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stages
   // yield to it.
@@ -233,7 +241,8 @@ export type Exemptions = Readonly<Partial<Record<Hook["hook"], readonly string[]
  * Returns the base chains for the steps among the given chains, followed by the given chains. Stages without a step are
  * left out.
  */
-export function withStages(chains: readonly Chain[], exemptions: Exemptions = {}): Chain[] {
+export function withStages(chains: readonly Chain[], tunnelPort: number, exemptions: Exemptions = {}): Chain[] {
+  const known = knownPackets(tunnelPort);
   const present = new Set(chains.map(({ name }) => name));
   const stages = STAGES.flatMap(({ name, steps, shortCuts = {}, ...hook }: Stage): Chain[] => {
     const used = steps.slice(0, steps.findLastIndex((one) => present.has(one)) + 1);
@@ -243,7 +252,7 @@ export function withStages(chains: readonly Chain[], exemptions: Exemptions = {}
     });
     const first = Object.entries(shortCuts).flatMap(([kind, only]) => {
       const kept = only.filter((one) => present.has(one));
-      return rules.length > kept.length ? shortCutRules(KNOWN[kind as keyof typeof KNOWN], kept) : [];
+      return rules.length > kept.length ? shortCutRules(known[kind as Kind], kept) : [];
     });
     return rules.length === 0 ? [] : [{ name, hook, rules: [...first, ...rules] }];
   });

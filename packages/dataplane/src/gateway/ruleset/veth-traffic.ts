@@ -37,19 +37,21 @@ function outsideSteps({ routes }: Captures): Chain[] {
     "saddr",
     routes.map(({ destination }) => destination),
   );
-  const answer = `ct direction reply ct label ${LABEL.outside} meta mark 0 ${setMark(HOST_MARK.ordinary)}`;
+  const isAnswer = `ct direction reply ct label ${LABEL.outside} meta mark 0`;
   const notBetweenSites = FAMILIES.map((family) => `${betweenSites(family)} return`);
   return [
+    { name: "outside_answer", rules: [...notBetweenSites, setMark(HOST_MARK.ordinary)] },
     step("outside", [
+      `${isAnswer} iifname != ${OUR_LINKS} goto outside_answer`,
+      "ct state != new return",
       ...notBetweenSites,
-      `iifname != ${OUR_LINKS} ${answer}`,
       // Such a packet comes from the network's other gateway. The host's ICMP error about it has the uplink's address.
       ...FAMILIES.map((family) => `${betweenSites(family, "daddr")} return`),
       ...fromDestinations.map(
-        (match) => `ct state new iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
+        (match) => `iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
       ),
     ]),
-    step("own_outside", [...notBetweenSites, answer]),
+    step("own_outside", [`${isAnswer} goto outside_answer`]),
   ];
 }
 
