@@ -3,14 +3,14 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
 import { routed } from "../packages/dataplane/test/system/support/plans.ts";
-import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
+import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "./dataplane/load.ts";
 import { makeMemoryGroup } from "./dataplane/memory-group.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
-import { figure, limited, type Row, report } from "./support/report.ts";
+import { figure, limited, type Row, report, shown } from "./support/report.ts";
 
 /**
  * Measures the memory of two 512 MB hosts under many connections and stalled downloads, and that of their workers
- * before and after the load.
+ * before and after the load. Also compares the memory of each idle program with its budget.
  */
 
 const { values } = parseArgs({
@@ -25,6 +25,12 @@ const AGENT = fileURLToPath(new URL("../packages/agent/dist/main.js", import.met
 const SERVER = "10.71.3.2";
 const HOST_MB = 512;
 const IDLE_MB = 60;
+const PROGRAMS = [
+  { name: "agent", command: /agent\/dist/, budgetMb: 100 },
+  { name: "Pegasus worker", command: /pegasus-worker/, budgetMb: 50 },
+  { name: "Tempest (wireguard-go)", command: /^wireguard-go/, budgetMb: 30 },
+  { name: "data plane's main process", command: /dataplane\/dist\/main/, budgetMb: undefined },
+] as const;
 const SETTLE_MS = 10_000;
 const STALL_MS = 15_000;
 const AFTER_MS = 60_000;
@@ -60,6 +66,7 @@ async function measure(pair: Pair): Promise<Row[]> {
   await pair.ask("tcp", SERVER, 100);
   await sleep(SETTLE_MS);
   const idle = workersMb();
+  const budgets = budgetRows(namespaceNamed(world.name("a")));
 
   const crowd = world.start("client", "python3", CROWD, SERVER, values.connections, values.downloads);
   await crowd.waitFor(/holding/, LOAD_LIMIT_MS);
@@ -71,6 +78,7 @@ async function measure(pair: Pair): Promise<Row[]> {
 
   const load = `${figure(Number(values.connections))} connections and ${values.downloads} stalled downloads`;
   return [
+    ...budgets,
     limited(`failures among ${load}`, "", failed, 0.5),
     ...hosts.flatMap(({ role, group }, at) => [
       limited(`${role} host: peak`, "MB", group.peakMb(), HOST_MB),
@@ -78,4 +86,16 @@ async function measure(pair: Pair): Promise<Row[]> {
       limited(`${role} worker: a minute after the load`, "MB", after[at] ?? Number.NaN, 2 * (idle[at] ?? 0)),
     ]),
   ];
+}
+
+function budgetRows(namespace: string): Row[] {
+  return PROGRAMS.flatMap(({ name, command, budgetMb }) => {
+    const pids = pidsOf(namespace, command);
+    if (pids.length === 0) throw new Error(`the ${name} is not running`);
+    const pss = [`idle ${name}: PSS`, "MB", proportionalMb(pids)] as const;
+    return [
+      budgetMb === undefined ? shown(...pss) : limited(...pss, budgetMb),
+      shown(`idle ${name}: RSS`, "MB", residentMb(pids)),
+    ];
+  });
 }

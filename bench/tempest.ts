@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
+import { ensureUnpacked } from "../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import { requestContender } from "./dataplane/tcp-contenders.ts";
@@ -10,7 +12,8 @@ import { limited, type Row, report, row } from "./support/report.ts";
 
 /**
  * Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
- * bytes added to a packet, and memory with 100 peers.
+ * bytes added to a packet, and memory with 100 peers. It also compares TCP with Debian 13's wireguard-go at both ends,
+ * which has segmentation offloads.
  */
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
@@ -25,14 +28,28 @@ interface Measured {
   readonly datagramsPerSecond: number;
 }
 
-async function compare(open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>): Promise<Row[]> {
-  const tempest = await open(tempestTestbed());
-  const raw = await open(rawTunnelTestbed());
+type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
+
+async function measureBoth(open: Open, wireguardFile?: string) {
+  const tempest = await open(tempestTestbed(wireguardFile));
+  const raw = await open(rawTunnelTestbed(wireguardFile));
   const rounds = await interleave([tempest, raw].map(contender), {
     namespaces: new Set([tempest, raw].flatMap(namespacesOf)),
     wanted: Number(values.rounds),
     most: 2 * Number(values.rounds),
   });
+  return { tempest, raw, rounds };
+}
+
+async function withOffloads(open: Open): Promise<Row[]> {
+  const file = join(await ensureUnpacked("wireguard-go"), "usr/bin/wireguard-go");
+  const { tempest, raw, rounds } = await measureBoth(open, file);
+  const stream = { name: "one TCP stream with `--no-proxy` and offloads", unit: "Mbit/s", target: { atLeast: 0.85 } };
+  return [medianRow({ ...stream, rounds, ours: tempest.name, rival: raw.name, of: ({ mbps }) => mbps })];
+}
+
+async function compare(open: Open): Promise<Row[]> {
+  const { tempest, raw, rounds } = await measureBoth(open);
   const rowOf = (name: string, unit: string, of: (value: Measured) => number, target: { atLeast: number }) =>
     medianRow({ name, unit, rounds, ours: tempest.name, rival: raw.name, of, target });
   const added = rounds
@@ -83,7 +100,7 @@ function contender(testbed: Testbed): Contender<Measured> {
 }
 
 /** Memory of the tunnel's process with 100 peers that do not answer. */
-async function manyPeers(open: <C extends Testbed>(testbed: Promise<C>) => Promise<C>): Promise<Row[]> {
+async function manyPeers(open: Open): Promise<Row[]> {
   const testbed = await open(tempestTestbed());
   const { pair, world } = testbed;
   const identity = await pair.client("b").identity();
@@ -117,4 +134,6 @@ async function manyPeers(open: <C extends Testbed>(testbed: Promise<C>) => Promi
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const randomId = (length: number): string => [...randomBytes(length)].map((byte) => CROCKFORD[byte % 32]).join("");
 
-report([...(await withTestbeds(compare)), ...(await withTestbeds(manyPeers))]);
+const rows: Row[] = [];
+for (const part of [compare, withOffloads, manyPeers]) rows.push(...(await withTestbeds(part)));
+report(rows);

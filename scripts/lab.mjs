@@ -1,3 +1,4 @@
+import { emulatorPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
@@ -14,7 +15,7 @@ await main(async () => {
     "nftables",
     "rpm",
     "systemd-container",
-    ...(isEmulated ? ["e2fsprogs", "openssh-client", "qemu-system-x86", "qemu-utils"] : []),
+    ...(isEmulated ? emulatorPackages : []),
     ...(isArm ? ["arch-test", "binfmt-support", "qemu-system-arm", "qemu-user-static"] : []),
     ...(args[0] === "system" && args.includes("podman") ? ["debootstrap", "podman"] : []),
   ];

@@ -75,6 +75,12 @@ export function residentMb(pids: readonly number[]): number {
   return kilobytes.reduce((sum, one) => sum + one, 0) / 1024;
 }
 
+/** The proportional set size of processes in MB. A shared page is divided among the processes that map it. */
+export function proportionalMb(pids: readonly number[]): number {
+  const kilobytes = pids.map((pid) => Number(/^Pss:\s+(\d+)/m.exec(fileOf(String(pid), "smaps_rollup"))?.[1] ?? 0));
+  return kilobytes.reduce((sum, one) => sum + one, 0) / 1024;
+}
+
 const commandOf = (pid: string): string => fileOf(pid, "cmdline").replaceAll("\0", " ");
 
 /** Returns an empty result if the process has exited. */

@@ -55,8 +55,9 @@ export async function arcticTestbed(
   workers: number,
   main: string = BUILT,
   flags: readonly string[] = [],
+  wrapper: readonly string[] = [],
 ): Promise<Testbed & { readonly pair: Pair }> {
-  const pair = await startPair(["--workers", String(workers), ...flags], main);
+  const pair = await startPair(["--workers", String(workers), ...flags], main, wrapper);
   const { world } = pair;
   await serve(world);
   const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.71.3.0/24" }];

@@ -1,53 +1,38 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { joinNetworks, TOWARD_B } from "../../packages/dataplane/test/system/support/networks.ts";
 import type { Pair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, service } from "../../packages/dataplane/test/system/support/plans.ts";
 import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 import { namespaceNamed, pidsOf } from "./load.ts";
-import { arcticTestbed, forwarding, prepared, SERVICE, serve, type Testbed, testbedOf } from "./testbeds.ts";
+import { arcticTestbed, forwarding, prepared, serve, type Testbed, testbedOf } from "./testbeds.ts";
 
 /** The testbeds in which a tunnel carries all traffic, including TCP. */
 
-const LANS = { a: "10.71.1.0/24", b: "10.71.3.0/24" } as const;
+/** A command that runs its arguments with another build of wireguard-go. Each host has its own mount namespace. */
+const withWireguard = (file: string | undefined): string[] =>
+  file === undefined ? [] : ["sh", "-ec", 'mount --bind "$0" "$(command -v wireguard-go)"; exec "$@"', file];
 
 /** Two data planes with a network each, and a rule with `--no-proxy` from the client's network to the server's. */
-export async function tempestTestbed(main?: string): Promise<Testbed & { readonly pair: Pair }> {
-  const testbed = await arcticTestbed(1, main);
+export async function tempestTestbed(wireguardFile?: string): Promise<Testbed & { readonly pair: Pair }> {
+  const testbed = await arcticTestbed(1, undefined, [], withWireguard(wireguardFile));
   const { pair } = testbed;
-  const routes = [{ route_id: 1, priority: 0, source_cidr: LANS.a, dest_cidr: LANS.b }];
-  const ends = [
-    { host: "b", id: PEER_B, role: "exit", other: "a", otherId: PEER_A, otherAddress: "10.71.2.1" },
-    { host: "a", id: PEER_A, role: "entry", other: "b", otherId: PEER_B, otherAddress: "10.71.2.2" },
-  ] as const;
-  for (const { host, id, role, other, otherId, otherAddress } of ends) {
-    const peer = planPeer(otherId, other, [otherAddress], await pair.client(other).identity());
-    const leg = service(SERVICE, role, otherId, { routes, fully_transparent: true, is_filtered: true });
-    await pair.client(host).apply({
-      ...planOf(id, [peer], [leg]),
-      access: {
-        address_sets: [[LANS.a], [LANS.b]],
-        matches: [{ sources: 0, destinations: 1, proxy: false }],
-        captured: [{ dest_cidr: LANS[other] }],
-        networks: [{ cidr: LANS[host] }],
-      },
-    });
-  }
+  await joinNetworks(pair);
   await Promise.all([pair.active("a"), pair.active("b")]);
   return {
     ...testbed,
     name: "tempest",
     relays: () => wireguards(testbed.world),
-    carried: async () => (await pair.service("a", SERVICE)).tempest.bytes_in,
+    carried: async () => (await pair.service("a", TOWARD_B)).tempest.bytes_in,
   };
 }
 
 /** A bare wireguard-go on a and b, with routes through it. */
-export async function rawTunnelTestbed(): Promise<Testbed> {
+export async function rawTunnelTestbed(wireguardFile?: string): Promise<Testbed> {
   const world = await prepared(async (made) => {
     await serve(made);
     for (const host of ["a", "b"] as const) {
       await forwarding(made, host);
       // Each interface needs its own name, because both processes share the folder of the control socket.
-      const tunnel = made.start(host, "sh", "-c", RAW_TUNNEL, "sh", made.folder, host);
+      const tunnel = made.start(host, ...withWireguard(wireguardFile), "sh", "-c", RAW_TUNNEL, "sh", made.folder, host);
       await tunnel.waitFor(/key made/);
     }
     for (const host of ["a", "b"] as const) await made.file(`${host}.go`, "");

@@ -45,6 +45,9 @@ export const failurePackages = [
   "haproxy",
 ];
 
+/** What the lab needs for hosts that boot their own kernel. */
+export const emulatorPackages = ["e2fsprogs", "openssh-client", "qemu-system-x86", "qemu-utils"];
+
 /** The competing programs that benchmarks run beside Arctic, and the load generators for both. */
 export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
@@ -56,7 +59,8 @@ export const benchPackages = {
   mobile: trafficPackages,
   relay: trafficPackages,
   uplinks: [...trafficPackages, "mptcpize"],
-  tempest: [...trafficPackages, "iperf3"],
+  tempest: [...trafficPackages, "iperf3", "mmdebstrap"],
+  lab: ["iproute2", "mmdebstrap", "systemd-container", ...emulatorPackages],
   release: [...trafficPackages, "iperf3"],
   kernel: trafficPackages,
   access: trafficPackages,

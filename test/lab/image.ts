@@ -62,6 +62,18 @@ async function makeImage(kind: string, more: Additions): Promise<string> {
   return folder;
 }
 
+/** Returns a folder with the files of one package of the lab's Debian release. Downloads the package if necessary. */
+export async function ensureUnpacked(name: string): Promise<string> {
+  const folder = join(LAB_FOLDER, `${SUITE}-unpacked-${name}`);
+  if (existsSync(folder)) return folder;
+  const unfinished = `${folder}.new`;
+  mkdirSync(LAB_FOLDER, { recursive: true });
+  rmSync(unfinished, { recursive: true, force: true });
+  await bootstrap(unfinished, ["--variant=extract", `--include=${name}`]);
+  renameSync(unfinished, folder);
+  return folder;
+}
+
 /** Makes a bare Debian system, in a folder. */
 async function bootstrap(
   target: string,

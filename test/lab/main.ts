@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { release } from "../../packaging/release.ts";
 import { Checks } from "./checks.ts";
 import { container } from "./container.ts";
 import { emulator, emulatorOf } from "./emulator.ts";
 import { type Backend, Host } from "./host.ts";
 import { LAB_FOLDER } from "./image.ts";
 import { ensureNetwork, removeNetwork } from "./network.ts";
-import { type Packages, testPackage, withVersion } from "./package-test.ts";
+import { testPackage, withVersion } from "./package-test.ts";
+import { builtPackages } from "./packages.ts";
 import { testSystem } from "./systems/system-test.ts";
 import { SYSTEMS, systemNamed } from "./systems/systems.ts";
 
@@ -131,16 +131,4 @@ async function testSystems(): Promise<number> {
   if (values.keep !== true) await stopAll();
   process.stdout.write(`${checks.summary}\n`);
   return checks.hasFailed ? 1 : 0;
-}
-
-/** The packages that `npm run package` built. */
-function builtPackages(
-  architecture: string = process.arch === "x64" ? "amd64" : process.arch,
-): Omit<Packages, "previous"> {
-  const folder = join(import.meta.dirname, "../../build/packages");
-  return {
-    current: join(folder, `arctic_${release.version}_${architecture}.deb`),
-    rpm: join(folder, `arctic-${release.version}-1.${process.arch === "x64" ? "x86_64" : "aarch64"}.rpm`),
-    tarball: join(folder, `arctic-${release.version}-linux-${process.arch}.tar.gz`),
-  };
 }

@@ -19,7 +19,7 @@ export interface System {
   readonly proofs?: Readonly<Record<string, string>>;
 }
 
-const installByApt = async (host: Host, deb: string): Promise<string> =>
+export const installByApt = async (host: Host, deb: string): Promise<string> =>
   host.run(`DEBIAN_FRONTEND=noninteractive apt-get install -qy ${await host.put(deb)}`);
 
 /** Joins the system to a second host, and carries traffic in both directions. Throws if a check fails. */
@@ -39,14 +39,9 @@ export async function testSystem(
   await checks.check("Arctic installs", () =>
     Promise.all([(system.install ?? installByApt)(own, packages.own), installByApt(other, packages.other)]),
   );
-  await checks.check("it joins a cluster", async () => {
-    const ticket = /arctic1:[\w-]+/.exec(await other.run("arctic init --name site-b"))?.[0];
-    await own.run(`arctic join ${ticket} --name site-a --timeout 300`);
-    await other.run("arctic networks add 192.168.2.0/24 --peer site-b --name b");
-    await other.run("arctic networks add 192.168.1.0/24 --peer site-a --name a");
-    await other.run("arctic access allow --name all --from all --to all");
-  });
+  await checks.check("it joins a cluster", () => joinNetworks(own, other));
   await checks.check("TCP and UDP pass in both directions", () => expectTraffic(own, other));
+  await checks.check("packets between networks have WireGuard's own MTU", () => expectWireguardMtu(other, own));
   await system.moreChecks?.(checks, own, other);
   await checks.check("the same by services, the first of which gives the exit no route to its clients", async () => {
     await other.run("arctic access delete all --yes; for name in a b; do arctic networks delete $name --yes; done");
@@ -71,6 +66,20 @@ export async function testSystem(
       if (leaked > 0) throw new Error(`${leaked} packets left unencrypted`);
     });
   for (const [what, commands] of Object.entries(system.proofs ?? {})) await checks.check(what, () => script(commands));
+}
+
+/** Forms a cluster of the hosts a and b, with a rule that allows everything between their LANs. */
+export async function joinNetworks(a: Host, b: Host, ruleFlags = ""): Promise<void> {
+  const ticket = /arctic1:[\w-]+/.exec(await b.run("arctic init --name site-b"))?.[0];
+  await a.run(`arctic join ${ticket} --name site-a --timeout 300`);
+  await b.run("arctic networks add 192.168.2.0/24 --peer site-b --name b");
+  await b.run("arctic networks add 192.168.1.0/24 --peer site-a --name a");
+  await b.run(`arctic access allow --name all --from all --to all ${ruleFlags}`);
+}
+
+export async function expectWireguardMtu(from: Host, to: Host): Promise<void> {
+  const ping = `ip route flush cache; ping -c 1 -w ${5 * from.slowness} -M do -s 1392 ${serverOf(to)}`;
+  await from.waitForOutput(`nsenter --net=/run/netns/lan sh -c '${ping}'`, /1 received/);
 }
 
 /** The other host sends first. Attempts from the emulated host would occupy its only CPU while it applies its plan. */
