@@ -20,7 +20,7 @@ import {
 import { ServerDial } from "../../src/pegasus/splice/dial.ts";
 import { KEEP_ALIVE, prepareLanSocket } from "../../src/pegasus/splice/lan-socket.ts";
 import { closeDescriptor } from "../../src/pegasus/splice/poller.ts";
-import { readPiece } from "../../src/pegasus/splice/socket-reads.ts";
+import { readPiece } from "../../src/pegasus/splice/socket-io.ts";
 import { freePort, listen, listenBare } from "./pegasus/splice-world.ts";
 
 /** Checks Pegasus' Linux sockets, and each private API in node-internals.ts on the running Node. */

@@ -1,4 +1,4 @@
-import { libc, SocketError, wouldBlock } from "../../linux/libc.ts";
+import { libc, SocketError } from "../../linux/libc.ts";
 import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
@@ -10,7 +10,7 @@ import { closeSocket, hasSentWithin, hasUnacknowledged, prepareLanSocket, resetS
 import { type Limiter, Pacer } from "./limiter.ts";
 import { EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
-import { readPiece } from "./socket-reads.ts";
+import { readPiece, writePieces } from "./socket-io.ts";
 
 /** Copies bytes between a flow and the bare descriptor of a TCP socket. An idle splice holds no buffer. */
 
@@ -47,8 +47,6 @@ const READ_BYTES = 4 * SENT_DATA_BYTES;
 /** The maximum number of bytes to collect for a socket before they are written. */
 const GATHER_BYTES = 256 * 1024;
 
-const MSG_NOSIGNAL = 0x4000;
-const MSG_MORE = 0x8000;
 const SHUT_WR = 1;
 const NO_DESCRIPTOR = -1;
 
@@ -248,31 +246,34 @@ export class Splice implements FlowHandler, DialHandler, Polled {
   #write(): void {
     if (this.#state !== "splicing" || this.#isSocketFull || this.#unwrittenBytes === 0) return;
     this.#watched?.beforeWrite();
+    const sentBytes = writePieces(this.#fd, this.#unwritten);
+    if (sentBytes === "failed") {
+      this.#break();
+      return;
+    }
+    this.#isSocketFull = sentBytes < this.#unwrittenBytes;
+    if (sentBytes === 0) return;
+    this.#dropWritten(sentBytes);
+    this.#hasWritten = true;
+    this.#watcher.toSocket(sentBytes);
+    this.#flow.consume(sentBytes);
+  }
+
+  #dropWritten(sentBytes: number): void {
     const pieces = this.#unwritten;
-    let sentPieces = 0;
-    let sentBytes = 0;
-    let hasFailed = false;
+    let left = sentBytes;
+    let wholePieces = 0;
     for (const { bytes, giveBack } of pieces) {
-      const flags = sentPieces < pieces.length - 1 ? MSG_NOSIGNAL | MSG_MORE : MSG_NOSIGNAL;
-      const sent = Number(libc().send(this.#fd, bytes, bytes.length, flags));
-      hasFailed = sent < 0 && !wouldBlock();
-      sentBytes += Math.max(0, sent);
-      if (sent < bytes.length) {
-        if (sent > 0) pieces[sentPieces] = { bytes: bytes.subarray(sent), giveBack };
-        this.#isSocketFull = true;
+      if (left < bytes.length) {
+        pieces[wholePieces] = { bytes: bytes.subarray(left), giveBack };
         break;
       }
       giveBack();
-      sentPieces += 1;
+      left -= bytes.length;
+      wholePieces += 1;
     }
-    pieces.splice(0, sentPieces);
+    pieces.splice(0, wholePieces);
     this.#unwrittenBytes -= sentBytes;
-    if (sentBytes > 0) {
-      this.#hasWritten = true;
-      this.#watcher.toSocket(sentBytes);
-      this.#flow.consume(sentBytes);
-    }
-    if (hasFailed) this.#break();
   }
 
   /** Passes the flow's end on to the socket after the last byte, and finishes when both directions have ended. */
