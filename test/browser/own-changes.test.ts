@@ -12,9 +12,12 @@ import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 const LISTS = /\/v1\/(devices|networks|services|access\/rules|access\/device-defaults)$/;
 const LIST_DELAY_MS = 700;
 
-/** Asks the agent at once, and delays its response. */
+/**
+ * Asks the agent at once, and delays its response. The agent may close an idle connection just as it is reused. A
+ * browser then repeats the request, whereas Playwright must be told to. `maxRetries` covers only that reset.
+ */
 async function answerLate(route: Route, onRead?: () => void): Promise<void> {
-  const response = await route.fetch();
+  const response = await route.fetch({ maxRetries: 2 });
   onRead?.();
   await sleep(LIST_DELAY_MS);
   await route.fulfill({ response });
