@@ -1,5 +1,5 @@
 /**
- * Serves peers of 0.2 to 0.4: says what a peer can do. Other code asks for a capability, and never for a version or a
+ * Serves peers of 0.2 to 0.5: says what a peer can do. Other code asks for a capability, and never for a version or a
  * feature. A capability can be deleted once the releases before it are no longer supported.
  */
 import type { PeerBody } from "../kinds/peer.ts";
@@ -24,6 +24,12 @@ export interface Capabilities {
   readonly enforcesRevocations: boolean;
   /** Since 0.5. The peer sends a device's traffic to the gateway that has its session. */
   readonly followsFailovers: boolean;
+  /** Since 0.6. The peer enforces the records of a change set together. An earlier peer enforces each as it arrives. */
+  readonly knowsChangeSets?: boolean;
+  /** Since 0.6. The peer applies a rule that expires. An earlier peer ignores such a rule. */
+  readonly knowsRuleExpiry?: boolean;
+  /** Since 0.6. The peer keeps the removals of a credential whose other decisions were undone. */
+  readonly keepsRemovals?: boolean;
 }
 
 /** Returns what a peer can do, according to its own record. A peer without a record has no capabilities. */
@@ -40,6 +46,9 @@ export function capabilitiesOf(body: PeerBody | undefined): Capabilities {
     knowsDevices: features.includes("devices"),
     enforcesRevocations: features.includes("revocations"),
     followsFailovers: features.includes("revocations"),
+    knowsChangeSets: features.includes("changes"),
+    knowsRuleExpiry: features.includes("changes"),
+    keepsRemovals: features.includes("changes"),
   };
 }
 

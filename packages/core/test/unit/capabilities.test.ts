@@ -26,6 +26,13 @@ describe("the capabilities of a peer", () => {
     expect(added).toEqual(["enforcesRevocations", "followsFailovers"]);
   });
 
+  it("lack only change sets, expiring rules and kept removals for a 0.5 peer", () => {
+    const features = ["access", "gateway", "names", "devices", "revocations"];
+    const of05 = namesOf(agentWith(features));
+    const added = namesOf(agentWith([...features, "changes"])).filter((name) => !of05.includes(name));
+    expect(added).toEqual(["knowsChangeSets", "knowsRuleExpiry", "keepsRemovals"]);
+  });
+
   it("include TCP from the tunnel while the peer has no data plane", () => {
     const { pegasus: _, ...body } = agentWith(["access"]);
     expect(capabilitiesOf(body)).toMatchObject({ acceptsTunnelledTcp: true, reportsSite: false });
