@@ -91,6 +91,8 @@ const accessSchema = z.object({
   outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
   /** Members that apply the latest record even if it has a revoked key or undoes a deletion. Absent before 0.5. */
   peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
+  /** Members that enforce the records of a change set one by one, as they arrive. Absent before 0.6. */
+  peers_without_change_sets: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
   /** The first open conflicts between edits, if the caller has the scope `access.read`. */
   faults,
 });

@@ -43,8 +43,8 @@ export async function signedForBrowser(
   // Health, identity and the like need no caller.
   if (route.operation.access === "public" && wantedPeer(headers) === undefined) return withoutOrigin(incoming);
   const { operator, scopes } = sessionOf(context, headers);
-  const body = method === "GET" ? NO_BYTES : await incoming.readBody();
   const { operation } = route;
+  const body = method === "GET" ? NO_BYTES : await incoming.readBody(operation.maxBodyBytes);
   const tokenId = requestIdFrom(headers) ?? createRequestId(context.crypto);
   const now = context.clock.now();
   const token = signToken(

@@ -1,6 +1,6 @@
 import type { OperationName } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
-import type { PeerId } from "@arctic/core";
+import { LIMITS, type PeerId } from "@arctic/core";
 import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
 import { signsApprovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -138,7 +138,7 @@ export async function handleRequest(
 
   const chosenId = requestIdFrom(headers, caller?.requestId);
   const id = chosenId ?? createRequestId(context.crypto);
-  const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody();
+  const bytes = operation.method === "GET" ? NO_BYTES : await incoming.readBody(operation.maxBodyBytes);
   const self = peer?.identity.peerId;
   if (wanted === undefined)
     checkBinding(caller, { method: incoming.method, path: pathOf(incoming), body: bytes }, operation, { self, origin });
@@ -295,6 +295,8 @@ export function relayRequest(
     const why = "another peer has to answer this, and it accepts only individually signed requests";
     throw new Problem("SIGNATURE_NEEDED", `${why}: use the CLI, or ask ${to} itself`, { peer_id: to });
   }
+  if (bytes.length > LIMITS.frameBytes)
+    throw new Problem("TOO_LARGE", `a body of more than 1 MiB cannot be relayed: send the request to ${to} itself`);
   if (bytes.length > 0) checkJson(headers.get("content-type") ?? "");
   return relay(peer, to, {
     id,

@@ -22,8 +22,8 @@ export interface IncomingRequest {
   readonly isTls: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Call it at most once. Throws Problem if the body is too long or incomplete. */
-  readBody(): Promise<Uint8Array>;
+  /** Call it at most once. Throws Problem if the body is too long or incomplete. The default limit is 1 MiB. */
+  readBody(maxBytes?: number): Promise<Uint8Array>;
   /** Marks the connection as authenticated by a valid token. */
   markProven(): void;
   /** Event streams write to the response directly. Absent if the request was relayed. */
@@ -48,7 +48,7 @@ export function incomingFromHttp(message: IncomingMessage, response: ServerRespo
     origin: originOf(message),
     isTls,
     baseUrl: `${isTls || isTlsAtProxy ? "https" : "http"}://${headers.host ?? "localhost"}`,
-    readBody: () => bodyOf(message),
+    readBody: (maxBytes = MAX_BODY_BYTES) => bodyOf(message, maxBytes),
     markProven: () => markProven(socket),
     response,
   };
@@ -112,20 +112,20 @@ function originOf({ socket, headers }: IncomingMessage): RequestOrigin {
 const MAX_BODY_BYTES = LIMITS.frameBytes;
 
 /** Reads the request's body. Rejects with Problem if it is too long or incomplete. */
-function bodyOf(message: IncomingMessage): Promise<Uint8Array> {
+function bodyOf(message: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
   const { "content-length": declared, "transfer-encoding": encoding } = message.headers;
   if (declared === undefined && encoding === undefined) return NO_BODY;
-  if (Number(declared ?? 0) > MAX_BODY_BYTES) return Promise.reject(tooLarge());
+  if (Number(declared ?? 0) > maxBytes) return Promise.reject(tooLarge(maxBytes));
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let length = 0;
     const onData = (chunk: Buffer) => {
       chunks.push(chunk);
       length += chunk.length;
-      if (length <= MAX_BODY_BYTES) return;
+      if (length <= maxBytes) return;
       message.off("data", onData);
       message.pause();
-      reject(tooLarge());
+      reject(tooLarge(maxBytes));
     };
     message.on("data", onData);
     message.once("end", () => resolve(new Uint8Array(Buffer.concat(chunks))));
@@ -137,14 +137,14 @@ function bodyOf(message: IncomingMessage): Promise<Uint8Array> {
 /** Encodes a body that arrived as text. Throws Problem if it is longer than `bodyOf` allows. */
 function bytesOfText(text: string): Uint8Array {
   const bytes = Buffer.from(text, "utf8");
-  if (bytes.length > MAX_BODY_BYTES) throw tooLarge();
+  if (bytes.length > MAX_BODY_BYTES) throw tooLarge(MAX_BODY_BYTES);
   return bytes;
 }
 
 const NO_BODY = Promise.resolve(new Uint8Array());
 
-function tooLarge(): Problem {
-  return new Problem("TOO_LARGE", "the body is larger than 1 MiB");
+function tooLarge(maxBytes: number): Problem {
+  return new Problem("TOO_LARGE", `the body is larger than ${maxBytes / 2 ** 20} MiB`);
 }
 
 /** Parses a request with its operation's schemas. Throws a Problem that names the invalid field. */

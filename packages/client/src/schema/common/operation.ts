@@ -29,6 +29,8 @@ export interface Operation {
   readonly query: z.ZodType;
   /** The schema of the JSON request body. An absent body counts as `{}`. `undefined`: the operation takes no body. */
   readonly body: z.ZodType | undefined;
+  /** The size limit of the body, if it is larger than 1 MiB. */
+  readonly maxBodyBytes?: number;
   /** The schema of the reply's JSON body, or of each event of a stream. `undefined` for status 204. */
   readonly reply: z.ZodType | undefined;
   readonly format: "json" | "event_stream";
