@@ -289,13 +289,14 @@ export function signPolicy(
   notes: object = {},
   basis?: Basis,
 ): SignedRecord {
-  const { crypto, operator, customerId, now, after = 0, batch } = by;
+  const { crypto, operator, customerId, now, after = 0, batch, setSize } = by;
   const version = Math.max(Math.floor(now), after + 1) * VERSION_PER_MS;
   // The stamp decreases over time, so a peer that keeps only the lowest ids of an owner keeps the latest records.
   const id = `${String(Number.MAX_SAFE_INTEGER - version).padStart(16, "0")}:${subject}`;
   const content = {
     body: policyBody(value, notes),
     ...(batch && { batch }),
+    ...(setSize && { set_size: setSize }),
     ...(basis && { basis: JSON.parse(JSON.stringify(basis)) }),
   };
   return issueRecord(crypto, operator, { kind: "policy", id, version, customerId }, content);

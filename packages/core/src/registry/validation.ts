@@ -59,14 +59,26 @@ export function signRecord(
  * ```
  */
 export function verifyRecord(crypto: Crypto, value: unknown, kind?: KindDefinition): Result<SignedRecord> {
+  return verifyRecordOf(new Set(), crypto, value, kind);
+}
+
+/** Like {@link verifyRecord}, but checks each key only once, which costs more than a signature. Adds to `acceptedKeys`. */
+export function verifyRecordOf(
+  acceptedKeys: Set<string>,
+  crypto: Crypto,
+  value: unknown,
+  kind?: KindDefinition,
+): Result<SignedRecord> {
   const shaped = checkRecordShape(value);
   if (!shaped.ok) return shaped;
   const record = shaped.value;
   const bytes = checkKindRules(record, kind);
   if (!bytes.ok) return bytes;
   const proven = checkRecordProof(crypto, record, bytes.value);
-  if (proven.ok && !isAcceptableKey(bytesFromBase64url(record.key) ?? new Uint8Array(), crypto))
+  if (!proven.ok || acceptedKeys.has(record.key)) return proven;
+  if (!isAcceptableKey(bytesFromBase64url(record.key) ?? new Uint8Array(), crypto))
     return err("record_key_mismatch", "the key is not acceptable");
+  acceptedKeys.add(record.key);
   return proven;
 }
 

@@ -30,6 +30,8 @@ export interface Decider {
   readonly after?: Millis | undefined;
   /** Identifies the command that the decision is a step of. It is signed as the record's field `batch`. */
   readonly batch?: string | undefined;
+  /** The number of records in the change set that a policy record belongs to. It is signed as the field `set_size`. */
+  readonly setSize?: number | undefined;
 }
 
 /**

@@ -52,6 +52,7 @@ interface Resolved {
 export class Versions {
   readonly removals: Removals;
   readonly #bySubject = new Map<string, Resolved>();
+  readonly #keysInUse = new Set<string | undefined>();
 
   /** @param edits in ascending order of precedence */
   constructor(edits: readonly Edit[]) {
@@ -59,6 +60,8 @@ export class Versions {
     this.removals.inferFrom(edits.filter((edit) => !isRemoval(edit)));
     for (const [subject, ofSubject] of groupBy(edits, (edit) => edit.subject)) {
       this.#bySubject.set(subject, this.#resolve(ofSubject));
+      const present = this.inForce(subject);
+      this.#keysInUse.add(present && deviceKeyOf(present));
     }
   }
 
@@ -101,10 +104,9 @@ export class Versions {
   keysEndedBy(subject: string, nextKey: string | undefined): string[] {
     const present = this.inForce(subject);
     const presentKey = present && deviceKeyOf(present);
-    const inUse = this.#keysInUse();
     const discarded = this.#headsOf(subject)
       .flatMap((head) => deviceKeyOf(head) ?? [])
-      .filter((key) => !inUse.has(key));
+      .filter((key) => !this.#keysInUse.has(key));
     return [...new Set([presentKey ?? [], discarded].flat())].filter((key) => key !== nextKey);
   }
 
@@ -122,8 +124,7 @@ export class Versions {
       const { device } = removal.record.body;
       revoked.set(key, revokedKey(key, typeof device === "string" ? device : deviceNameIn(removal.subject), removal));
     }
-    for (const key of this.#keysInUse()) revoked.delete(key);
-    return revoked;
+    return new Map([...revoked].filter(([key]) => !this.#keysInUse.has(key)));
   }
 
   /**
@@ -182,11 +183,6 @@ export class Versions {
 
   #headsOf(subject: string): readonly Edit[] {
     return this.#bySubject.get(subject)?.heads ?? [];
-  }
-
-  #keysInUse(): Set<string> {
-    const present = [...this.#bySubject.values()].filter(({ isDeleted }) => !isDeleted);
-    return new Set(present.flatMap(({ winner }) => deviceKeyOf(winner) ?? []));
   }
 }
 

@@ -122,7 +122,8 @@ export class Apply {
       this.#state.registry.drop(recordKey(record));
       return rejectionOf("record_quota", `${record.kind}: ${quota.limit}`);
     }
-    this.apply(record, hash, from);
+    for (const one of this.#state.policy?.release({ record, hash }) ?? [{ record, hash }])
+      this.apply(one.record, one.hash, from);
     return undefined;
   }
 

@@ -6,7 +6,7 @@ import { subjectOf } from "../../kinds/revocation.ts";
 import { isRestriction } from "../../registry/merge.ts";
 import { type SignedRecord, versionAt } from "../../registry/record.ts";
 import type { Registry } from "../../registry/registry.ts";
-import { verifyRecord } from "../../registry/validation.ts";
+import { verifyRecordOf } from "../../registry/validation.ts";
 import type { Authority } from "../../trust/authority.ts";
 import { hasEnded } from "../membership/admission-policy.ts";
 import { checkLicensed } from "../membership/licensing.ts";
@@ -24,8 +24,9 @@ export function applyOperatorDecisions(
   const held = signedByOperators(state.registry);
   const { wall } = state.now;
   const latest = Math.max(wall, latestOf(held));
+  const acceptedKeys = new Set<string>();
   for (const record of records) {
-    const proven = verifyRecord(state.crypto, record, state.kinds.get(record?.kind));
+    const proven = verifyRecordOf(acceptedKeys, state.crypto, record, state.kinds.get(record?.kind));
     if (!proven.ok) return proven.rejection;
     const at = versionAt(record.version);
     // Allow an old date on a deletion. It may be signed in advance, as it is for the network of an invited host that

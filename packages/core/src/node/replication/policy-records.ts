@@ -6,7 +6,8 @@ import type { PeerBody } from "../../kinds/peer.ts";
 import { policySubjectOf } from "../../kinds/policy.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import { isExpired } from "../../registry/retention.ts";
-import type { NodeState } from "../state/state.ts";
+import type { CheckedRecord, NodeState } from "../state/state.ts";
+import { ChangeSets } from "./change-sets.ts";
 
 /**
  * Erases replaced policy records, so that a peer holds one record for each subject and the changes of the last 30 days.
@@ -16,9 +17,11 @@ export class PolicyRecords {
   readonly #state: NodeState;
   /** The highest version of each subject that counts and is older than 30 days. */
   readonly #settledBySubject = new Map<string, number>();
+  readonly #sets: ChangeSets;
 
   constructor(state: NodeState) {
     this.#state = state;
+    this.#sets = new ChangeSets(state);
     state.timers.set(TIMER, 0, () => this.#erase());
   }
 
@@ -30,9 +33,14 @@ export class PolicyRecords {
     return kind === "policy" && version < (this.#settledBySubject.get(policySubjectOf(id)) ?? 0);
   }
 
+  release(checked: CheckedRecord): readonly CheckedRecord[] {
+    return this.#sets.release(checked);
+  }
+
   #erase(): void {
     const { registry, time, timers } = this.#state;
     timers.set(TIMER, LIMITS.maintainedEveryMs, () => this.#erase());
+    this.#sets.forgetStale();
     const now = time.forExpiry;
     const old = [...registry.ofKind("policy")].filter(({ record }) => isExpired(record, now));
     const unsettled = this.#voidRecords();

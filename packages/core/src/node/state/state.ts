@@ -20,6 +20,20 @@ import { type Link, LinkTable } from "./link.ts";
 import { Outbox } from "./outbox.ts";
 import { Timers } from "./timers.ts";
 
+/** A record that has passed every check, with its content hash. */
+export interface CheckedRecord {
+  readonly record: SignedRecord;
+  readonly hash: Uint8Array;
+}
+
+/** The decisions about policy records that replication needs. */
+interface PolicyRules {
+  counts(record: SignedRecord): boolean;
+  isObsolete(record: SignedRecord): boolean;
+  /** Returns the records that may enter the registry now that this record has arrived. */
+  release(checked: CheckedRecord): readonly CheckedRecord[];
+}
+
 /** The state that several components of one node share. Each component keeps the rest of its state to itself. */
 export class NodeState {
   readonly crypto: Crypto;
@@ -60,8 +74,8 @@ export class NodeState {
    */
   open: { readonly until: Millis; readonly acceptKey: string | undefined } | undefined;
   flags: NodeFlags;
-  /** Decides whether a policy record counts or is obsolete. Absent in a cluster that only shares records. */
-  declare policy?: Readonly<Record<"counts" | "isObsolete", (record: SignedRecord) => boolean>>;
+  /** Absent in a cluster that only shares records. */
+  declare policy?: PolicyRules;
   #authority: Authority | undefined;
   #isAuthorityOutdated = false;
   /** Caches the results of consent checks by signature, because the authority is recomputed after every change. */
