@@ -173,6 +173,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     name: request.name ?? parts.hostName.slice(0, 128),
     description: request.description ?? "",
     addresses: [...(request.addresses ?? parts.addresses)],
+    fixed_addresses: [...(metadata.announced_addresses ?? [])],
     api_access: "full",
     tls_fingerprint: parts.tlsFingerprint,
     agent_version: AGENT_VERSION,

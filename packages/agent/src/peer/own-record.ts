@@ -108,13 +108,13 @@ export class OwnRecordUpdater {
   /** Rewrites the record if it is outdated. */
   update(): void {
     const { clock, log, tlsFingerprint, isMetered = false } = this.#options;
-    const { node, identity, storageError } = this.#owner;
+    const { node, identity, metadata, storageError } = this.#owner;
     const current = this.#owner.bodyOf(identity.peerId);
     const isReady = clock.elapsedMs() >= this.#mayWriteAtMs && storageError === undefined;
     if (!isReady || node.cluster.standing !== "member" || current === undefined) return;
     this.#deleteEndedServices();
     const details = { addresses: this.addresses(), tlsFingerprint, isMetered, dataplane: this.#dataplane };
-    const next = updatedPeerBody(current, details);
+    const next = updatedPeerBody(current, { ...details, fixedAddresses: metadata.announced_addresses ?? [] });
     if (next === undefined) return;
     try {
       const { rejection } = this.#owner.write("peer", identity.peerId, jsonFromBody(next));
@@ -142,6 +142,8 @@ export class OwnRecordUpdater {
 /** The local metadata that belongs in the peer's signed record. */
 export interface HostDetails {
   readonly addresses: readonly string[];
+  /** The addresses that an operator has set. */
+  readonly fixedAddresses?: readonly string[];
   readonly tlsFingerprint: string;
   readonly isMetered?: boolean;
   /** Absent while the data plane is not connected. The record then keeps its current data plane fields. */
@@ -163,6 +165,7 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
   const next: PeerBody & { readonly features: readonly string[] } = {
     ...current,
     addresses: [...details.addresses],
+    fixed_addresses: details.fixedAddresses && [...details.fixedAddresses],
     tls_fingerprint: details.tlsFingerprint,
     is_metered: details.isMetered === true ? true : undefined,
     agent_version: AGENT_VERSION,

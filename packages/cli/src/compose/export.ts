@@ -44,7 +44,7 @@ export function composeFrom(
       name: peer.name,
       description: peer.description || undefined,
       address: addressOf(peer),
-      addresses: peer.addresses.join() === addressOf(peer) || peer.addresses.length === 0 ? undefined : peer.addresses,
+      addresses: decidedAddressesOf(peer),
       ...(peer.api_access === "full" ? {} : { api_access: peer.api_access }),
       ...(peer.dashboard === false && !isDashboardOff ? { dashboard: false } : {}),
       ...(peer.is_relay === (features.stun === true && (peer === server || peer === fallback))
@@ -209,6 +209,13 @@ function addressOf(peer: Peer): string {
   throw new Failure(EXIT.general, "NOT_EXPORTABLE", `${peer.name} (${peer.id}) has no address.`, {
     next: `Set one: arctic peers update ${peer.id} --address HOST:PORT`,
   });
+}
+
+/** Returns the addresses that an operator has set, or `undefined` if the field `address` already says the same. */
+function decidedAddressesOf(peer: Peer): readonly string[] | "auto" | undefined {
+  if (peer.fixed_addresses?.length === 0) return "auto";
+  const addresses = peer.fixed_addresses ?? peer.addresses;
+  return addresses.length === 0 || addresses.join() === addressOf(peer) ? undefined : addresses;
 }
 
 function requireUniqueNames(

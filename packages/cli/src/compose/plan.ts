@@ -175,7 +175,9 @@ function peerUpdate(compose: Compose, wanted: ComposePeer, observed: ObservedPee
   const { address } = wanted;
   const isMoved = current !== undefined && !hasAddress(current, address);
   const announced = current === undefined ? [address] : current.addresses;
-  const addresses = wanted.addresses ?? (isMoved ? [address] : announced);
+  // A peer also announces the addresses that others observe, which the file does not need to list.
+  const listed = wanted.addresses ?? (isMoved ? [address] : announced);
+  const addresses = listed === "auto" || listed.join() === current?.fixed_addresses?.join() ? announced : listed;
   const { description = current?.description ?? "" } = wanted;
   const change: UpdatePeer = {
     ...(name === wanted.name ? {} : { name: wanted.name }),

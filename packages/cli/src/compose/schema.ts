@@ -7,7 +7,7 @@ import {
   updatePeerSchema,
 } from "@arctic/agent/client";
 import { LIMITS, parseCidr } from "@arctic/core";
-import { choiceReader, hostPortReader, readBoolean } from "@arctic/core/readers";
+import { choiceReader, foldedWord, hostPortReader, readBoolean } from "@arctic/core/readers";
 import * as z from "zod";
 import { type Issue, predicateOf } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
@@ -71,8 +71,14 @@ const peerSchema = z.strictObject({
   name,
   description: updatePeerSchema.shape.description,
   address,
-  /** The addresses that the peer announces, if they differ from `address` alone. */
-  addresses: z.array(address).min(1).max(16).optional(),
+  /** The addresses that the peer announces, if they differ from `address` alone. `auto` leaves them to the peer. */
+  addresses: z
+    .preprocess((given, context) => {
+      if (Array.isArray(given) && given.length === 0) context.addIssue("is empty: list an address, or write auto");
+      return foldedWord(given) === "auto" ? [] : given;
+    }, z.array(address).max(16))
+    .transform((list) => (list.length === 0 ? ("auto" as const) : list))
+    .optional(),
   api_access: updatePeerSchema.shape.api_access,
   dashboard: yesOrNo.optional(),
   relay: yesOrNo.optional(),

@@ -36,6 +36,11 @@ const peerSchema = z.object({
   /** The address to try first: the last address that worked, or else the first that the peer announces. */
   address: z.string().optional(),
   addresses: z.array(z.string()),
+  /**
+   * The addresses that an operator has set. The others in `addresses` are detected or observed, and change by themselves.
+   * Absent before 0.6.
+   */
+  fixed_addresses: z.array(z.string()).optional(),
   api_access: apiAccess,
   entry: roleClaimSchema.optional(),
   /** Whether the peer relays traffic between members that cannot reach each other. */

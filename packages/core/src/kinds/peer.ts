@@ -8,6 +8,8 @@ const peerShape = object({
   description: text(0, 1024),
   /** `host:port` of the agent, in the order to try. */
   addresses: listOf(address, 16),
+  /** The addresses that an operator has set. Empty if the peer finds all of its addresses itself. Absent before 0.6. */
+  fixed_addresses: optional(listOf(address, 16)),
   api_access: oneOf("full", "internal"),
   entry: optional(object({ role: oneOf("server", "fallback", "none"), claimed_at: instant })),
   /** Whether the peer relays traffic between members that cannot reach each other. */

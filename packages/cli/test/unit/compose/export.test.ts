@@ -45,3 +45,18 @@ test("a service that a compose file would refuse cannot be exported", () => {
   const empty = sampleService("empty", { routes: [] });
   expect(() => composeFrom([alpha, beta], [empty], undefined)).toThrow("empty has neither a route nor an interface");
 });
+
+test.each([
+  { fixed: [], written: "auto" },
+  { fixed: ["10.0.0.2:8080"], written: ["10.0.0.2:8080"] },
+])(
+  "an export with the addresses $written still matches after an observed address has changed",
+  ({ fixed, written }) => {
+    const seenAt = (address: string) =>
+      samplePeer("beta", { address, addresses: [...fixed, address], fixed_addresses: fixed });
+    const compose = parseCompose(composeText(composeFrom([seenAt("203.0.113.3:8080")], [], undefined)), "f");
+    expect(compose.peers[0]?.addresses).toEqual(written);
+    const peerByName = new Map([["beta", { type: "member" as const, peer: seenAt("203.0.113.33:8080") }]]);
+    expect(composePlan(compose, { peerByName, services: [] }, { isPruning: true }).steps).toEqual([]);
+  },
+);
