@@ -16,6 +16,8 @@ export { type Membership, redeemTicket } from "./redeem-ticket.ts";
 export {
   type AccessStatus,
   type AccessVerdict,
+  inputOfNetwork,
+  inputOfRule,
   type Network,
   type NetworkInput,
   networkInputSchema,

@@ -23,6 +23,7 @@ export { approvedRoutes } from "./access/approval.ts";
 export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./access/device-ipv6.ts";
 export {
   DEFAULT_DEVICE_MTU,
+  DEFAULTS_FIELDS,
   type Device,
   type DeviceSettings,
   deviceVersionsIn,
@@ -41,6 +42,8 @@ export { type AccessDifference, accessDifference } from "./access/difference.ts"
 export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
 export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
+export { POLICY_FIELDS, type PolicyType } from "./access/fields/resources.ts";
+export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export {
   type Followed,
   followConnection,

@@ -2,6 +2,7 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
+import { DEFAULTS_FIELDS, POLICY_FIELDS } from "@arctic/core/access";
 import { successorNameIn } from "../compat/old-revocations.ts";
 import type { ClusterView } from "../problems/cluster-problems.ts";
 
@@ -21,7 +22,7 @@ export interface Configuration {
   readonly peers: readonly Peer[];
 }
 
-const FILE_SETTINGS = ["routes", "dns", "search_domains", "endpoint", "mtu"];
+const FILE_SETTINGS = Object.keys(DEFAULTS_FIELDS);
 
 const FIELDS = {
   peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
@@ -37,11 +38,11 @@ const FIELDS = {
     "bandwidth_limit_mbps",
     "routes",
   ],
-  network: ["name", "cidr", "as", "peer_ids", "groups", "masquerade"],
-  device: ["name", "peer_id", "public_key", "address", "network", "groups", "expires_at", ...FILE_SETTINGS],
+  network: ["name", ...Object.keys(POLICY_FIELDS.network)],
+  device: ["name", ...Object.keys(POLICY_FIELDS.device)],
   defaults: ["name", ...FILE_SETTINGS],
   failover: ["name", "public_key", "peer_ids"],
-  rule: ["name", "from", "to", "ports", "proxy"],
+  rule: ["name", ...Object.keys(POLICY_FIELDS.rule)],
 };
 
 /** Returns the fields of an item that an operator can set. */

@@ -1,5 +1,5 @@
 /** Changes to networks and rules that several commands share. */
-import type { Client, Network, NetworkInput, Rule, RuleInput } from "@arctic/agent/client";
+import type { Client, Network, Rule, RuleInput } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
 import { readName } from "@arctic/core/access";
 import { explainNoBypass } from "../compat/old-agents.ts";
@@ -21,11 +21,6 @@ export function pickNamed<T extends { readonly name: string }>(
       all.length === 0 ? `The cluster has no ${what}s.` : `Existing ${what}s: ${candidates.slice(0, 20).join(", ")}`,
     details: { candidates },
   });
-}
-
-/** Returns the input for `putNetwork` that leaves the network unchanged. */
-export function inputOf({ cidr, as, peer_ids, groups, masquerade }: Network): NetworkInput {
-  return { cidr, as, peer_ids, groups, masquerade };
 }
 
 /**

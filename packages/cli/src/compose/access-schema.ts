@@ -21,26 +21,23 @@ const listOr = <T>(list: z.ZodType<T>) =>
 const peers = listOr(z.array(z.string().min(1)).min(1).max(MOST.gateways));
 const groups = listOr(networkInputSchema.shape.groups);
 
-export const networkSchema = z
-  .strictObject({
+export const networkSchema = networkInputSchema
+  .omit({ peer_ids: true })
+  .extend({
     name,
-    cidr: networkInputSchema.shape.cidr,
-    as: networkInputSchema.shape.as,
     peer: peers.optional(),
     peers: peers.optional(),
     group: groups.optional(),
     groups: groups.optional(),
-    masquerade: networkInputSchema.shape.masquerade,
   })
   .refine(({ peer, peers }) => (peer ?? peers) !== undefined, "needs a peer")
   .refine(({ cidr, as }) => as === undefined || isMappable(cidr, as), {
     message: "must have the same address family and prefix length as cidr",
     path: ["as"],
   })
-  .transform(({ name, cidr, as, peer = [], peers = [], group = [], groups = [], masquerade = false }) => ({
-    name,
-    cidr,
-    as: as === cidr ? undefined : as,
+  .transform(({ as, peer = [], peers = [], group = [], groups = [], masquerade = false, ...network }) => ({
+    ...network,
+    as: as === network.cidr ? undefined : as,
     masquerade,
     peers: [...new Set([...peer, ...peers])],
     groups: [...new Set([...group, ...groups])],
@@ -88,11 +85,10 @@ export function networksOfDevices(
   );
 }
 
-export const ruleSchema = z.strictObject({
+export const ruleSchema = ruleInputSchema.extend({
   name,
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
-  ports: ruleInputSchema.shape.ports,
   proxy: ruleInputSchema.shape.proxy.transform(proxyUnlessDefault).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;

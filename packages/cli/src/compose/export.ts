@@ -1,6 +1,6 @@
 import type { Peer, Service } from "@arctic/agent/client";
 import { accessOf, isAgent, wireguardKeyText } from "@arctic/agent/client/portable";
-import { lanNameOf } from "@arctic/core/access";
+import { fieldsOf, lanNameOf, POLICY_FIELDS } from "@arctic/core/access";
 import { exportedFailovers } from "../devices/compose-failovers.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import type { ObservedAccess } from "./access-plan.ts";
@@ -87,39 +87,22 @@ function accessValue(
     // Export an expired device and its rules, unless an active network or device has taken its name or addresses.
     usable.map((device) => (device.is_expired ? { ...device, is_expired: false, changed_at: LAST } : device)),
   );
-  const devices = usable.flatMap(
-    ({
+  const devices = usable.flatMap((device) => {
+    const { name } = device;
+    const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
+    if (conflict !== undefined) {
+      leaveOut(`the device ${name}, because it ${conflict}`);
+      return [];
+    }
+    const { peer_id, public_key, groups, ...rest } = fieldsOf(POLICY_FIELDS.device, device);
+    return {
       name,
-      peer_id,
-      address,
-      network,
-      groups,
-      public_key,
-      expires_at,
-      routes,
-      dns,
-      search_domains,
-      endpoint,
-      mtu,
-    }) => {
-      const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
-      if (conflict !== undefined) leaveOut(`the device ${name}, because it ${conflict}`);
-      const device = {
-        name,
-        peer: names.get(peer_id),
-        address,
-        network,
-        public_key: wireguardKeyText(public_key),
-        expires_at,
-        dns,
-        search_domains,
-        endpoint,
-        mtu,
-        routes,
-      };
-      return conflict === undefined ? { ...device, groups: groups.length === 0 ? undefined : groups } : [];
-    },
-  );
+      peer: names.get(peer_id),
+      public_key: wireguardKeyText(public_key),
+      ...rest,
+      groups: groups.length === 0 ? undefined : groups,
+    };
+  });
   for (const { name, peer_ids } of all) {
     const absent = peer_ids.filter((id) => !names.has(id));
     const conflict = access.conflictOf(name);
@@ -130,21 +113,22 @@ function accessValue(
   const networks = access.networks
     .filter(({ device }) => device === undefined)
     .sort(byName)
-    .map(({ name, cidr, as, peer_ids, groups, masquerade }) => {
+    .map((network) => {
+      const { peer_ids, groups, masquerade, ...rest } = fieldsOf(POLICY_FIELDS.network, network);
       const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
       const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
       return {
-        name,
-        cidr,
-        as,
+        name: network.name,
+        ...rest,
         ...gateways,
         groups: groups.length === 0 ? undefined : groups,
         masquerade: masquerade || undefined,
       };
     });
   const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
-  const rules = (observed?.rules ?? []).flatMap(({ name, from, to, ports, proxy }) => {
-    const rule = { name, from: known(from), to: known(to), ports, proxy };
+  const rules = (observed?.rules ?? []).flatMap((given) => {
+    const { name, from, to } = given;
+    const rule = { name, ...fieldsOf(POLICY_FIELDS.rule, given), from: known(from), to: known(to) };
     const lost = [...from, ...to].filter((selector) => known([selector]).length === 0).join(", ");
     const isKept = rule.from.length > 0 && rule.to.length > 0;
     if (lost !== "")

@@ -1,9 +1,9 @@
-import { MOST, readPortList, readPorts, readSelector } from "@arctic/core/access";
+import { fieldsOf, MOST, POLICY_FIELDS, readPortList, readPorts, readSelector } from "@arctic/core/access";
 import { interfaceAddressReader } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
-import { changed, named, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
+import { changed, named, policyName, read, type SchemasFor, unique, withoutReply, write } from "./common/policy.ts";
 import { deviceOperations } from "./device.ts";
 import { faults } from "./health.ts";
 import { addressOrDevice, deviceEndsSchema } from "./report.ts";
@@ -20,13 +20,14 @@ export const networkInputSchema = z.strictObject({
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** Whether the network's servers see the gateway's address instead of the client's. */
   masquerade: yesOrNo.optional(),
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.network & { name: string }>);
 export type NetworkInput = z.infer<typeof networkInputSchema>;
 
-/** Returns the value that an operator signs for a network. */
-export function valueOfNetwork({ cidr, as, peer_ids, groups = [], masquerade = false }: NetworkInput) {
-  const mapped = as === undefined || as === cidr ? {} : { as };
-  return { cidr, ...mapped, peer_ids: unique(peer_ids), groups: unique(groups), masquerade };
+/** Returns the network that a request describes, without its name. */
+export function valueOfNetwork(input: NetworkInput) {
+  const { as, peer_ids, groups = [], masquerade = false, ...rest } = fieldsOf(POLICY_FIELDS.network, input);
+  const mapped = as === undefined || as === rest.cidr ? {} : { as };
+  return { ...rest, ...mapped, peer_ids: unique(peer_ids), groups: unique(groups), masquerade };
 }
 
 const networkSchema = z.object({
@@ -52,8 +53,13 @@ const networkSchema = z.object({
   overall_state: z.enum(["active", "degraded", "inactive"]).optional(),
   /** The gateways that report refusing the network, if any. `problem` then contains their reasons. */
   refused_by: z.array(peerId).optional(),
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.network> & z.ZodRawShape);
 export type Network = z.infer<typeof networkSchema>;
+
+/** The body of a `putNetwork` that leaves the network as it is. */
+export function inputOfNetwork(network: Network): NetworkInput & Pick<Network, "groups" | "masquerade"> {
+  return fieldsOf(POLICY_FIELDS.network, network);
+}
 
 const selectors = z.array(readBy(readSelector, z.string())).min(1).max(MOST.selectors);
 
@@ -65,12 +71,14 @@ export const ruleInputSchema = z.strictObject({
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.rule>);
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
-/** Returns the value that an operator signs for a rule. */
-export function valueOfRule({ from, to, ports }: RuleInput) {
-  return { from: unique(from), to: unique(to), ports: ports && unique(ports) };
+/** Returns the rule that a request describes, without its name. */
+export function valueOfRule(input: RuleInput) {
+  const { from, to, ports, proxy, ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
+  const bypass = proxy === false ? { proxy } : {};
+  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...bypass };
 }
 
 const ruleSchema = z.object({
@@ -81,8 +89,13 @@ const ruleSchema = z.object({
   /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),
   ...changed,
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.rule> & z.ZodRawShape);
 export type Rule = z.infer<typeof ruleSchema>;
+
+/** The body of a `putRule` that leaves the rule as it is. */
+export function inputOfRule(rule: Rule): RuleInput {
+  return fieldsOf(POLICY_FIELDS.rule, rule);
+}
 
 const accessSchema = z.object({
   /** Whether services need an operator's approval. False in an upgraded cluster, until an operator turns it on. */

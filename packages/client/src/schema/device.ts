@@ -1,11 +1,11 @@
 /** Devices, the settings of their WireGuard files, and whether a device's file is still current. */
-import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, fieldsOf, MOST, MTU_RANGE, POLICY_FIELDS, readDomain } from "@arctic/core/access";
 import { foldedWord, hostPortReader, momentReader, type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { faultSchema } from "./common/fault.ts";
 import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
-import { changed, named, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
+import { changed, named, policyName, read, type SchemasFor, unique, withoutReply, write } from "./common/policy.ts";
 import { revokedKeySchema } from "./revocation.ts";
 
 const resolver = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
@@ -28,7 +28,7 @@ export const deviceSettingsSchema = z.strictObject({
   endpoint: endpoint.optional(),
   /** Default: 1280. */
   mtu: mtu.optional(),
-});
+} satisfies SchemasFor<typeof DEFAULTS_FIELDS>);
 export type DeviceSettings = z.infer<typeof deviceSettingsSchema>;
 
 /** The same fields in a reply. */
@@ -38,15 +38,18 @@ const deviceSettingsReply = {
   search_domains: z.array(z.string()).optional(),
   endpoint: z.string().optional(),
   mtu: z.int().optional(),
-};
+} satisfies SchemasFor<typeof DEFAULTS_FIELDS>;
 
 const deviceDefaultsSchema = z.object({ ...deviceSettingsReply, etag: z.string() });
 export type DeviceDefaults = z.infer<typeof deviceDefaultsSchema>;
 
 /** Returns the value that an operator signs for the defaults. An empty list is the same as no default. */
-export function valueOfDefaults({ routes, dns, search_domains, endpoint, mtu }: DeviceSettings): DeviceSettings {
-  const filled = (list: string[] | undefined) => (list?.length ? list : undefined);
-  return { routes: filled(routes), dns: filled(dns), search_domains: filled(search_domains), endpoint, mtu };
+export function valueOfDefaults(settings: DeviceSettings): DeviceSettings {
+  const entries = Object.keys(DEFAULTS_FIELDS).map((field) => {
+    const value = settings[field as keyof DeviceSettings];
+    return [field, Array.isArray(value) && value.length === 0 ? undefined : value];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** The parts of a new WireGuard file that the agent derives. Agents before 0.5 send only the first four fields. */
@@ -149,10 +152,10 @@ export const deviceInputSchema = z.strictObject({
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
   // Each of these overrides the cluster's default.
   ...deviceSettingsSchema.shape,
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.device>);
 export type DeviceInput = z.infer<typeof deviceInputSchema>;
 
-/** Returns the value that an operator signs for a device. */
+/** Returns the device that a request describes, without its name. */
 export function valueOfDevice({ groups = [], expires_at, ...rest }: DeviceInput, address: string) {
   return { ...rest, address, groups: unique(groups), expires_at: expires_at && new Date(expires_at).toISOString() };
 }
@@ -188,13 +191,12 @@ const deviceSchema = z.object({
       bytes_out: z.int(),
     })
     .optional(),
-});
+} satisfies SchemasFor<typeof POLICY_FIELDS.device> & z.ZodRawShape);
 export type Device = z.infer<typeof deviceSchema>;
 
 /** The body of a `putDevice` that leaves the device as it is. */
 export function inputOfDevice(device: Device): DeviceInput {
-  const fields = Object.entries(device).filter(([field]) => Object.hasOwn(deviceInputSchema.shape, field));
-  return Object.fromEntries(fields) as DeviceInput;
+  return fieldsOf(POLICY_FIELDS.device, device);
 }
 
 /** `tunnel` holds the rest of the device's WireGuard file. It is absent if the gateway serves no devices. */

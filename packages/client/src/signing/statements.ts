@@ -9,9 +9,11 @@ import {
   firstNamesFor,
   keyTarget,
   noProxyValue,
+  POLICY_FIELDS,
   policySubjectOf,
   removalSubject,
   type Subject,
+  signedPartsOf,
   signedPartsOfDevice,
   signPolicy,
   versionIdOf,
@@ -83,7 +85,7 @@ const notesOf = (typed: Readonly<Record<string, string>>) => (Object.keys(typed)
  */
 export function ruleStatements(name: string, body: RuleInput, { typed = {} }: SigningFacts): Statement[] {
   const value = withNames(valueOfRule(body), new Map(Object.entries(typed)));
-  const rule: Statement = { subject: `rule:${name}`, value, notes: notesOf(typed) };
+  const rule: Statement = { subject: `rule:${name}`, ...signedPartsOf(POLICY_FIELDS.rule, value, notesOf(typed)) };
   return body.proxy === false ? [rule, { subject: `proxy:${name}`, value: {} }] : [rule];
 }
 
@@ -100,8 +102,9 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
     throw new TypeError(`the agent asks to give the name ${name} to the network ${first}`);
   const network = { subject: `network:${first}`, notes: notesOf(first === name ? {} : { [name]: first }) } as const;
   const names = [...(naming?.former ?? []).filter((one) => one !== wanted), wanted];
+  const parts = body && signedPartsOf(POLICY_FIELDS.network, valueOfNetwork(body), network.notes);
   return [
-    ...(is_unchanged ? [] : [{ ...network, value: body && valueOfNetwork(body) }]),
+    ...(is_unchanged ? [] : [{ ...network, value: undefined, ...parts }]),
     ...(naming === undefined ? [] : [{ subject: `name:${first}` as const, value: { names } }]),
     ...(ends_with_ticket ? [{ ...network, value: undefined, is_for_later: true as const }] : []),
   ];
@@ -119,6 +122,7 @@ export function dismissalStatements(subject: Subject, value: object | undefined,
   const [type, name = ""] = subject.split(":");
   if (type === "device") return deviceStatements(name, value as DeviceInput | undefined, facts);
   if (type === "rule" && value !== undefined) return ruleStatements(name, value as RuleInput, {});
+  if (type === "network" && value !== undefined) return [{ subject, ...signedPartsOf(POLICY_FIELDS.network, value) }];
   return [{ subject, value }];
 }
 

@@ -11,8 +11,9 @@ import { idOf, instant, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
+import { exactly, type FieldTable, restricting, SEPARATE, signedPartsOf, valueShapeOf } from "./fields/table.ts";
 import { contains, overlaps } from "./match.ts";
-import { exactly, groupsShape, MOST, type Network, type Rule } from "./values.ts";
+import { groupsShape, MOST, type Network, type Rule } from "./values.ts";
 
 /** The settings of WireGuard files: either the cluster's defaults, or one device's overrides. */
 export interface DeviceSettings {
@@ -50,16 +51,22 @@ export const MTU_RANGE = { least: 576, most: 1420 } as const;
 
 const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsWith("/0"), "not an IPv4 network");
 
-export const deviceShape = exactly({
-  peer_id: idOf("peer"),
-  public_key: key32,
-  address: matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address"),
-  network: optional(ipv4Network),
-  groups: groupsShape,
-  expires_at: optional(instant),
-  dns: optional(listOf(text(1, 45), MOST.resolvers, 1)),
-  endpoint: optional(text(1, 260)),
-});
+/** The fields that an operator sets on a device. The separate fields, and an empty `dns`, are in the note `file`. */
+export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
+  peer_id: restricting(idOf("peer")),
+  public_key: restricting(key32),
+  address: restricting(matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address")),
+  network: restricting(optional(ipv4Network)),
+  groups: restricting(groupsShape),
+  expires_at: restricting(optional(instant)),
+  routes: SEPARATE,
+  dns: restricting(optional(listOf(text(1, 45), MOST.resolvers, 1))),
+  search_domains: SEPARATE,
+  endpoint: restricting(optional(text(1, 260))),
+  mtu: SEPARATE,
+};
+
+export const deviceShape = valueShapeOf<Omit<Device, "name">>(DEVICE_FIELDS);
 
 export const deviceRangeShape = exactly({ cidr: ipv4Network });
 
@@ -68,14 +75,15 @@ const resolvers = listOf(text(1, 45), MOST.resolvers);
 const searchDomains = listOf(text(1, 254), MOST.searchDomains);
 const mtu = integer(MTU_RANGE.least, MTU_RANGE.most);
 
-const SETTINGS = {
+/** The fields of the device defaults, with their shapes. A peer ignores the defaults that it does not know. */
+export const DEFAULTS_FIELDS = {
   routes: optional(listOf(route, MOST.routes)),
   dns: optional(resolvers),
   search_domains: optional(searchDomains),
   endpoint: optional(text(1, 260)),
   mtu: optional(mtu),
-};
-const settingsShape = object(SETTINGS);
+} satisfies Record<keyof DeviceSettings, unknown>;
+const settingsShape = object(DEFAULTS_FIELDS);
 
 /**
  * Reads signed settings. Malformed settings count as empty. Unknown fields are dropped, which is safe because settings
@@ -83,7 +91,7 @@ const settingsShape = object(SETTINGS);
  */
 export function deviceSettingsFrom(signed: unknown): DeviceSettings {
   if (!hasShape(settingsShape, signed)) return {};
-  return Object.fromEntries(Object.entries(signed).filter(([field]) => Object.hasOwn(SETTINGS, field)));
+  return Object.fromEntries(Object.entries(signed).filter(([field]) => Object.hasOwn(DEFAULTS_FIELDS, field)));
 }
 
 /**
@@ -92,13 +100,12 @@ export function deviceSettingsFrom(signed: unknown): DeviceSettings {
  * Keeping both in one record makes an edit atomic.
  */
 export function signedPartsOfDevice(device: Omit<Device, "name">): { value: object; notes: object | undefined } {
-  const { routes, dns, search_domains, mtu, ...rest } = device;
-  const hasResolver = dns !== undefined && dns.length > 0;
-  const file = { routes, dns: hasResolver ? undefined : dns, search_domains, mtu };
-  return {
-    value: { ...rest, dns: hasResolver ? dns : undefined },
-    notes: Object.values(file).some((setting) => setting !== undefined) ? { file } : undefined,
-  };
+  const hasResolver = device.dns !== undefined && device.dns.length > 0;
+  const isInFile = (field: string) =>
+    field === "dns" ? !hasResolver : DEVICE_FIELDS[field as keyof typeof DEVICE_FIELDS]?.kind === "separate";
+  const file = Object.entries(device).filter(([field, value]) => value !== undefined && isInFile(field));
+  const notes = file.length > 0 ? { file: Object.fromEntries(file) } : undefined;
+  return signedPartsOf(DEVICE_FIELDS, { ...device, dns: hasResolver ? device.dns : undefined }, notes);
 }
 
 export const issuedFileShape = object({

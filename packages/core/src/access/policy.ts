@@ -24,6 +24,7 @@ import {
 } from "./devices.ts";
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
+import { aboutIn } from "./fields/resources.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
 import {
   type Approval,
@@ -168,7 +169,10 @@ export class Policy {
   /** The subjects with a discarded version, in the order of their names. */
   get conflicts(): readonly Conflict[] {
     this.#conflicts ??= this.#versions
-      .conflicts((edit): JsonObject => (this.#isUnproxied(edit) ? { proxy: false } : (overridesIn(edit) as JsonObject)))
+      .conflicts((edit) => ({
+        ...((this.#isUnproxied(edit) ? { proxy: false } : overridesIn(edit)) as JsonObject),
+        ...aboutIn(edit.subject, edit.record.body),
+      }))
       .sort((a, b) => (a.subject < b.subject ? -1 : 1));
     return this.#conflicts;
   }
@@ -239,7 +243,7 @@ export class Policy {
       const name = edit.subject.slice(prefix.length);
       const value: unknown = edit.record.body.value;
       if (!edit.subject.startsWith(prefix) || !isName(name) || !hasShape(shape, value)) return [];
-      return [{ ...value, name, ...authorship(edit) }];
+      return [{ ...value, ...aboutIn(edit.subject, edit.record.body), name, ...authorship(edit) }];
     });
   }
 }

@@ -1,19 +1,10 @@
 /** The values of policy records. A value with an unknown field has no effect, because the field might restrict it. */
 import { parseCidr } from "../encoding/cidr.ts";
-import {
-  and,
-  boolean,
-  integer,
-  listOf,
-  matching,
-  object,
-  optional,
-  type Shape,
-  type Shaped,
-} from "../encoding/shape.ts";
+import { and, boolean, integer, listOf, matching, optional, type Shaped } from "../encoding/shape.ts";
 import { idOf, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { cidr, interfaceAddress } from "../kinds/fields.ts";
+import { exactly, type FieldTable, restricting, SEPARATE, valueShapeOf } from "./fields/table.ts";
 import { parsePorts } from "./match.ts";
 
 /** A LAN with a name. The network `0.0.0.0/0` or `::/0` is the internet. */
@@ -79,21 +70,34 @@ const ports = matching((text) => parsePorts(text) !== undefined, "not a protocol
 
 export const groupsShape = listOf(name, MOST.groups);
 
+type NetworkFields = Omit<Network, "name" | "first_name" | "device">;
+
+/** The fields that an operator sets on a network. */
+export const NETWORK_FIELDS: FieldTable<NetworkFields> = {
+  cidr: restricting(cidr),
+  as: restricting(optional(cidr)),
+  peer_ids: restricting(listOf(idOf("peer"), MOST.gateways, 1)),
+  groups: restricting(groupsShape),
+  masquerade: restricting(boolean),
+};
+
 export const networkShape = and(
-  exactly({
-    cidr,
-    as: optional(cidr),
-    peer_ids: listOf(idOf("peer"), MOST.gateways, 1),
-    groups: groupsShape,
-    masquerade: boolean,
-  }),
+  valueShapeOf<NetworkFields>(NETWORK_FIELDS),
   (network) => network.as === undefined || isMappable(network.cidr, network.as),
   "as must have the same address family and prefix length as cidr",
 );
 
 export const failoverShape = exactly({ public_key: key32, peer_ids: listOf(idOf("peer"), MOST.gateways, 1) });
 
-export const ruleShape = exactly({ from: selectors, to: selectors, ports: optional(listOf(ports, MOST.ports, 1)) });
+/** The fields that an operator sets on a rule. `proxy` has a record of its own. */
+export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
+  from: restricting(selectors),
+  to: restricting(selectors),
+  ports: restricting(optional(listOf(ports, MOST.ports, 1))),
+  proxy: SEPARATE,
+};
+
+export const ruleShape = valueShapeOf<Omit<Rule, "name">>(RULE_FIELDS);
 
 export const approvalShape = exactly({
   source_peer_id: idOf("peer"),
@@ -113,11 +117,4 @@ export function isMappable(real: string, seen: string): boolean {
   const one = parseCidr(real);
   const other = parseCidr(seen);
   return one?.family === other?.family && one?.prefix === other?.prefix && one?.prefix !== 0;
-}
-
-export function exactly<F extends Parameters<typeof object>[0]>(
-  fields: F,
-): Shape<Shaped<ReturnType<typeof object<F>>>> {
-  const isKnown = (value: object) => Object.keys(value).every((key) => Object.hasOwn(fields, key));
-  return and(object(fields), isKnown, "an unknown field") as never;
 }

@@ -1,6 +1,6 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device, DeviceWithTunnel } from "@arctic/agent/client";
-import { settingsOf } from "@arctic/agent/client/portable";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/access";
 import { useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -12,12 +12,6 @@ import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { Connection, FileBadge, useDeviceStates } from "./states.tsx";
-
-/** Returns the request body that leaves the device unchanged. */
-export function inputOf(device: Device): object {
-  const { name: _, ...input } = settingsOf("device", device);
-  return input;
-}
 
 export function DevicePage({ state, device }: { readonly state: State; readonly device: Device }) {
   const { name, etag, file_status } = device;
@@ -34,7 +28,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
       "Its current file stops working, and its connections end. You get a complete new file.",
       ...delayNotes(state, device),
     ],
-    act: async () => setIssued(await putWithNewKey(name, inputOf(device), etag)),
+    act: async () => setIssued(await putWithNewKey(name, fieldsOf(POLICY_FIELDS.device, device), etag)),
   });
   // Omit the warnings while the file's card is open, because that card shows them.
   const findings = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];

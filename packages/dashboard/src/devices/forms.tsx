@@ -3,6 +3,7 @@
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
 import { localMomentReader } from "@arctic/agent/client/portable";
+import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/access";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { RequestError, request, unchangedSince } from "../api/request.ts";
@@ -13,7 +14,6 @@ import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { change } from "../state/live.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { inputOf } from "./device.tsx";
 
 /**
  * The settings of a WireGuard file. `empty` is the keyword for an empty list, which lets a device override a default.
@@ -32,7 +32,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
   const old = useRef(device).current;
   const oldExpiry = old.expires_at === undefined ? "" : localTime(old.expires_at);
   const read = (form: TypedForm): object => ({
-    ...inputOf(old),
+    ...fieldsOf(POLICY_FIELDS.device, old),
     ...settingsIn(form),
     peer_id: form.text("Gateway"),
     groups: wordsIn(form.text("groups")),
@@ -72,8 +72,9 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
 export function DefaultsForm({ state, defaults }: { readonly state: State; readonly defaults: DeviceDefaults }) {
   const old = useRef(defaults).current;
   const target = { path: "/v1/access/device-defaults", etag: old.etag, back: "#/devices" };
+  const read = (form: TypedForm): object => ({ ...fieldsOf(DEFAULTS_FIELDS, old), ...settingsIn(form) });
   return (
-    <SettingsForm title="Defaults for devices" state={state} target={target} read={settingsIn}>
+    <SettingsForm title="Defaults for devices" state={state} target={target} read={read}>
       {(refusal) => (
         <Card title="Their files">
           <SettingFields values={old} defaults={undefined} refusal={refusal} />

@@ -1,7 +1,7 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, Rule } from "@arctic/agent/client";
 import { previewOf } from "@arctic/agent/client/portable";
-import { readName, readPortList, readSelector } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS, readName, readPortList, readSelector } from "@arctic/core/access";
 import { readNetwork } from "@arctic/core/readers";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
@@ -106,12 +106,7 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const from = form.list("From", readSelector);
     const to = form.list("To", readSelector);
-    const body = {
-      from,
-      to,
-      ...(ports !== undefined && { ports }),
-      ...(old?.proxy === false && { proxy: false as const }),
-    };
+    const body = { ...(old && fieldsOf(POLICY_FIELDS.rule, old)), from, to, ports };
     const rule = { ...body, name: form.one("Name", readName) };
     return { edit: { replacedRule: old?.name, rule }, path: pathOf("rule", rule.name), body };
   };
@@ -139,8 +134,9 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
     const [as] = form.list("Known elsewhere as", readNetwork);
     const first = form.text("Gateway") as Network["peer_ids"][number];
     const value = {
+      ...(old && fieldsOf(POLICY_FIELDS.network, old)),
       cidr: form.one("Addresses", readNetwork),
-      ...(as !== undefined && { as }),
+      as,
       peer_ids: [first, ...(old?.peer_ids.slice(1).filter((id) => id !== first) ?? [])],
       groups: form.list("Groups", readName),
       masquerade: form.text("Masquerade") !== "",

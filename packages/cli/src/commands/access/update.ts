@@ -1,3 +1,4 @@
+import { inputOfRule } from "@arctic/agent/client";
 import * as Args from "@oclif/core/args";
 import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
@@ -19,9 +20,10 @@ export default class AccessUpdate extends ClusterCommand {
     if (Object.keys(fields).length === 0)
       throw usageFailure("there is nothing to change.", "Add --from, --to, --ports, --proxy or --no-proxy.");
     const { client } = await this.connect(flags);
-    const { name, from, to, ports, proxy, etag } = pickNamed("rule", await client.allRules(), args.rule);
+    const before = pickNamed("rule", await client.allRules(), args.rule);
+    const { name, etag } = before;
     await this.watchDeviceFiles(client);
-    const rule = await putRule(client.ifMatch(etag), name, { from, to, ports, proxy, ...fields });
+    const rule = await putRule(client.ifMatch(etag), name, { ...inputOfRule(before), ...fields });
     await warnOfOutdated(client);
     warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Network, NetworkInput } from "@arctic/agent/client";
+import { inputOfNetwork, type Network, type NetworkInput } from "@arctic/agent/client";
 import { readNetwork } from "@arctic/core/readers";
-import { inputOf } from "../../access/changes.ts";
 import { freeName, gatewayFlag, nameFlag, nameFrom, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
@@ -53,7 +52,7 @@ export default class NetworksAdd extends ClusterCommand {
 
 /** Adds the input's gateways to the existing network. Throws a Failure if the input differs in any other field. */
 function withGateways(before: Network, { peer_ids, ...others }: NetworkInput): NetworkInput {
-  const kept = inputOf(before);
+  const kept = inputOfNetwork(before);
   if (isDeepStrictEqual(kept, { ...kept, ...others })) return { ...kept, peer_ids: [...kept.peer_ids, ...peer_ids] };
   throw new Failure(EXIT.general, "ALREADY_EXISTS", `the network ${before.name} exists already, as ${before.cidr}.`, {
     next: `Choose another --name, or change it with arctic networks update ${before.name}.`,

@@ -1,6 +1,6 @@
-import type { Network } from "@arctic/agent/client";
+import { inputOfNetwork, type Network } from "@arctic/agent/client";
 import * as Args from "@oclif/core/args";
-import { inputOf, pickNamed } from "../../access/changes.ts";
+import { pickNamed } from "../../access/changes.ts";
 import { cidrFlag, gatewayFlag, nameFlag, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
 import { warnOfEffects } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
@@ -47,7 +47,7 @@ export default class NetworksUpdate extends ClusterCommand {
       throw usageFailure("there is nothing to change.", "Add --name, --cidr, --peer, --group, --as or --masquerade.");
     warnOfEffects({ networks, rules, devices }, before.name, { ...before, ...fields } as Network);
     await this.watchDeviceFiles(client, devices ?? []);
-    const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOf(before), ...fields });
+    const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOfNetwork(before), ...fields });
     await warnOfOutdated(client);
     this.print(flags, network, () => {
       const first = flags.name && network.first_name ? `, first named ${network.first_name},` : "";

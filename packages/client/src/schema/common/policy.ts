@@ -8,6 +8,9 @@ import { base } from "./operation.ts";
 /** The name of a network, a group or a rule. */
 export const policyName = readBy(readName, z.string());
 
+/** A schema for each field of a table. With `satisfies`, the compiler finds a field that a schema lacks. */
+export type SchemasFor<Table> = Record<keyof Table, z.ZodType>;
+
 export const changed = {
   changed_at: instant,
   changed_by: clientId,

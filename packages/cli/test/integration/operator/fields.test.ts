@@ -1,0 +1,141 @@
+/** No way of editing a policy resource loses a field. A field that a schema gains must be added to `populated`. */
+import {
+  deviceInputSchema,
+  deviceSettingsSchema,
+  inputOfDevice,
+  inputOfNetwork,
+  inputOfRule,
+  networkInputSchema,
+  type PeerId,
+  ruleInputSchema,
+} from "@arctic/agent/client";
+import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/access";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { type Office, startOffice } from "../../support/office.ts";
+
+const { public_key } = createDeviceKeys();
+
+/** No field has its default value. */
+const populated = (gateway: PeerId) => ({
+  network: {
+    cidr: "192.168.7.0/24",
+    as: "10.7.0.0/24",
+    peer_ids: [gateway],
+    groups: ["shops"],
+    masquerade: true,
+  },
+  device: {
+    peer_id: gateway,
+    public_key,
+    address: "10.213.0.9",
+    network: "10.8.0.0/24",
+    groups: ["staff"],
+    expires_at: "2099-01-01T00:00:00.000Z",
+    routes: ["10.1.0.0/24"],
+    dns: ["10.1.0.53"],
+    search_domains: ["example.com"],
+    endpoint: "vpn.example.com:51830",
+    mtu: 1300,
+  },
+  rule: {
+    from: ["staff"],
+    to: ["shop"],
+    ports: ["tcp/443"],
+    proxy: false,
+  },
+  defaults: {
+    routes: ["10.0.0.0/8"],
+    dns: ["10.1.0.54"],
+    search_domains: ["example.org"],
+    endpoint: "gate.example.com:51830",
+    mtu: 1400,
+  },
+});
+
+let office: Office;
+let full: ReturnType<typeof populated>;
+beforeAll(async () => {
+  office = await startOffice(1);
+  full = populated(office.cluster.at(0).made.peer_id);
+});
+afterAll(() => office.remove());
+beforeEach(() => write(full));
+
+async function write({ network, device, rule, defaults }: typeof full): Promise<void> {
+  await office.client.putNetwork("shop", network);
+  await office.client.putDevice("router", device, { reinstate: true });
+  await office.client.putRule("till", rule);
+  await office.client.putDeviceDefaults(defaults);
+}
+
+async function read() {
+  const { client } = office;
+  const named = <T extends { name: string }>(all: T[], name: string) => all.find((one) => one.name === name) as T;
+  return {
+    network: named(await client.allNetworks(), "shop"),
+    device: named(await client.allDevices(), "router"),
+    rule: named(await client.allRules(), "till"),
+    defaults: await client.getDeviceDefaults(),
+  };
+}
+
+/** Removes every optional field, so that a later step has to bring all of them back. */
+async function strip(): Promise<void> {
+  const { client } = office;
+  await client.deleteRule("till");
+  await client.putNetwork("shop", { cidr: full.network.cidr, peer_ids: full.network.peer_ids });
+  await client.putDevice("router", { peer_id: full.device.peer_id, public_key, address: "10.213.0.10" });
+  await client.putDeviceDefaults({});
+}
+
+test("the populated resources have every field of their schemas and tables", async () => {
+  const { name: _, ...network } = networkInputSchema.shape;
+  const schemas = { network, device: deviceInputSchema.shape, rule: ruleInputSchema.shape };
+  const keysOf = (types: object) => Object.entries(types).map(([type, fields]) => [type, Object.keys(fields).sort()]);
+  expect(keysOf(full)).toEqual(keysOf({ ...schemas, defaults: deviceSettingsSchema.shape }));
+  expect(keysOf(full)).toEqual(keysOf({ ...POLICY_FIELDS, defaults: DEFAULTS_FIELDS }));
+  expect(await read()).toMatchObject(full);
+});
+
+test("an update by the CLI keeps the other fields", async () => {
+  await office.founder.ok("networks update shop --group outlets");
+  await office.founder.ok("devices update router --mtu 1290");
+  await office.founder.ok("access update till --ports tcp/80");
+  await office.founder.ok("devices defaults --mtu 1390");
+  expect(await read()).toMatchObject({
+    network: { ...full.network, groups: ["outlets"] },
+    device: { ...full.device, mtu: 1290 },
+    rule: { ...full.rule, ports: ["tcp/80"] },
+    defaults: { ...full.defaults, mtu: 1390 },
+  });
+});
+
+test("an export brings every field back", async () => {
+  const file = office.at("cluster.yaml");
+  await office.founder.ok(`compose export --out ${file}`);
+  await office.founder.ok(`compose diff ${file}`);
+  await strip();
+  await office.founder.ok(`compose apply ${file} --yes`);
+  expect(await read()).toMatchObject(full);
+});
+
+test("a rollback brings every field back", async () => {
+  await strip();
+  const { changes } = await office.client.getHistory();
+  const deletion = changes.find(({ type, after }) => type === "rule" && after === undefined);
+  await office.founder.ok(`rollback ${deletion?.id} --yes`);
+  expect(await read()).toMatchObject(full);
+});
+
+test("the client's inputs and the base values of the dashboard's forms have every field", async () => {
+  const { network, device, rule, defaults } = await read();
+  const inputs = { network: inputOfNetwork(network), device: inputOfDevice(device), rule: inputOfRule(rule) };
+  expect({ ...inputs, defaults: full.defaults }).toEqual(full);
+  expect({
+    network: fieldsOf(POLICY_FIELDS.network, network),
+    device: fieldsOf(POLICY_FIELDS.device, device),
+    rule: fieldsOf(POLICY_FIELDS.rule, rule),
+    defaults: fieldsOf(DEFAULTS_FIELDS, defaults),
+  }).toEqual(full);
+});
