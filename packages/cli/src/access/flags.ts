@@ -1,5 +1,5 @@
 /** The flags that describe networks and rules. */
-import type { NetworkInput, Peer, RuleInput } from "@arctic/agent/client";
+import { type NetworkInput, networkInputSchema, type Peer, type RuleInput } from "@arctic/agent/client";
 import { readName, readPortList, readSelector } from "@arctic/core/access";
 import { listReader, type Reader, readNetwork } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
@@ -13,6 +13,19 @@ const listFlag = (helpValue: string, summary: string, more: { required?: boolean
 
 export const nameFlag = flagReadBy(readName);
 export const cidrFlag = flagReadBy(readNetwork);
+
+export const descriptionFlag = Flags.string({
+  helpValue: "TEXT",
+  summary: "A note for people, of at most 200 characters. An empty text removes it.",
+});
+
+/** Returns the field that `--description` sets. An empty text sets the field to `undefined`. */
+function descriptionFrom(text: string | undefined): Pick<NetworkInput, "description"> {
+  if (text === undefined) return {};
+  const parsed = networkInputSchema.shape.description.safeParse(text);
+  if (parsed.success) return { description: parsed.data };
+  throw usageFailure(`--description ${parsed.error.issues[0]?.message}.`);
+}
 
 /** The flag that names a network's gateways. It overrides the global `--peer` flag. */
 export const gatewayFlag = (required: boolean) =>
@@ -52,6 +65,7 @@ export const ruleFlags = (required: boolean) => ({
     summary:
       "With --no-proxy, its TCP passes through the tunnel unchanged, even if other rules also allow it. Slower, but preserves TCP urgent data.",
   }),
+  description: descriptionFlag,
 });
 
 interface NetworkFlags {
@@ -59,6 +73,7 @@ interface NetworkFlags {
   readonly group?: readonly string[] | undefined;
   readonly as?: string | undefined;
   readonly masquerade?: boolean | undefined;
+  readonly description?: string | undefined;
 }
 
 /** Returns the network fields that the flags set. `--group ""` sets an empty list. */
@@ -70,6 +85,7 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
     ...(group === undefined ? {} : { groups: listFrom("--group", group, readName) }),
     ...(as === undefined ? {} : { as }),
     ...(masquerade === undefined ? {} : { masquerade }),
+    ...descriptionFrom(flags.description),
   };
 }
 
@@ -78,7 +94,8 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
  * `undefined`.
  */
 export function ruleFieldsFrom(
-  flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> & Pick<RuleInput, "proxy">,
+  flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> &
+    Pick<RuleInput, "proxy" | "description">,
 ): Partial<RuleInput> {
   const filled = (name: string, texts: readonly string[]): string[] => {
     const values = listFrom(`--${name}`, texts, readSelector);
@@ -91,6 +108,7 @@ export function ruleFieldsFrom(
     ...(to === undefined ? {} : { to: filled("to", to) }),
     ...(ports === undefined ? {} : { ports: valueFrom("--ports", ports.join(), readPortList) }),
     ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
+    ...descriptionFrom(flags.description),
   };
 }
 

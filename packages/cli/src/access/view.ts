@@ -22,6 +22,7 @@ export function networksTable(networks: readonly Network[], peers: readonly Peer
         cell: (network) => networkState(network, peers).replace("unknown", "-"),
         color: (cell) => COLORS[cell],
       },
+      { head: "description", cell: ({ description = "" }) => description },
       { head: "problem", cell: problemText },
     ],
     networks,
@@ -47,6 +48,7 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
       ...(rules.some(({ proxy }) => proxy === false)
         ? [{ head: "proxy", cell: ({ proxy }: Rule) => (proxy === false ? "no" : "yes") }]
         : []),
+      { head: "description", cell: ({ description = "" }) => description },
       { head: "problem", cell: ({ problem = "" }) => problem },
     ],
     rules,

@@ -3,7 +3,7 @@ import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } f
 import { localMomentReader } from "@arctic/agent/client/portable";
 import { readDomain } from "@arctic/core/access";
 import * as Flags from "@oclif/core/flags";
-import { networkFieldsFrom } from "../access/flags.ts";
+import { descriptionFlag, networkFieldsFrom } from "../access/flags.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { pickGateways } from "./failover.ts";
 
@@ -50,6 +50,7 @@ export const deviceFlags = (required: boolean) => ({
       "When it is locked out: after a duration such as 30d, after a day such as 2027-03-31, at a local time, or never.",
   }),
   "public-key": Flags.string({ helpValue: "KEY", summary: "The public key of a device that has made its own key." }),
+  description: descriptionFlag,
   ...settingsFlags,
   address: Flags.string({
     helpValue: "ADDRESS",
@@ -62,13 +63,13 @@ export const deviceFlags = (required: boolean) => ({
 });
 
 type SettingsFlags = Partial<Record<keyof typeof settingsFlags, string | undefined>>;
-type TextFlag = keyof SettingsFlags | "peer" | "network" | "expires" | "public-key" | "address";
+type TextFlag = keyof SettingsFlags | "peer" | "network" | "expires" | "public-key" | "address" | "description";
 type DeviceFlags = Partial<Record<TextFlag, string | undefined>> & { readonly group?: string[] | undefined };
 
 /** Returns the device fields that the flags set. An empty string or `never` sets a field to `undefined`. */
 export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Partial<DeviceInput> {
   return {
-    ...networkFieldsFrom({ group: flags.group }, []),
+    ...networkFieldsFrom({ group: flags.group, description: flags.description }, []),
     ...fieldFrom(flags, "peer_id", "peer", (text) => pickGateways(peers, text)[0]),
     ...fieldFrom(flags, "network", "network"),
     ...fieldFrom(flags, "expires_at", "expires", futureTime),

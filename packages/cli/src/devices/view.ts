@@ -74,6 +74,7 @@ export function devicesTable(devices: readonly ListedDevice[], peers: readonly P
         cell: ({ is_expired, expires_at = "" }) => (is_expired ? "expired" : expires_at.replace(/\.\d+Z$/, "Z")),
       },
       { head: "file", cell: ({ file_status }) => file_status?.state ?? "" },
+      { head: "description", cell: ({ description = "" }) => description },
       { head: "problem", cell: ({ problem = "" }) => problem },
     ],
     devices,

@@ -3,7 +3,17 @@ import { interfaceAddressReader } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
-import { changed, named, policyName, read, type SchemasFor, unique, withoutReply, write } from "./common/policy.ts";
+import {
+  changed,
+  named,
+  policyDescription,
+  policyName,
+  read,
+  type SchemasFor,
+  unique,
+  withoutReply,
+  write,
+} from "./common/policy.ts";
 import { deviceOperations } from "./device.ts";
 import { faults } from "./health.ts";
 import { addressOrDevice, deviceEndsSchema } from "./report.ts";
@@ -20,6 +30,7 @@ export const networkInputSchema = z.strictObject({
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** Whether the network's servers see the gateway's address instead of the client's. */
   masquerade: yesOrNo.optional(),
+  description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.network & { name: string }>);
 export type NetworkInput = z.infer<typeof networkInputSchema>;
 
@@ -39,6 +50,7 @@ const networkSchema = z.object({
   peer_ids: z.array(peerId),
   groups: z.array(z.string()),
   masquerade: z.boolean(),
+  description: z.string().optional(),
   ...changed,
   /**
    * Whether the answering peer reaches one of the network's gateways. `unknown` if no rule leads from that peer's
@@ -71,6 +83,7 @@ export const ruleInputSchema = z.strictObject({
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
+  description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule>);
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
@@ -88,6 +101,7 @@ const ruleSchema = z.object({
   ports: z.array(z.string()).optional(),
   /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),
+  description: z.string().optional(),
   ...changed,
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule> & z.ZodRawShape);
 export type Rule = z.infer<typeof ruleSchema>;

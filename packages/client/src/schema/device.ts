@@ -5,7 +5,17 @@ import * as z from "zod";
 import { faultSchema } from "./common/fault.ts";
 import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
-import { changed, named, policyName, read, type SchemasFor, unique, withoutReply, write } from "./common/policy.ts";
+import {
+  changed,
+  named,
+  policyDescription,
+  policyName,
+  read,
+  type SchemasFor,
+  unique,
+  withoutReply,
+  write,
+} from "./common/policy.ts";
 import { revokedKeySchema } from "./revocation.ts";
 
 const resolver = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
@@ -150,6 +160,7 @@ export const deviceInputSchema = z.strictObject({
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
+  description: policyDescription,
   // Each of these overrides the cluster's default.
   ...deviceSettingsSchema.shape,
 } satisfies SchemasFor<typeof POLICY_FIELDS.device>);
@@ -170,6 +181,7 @@ const deviceSchema = z.object({
   groups: z.array(z.string()),
   expires_at: instant.optional(),
   is_expired: z.boolean(),
+  description: z.string().optional(),
   ...deviceSettingsReply,
   ...changed,
   /** Absent before 0.5, for an expired device, and if the device's gateway serves no devices. */

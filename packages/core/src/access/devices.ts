@@ -13,7 +13,7 @@ import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
 import { exactly, type FieldTable, restricting, SEPARATE, signedPartsOf, valueShapeOf } from "./fields/table.ts";
 import { contains, overlaps } from "./match.ts";
-import { groupsShape, MOST, type Network, type Rule } from "./values.ts";
+import { descriptionField, groupsShape, MOST, type Network, type Rule } from "./values.ts";
 
 /** The settings of WireGuard files: either the cluster's defaults, or one device's overrides. */
 export interface DeviceSettings {
@@ -39,6 +39,8 @@ export interface Device extends DeviceSettings {
   readonly network?: string | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
+  /** Free text for people. It has no effect on traffic. */
+  readonly description?: string | undefined;
 }
 
 /**
@@ -64,6 +66,7 @@ export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
   search_domains: SEPARATE,
   endpoint: restricting(optional(text(1, 260))),
   mtu: SEPARATE,
+  description: descriptionField,
 };
 
 export const deviceShape = valueShapeOf<Omit<Device, "name">>(DEVICE_FIELDS);

@@ -1,10 +1,10 @@
 /** The values of policy records. A value with an unknown field has no effect, because the field might restrict it. */
 import { parseCidr } from "../encoding/cidr.ts";
-import { and, boolean, integer, listOf, matching, optional, type Shaped } from "../encoding/shape.ts";
+import { and, boolean, integer, listOf, matching, optional, type Shaped, text } from "../encoding/shape.ts";
 import { idOf, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { cidr, interfaceAddress } from "../kinds/fields.ts";
-import { exactly, type FieldTable, restricting, SEPARATE, valueShapeOf } from "./fields/table.ts";
+import { descriptive, exactly, type FieldTable, restricting, SEPARATE, valueShapeOf } from "./fields/table.ts";
 import { parsePorts } from "./match.ts";
 
 /** A LAN with a name. The network `0.0.0.0/0` or `::/0` is the internet. */
@@ -23,6 +23,8 @@ export interface Network {
   readonly groups: readonly string[];
   /** Whether the network's servers see the gateway's address instead of the client's. */
   readonly masquerade: boolean;
+  /** Free text for people. It has no effect on traffic. */
+  readonly description?: string | undefined;
 }
 
 /** Allows clients to connect to servers. Each side lists networks, groups, CIDRs inside networks, or `all`. */
@@ -37,12 +39,14 @@ export interface Rule {
    * traffic.
    */
   readonly proxy?: boolean | undefined;
+  /** Free text for people. It has no effect on traffic. */
+  readonly description?: string | undefined;
 }
 
 /** The selector for every network except the internet and devices. */
 export const ALL = "all";
 
-/** The maximum lengths of the lists in networks, rules and devices. */
+/** The maximum lengths of the lists and texts in networks, rules and devices. */
 export const MOST = {
   gateways: 8,
   groups: 32,
@@ -53,6 +57,7 @@ export const MOST = {
   searchDomains: 6,
   routes: 64,
   issuedRoutes: 256,
+  description: 200,
 } as const;
 
 /** True for the name of a network, a group or a rule. A name cannot be mistaken for an address. */
@@ -70,6 +75,8 @@ const ports = matching((text) => parsePorts(text) !== undefined, "not a protocol
 
 export const groupsShape = listOf(name, MOST.groups);
 
+export const descriptionField = descriptive(optional(text(1, MOST.description)));
+
 type NetworkFields = Omit<Network, "name" | "first_name" | "device">;
 
 /** The fields that an operator sets on a network. */
@@ -79,6 +86,7 @@ export const NETWORK_FIELDS: FieldTable<NetworkFields> = {
   peer_ids: restricting(listOf(idOf("peer"), MOST.gateways, 1)),
   groups: restricting(groupsShape),
   masquerade: restricting(boolean),
+  description: descriptionField,
 };
 
 export const networkShape = and(
@@ -95,6 +103,7 @@ export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
   to: restricting(selectors),
   ports: restricting(optional(listOf(ports, MOST.ports, 1))),
   proxy: SEPARATE,
+  description: descriptionField,
 };
 
 export const ruleShape = valueShapeOf<Omit<Rule, "name">>(RULE_FIELDS);

@@ -43,6 +43,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
             ["Last handshake", connection && <Connection key="connection" state={connection} />],
             ["File", file_status && <FileBadge key="file" device={device} />],
             ["File handed over", file_status?.issued_at && timeText(file_status.issued_at)],
+            ["Description", device.description],
             ["Address", device.address],
             ["Network behind it", device.network],
             ["Gateway", nameOf(state.peers, device.peer_id)],

@@ -3,7 +3,7 @@
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
 import { localMomentReader } from "@arctic/agent/client/portable";
-import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, fieldsOf, MOST, POLICY_FIELDS } from "@arctic/core/access";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { RequestError, request, unchangedSince } from "../api/request.ts";
@@ -37,6 +37,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
     peer_id: form.text("Gateway"),
     groups: wordsIn(form.text("groups")),
     network: form.text("network") || undefined,
+    description: form.text("Description") || undefined,
     // Keep the old value if the field is untouched. The field omits seconds, so parsing it would shift the time.
     expires_at: form.text("Expires") === oldExpiry ? old.expires_at : expiryIn(form),
   });
@@ -56,6 +57,9 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
               </Field>
               <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
                 <input name="network" defaultValue={old.network} />
+              </Field>
+              <Field label="Description">
+                <input name="Description" maxLength={MOST.description} defaultValue={old.description} />
               </Field>
             </div>
           </Card>

@@ -1,7 +1,7 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, Rule } from "@arctic/agent/client";
 import { previewOf } from "@arctic/agent/client/portable";
-import { fieldsOf, POLICY_FIELDS, readName, readPortList, readSelector } from "@arctic/core/access";
+import { fieldsOf, MOST, POLICY_FIELDS, readName, readPortList, readSelector } from "@arctic/core/access";
 import { readNetwork } from "@arctic/core/readers";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
@@ -106,7 +106,13 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const from = form.list("From", readSelector);
     const to = form.list("To", readSelector);
-    const body = { ...(old && fieldsOf(POLICY_FIELDS.rule, old)), from, to, ports };
+    const body = {
+      ...(old && fieldsOf(POLICY_FIELDS.rule, old)),
+      from,
+      to,
+      ports,
+      description: form.text("Description") || undefined,
+    };
     const rule = { ...body, name: form.one("Name", readName) };
     return { edit: { replacedRule: old?.name, rule }, path: pathOf("rule", rule.name), body };
   };
@@ -124,6 +130,9 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
       <Field label="Ports" hint="Empty for every protocol">
         <input name="Ports" placeholder="tcp/80,443, ssh, ping" defaultValue={old?.ports?.join(", ")} />
       </Field>
+      <Field label="Description">
+        <input name="Description" maxLength={MOST.description} defaultValue={old?.description} />
+      </Field>
     </PolicyForm>
   );
 }
@@ -140,6 +149,7 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
       peer_ids: [first, ...(old?.peer_ids.slice(1).filter((id) => id !== first) ?? [])],
       groups: form.list("Groups", readName),
       masquerade: form.text("Masquerade") !== "",
+      description: form.text("Description") || undefined,
     };
     const network = { ...value, name: form.one("Name", readName) };
     const isRenamed = old !== undefined && old.name !== network.name;
@@ -163,6 +173,9 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
       </Field>
       <Field label="Masquerade" hint="Its servers see the gateway's address">
         <input name="Masquerade" type="checkbox" defaultChecked={old?.masquerade} />
+      </Field>
+      <Field label="Description">
+        <input name="Description" maxLength={MOST.description} defaultValue={old?.description} />
       </Field>
     </PolicyForm>
   );

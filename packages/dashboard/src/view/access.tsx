@@ -125,10 +125,11 @@ function Rules({ rules, buttons }: { readonly rules: readonly Rule[]; readonly b
   );
 }
 
-function Named({ item: { name, problem } }: { readonly item: Network | Rule }) {
+function Named({ item: { name, description, problem } }: { readonly item: Network | Rule }) {
   return (
     <>
       {name}
+      {description !== undefined && <p class="hint">{description}</p>}
       {problem !== undefined && <p class="reason">{problem}</p>}
     </>
   );

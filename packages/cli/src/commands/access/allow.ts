@@ -32,7 +32,8 @@ export default class AccessAllow extends ClusterCommand {
         next: `Choose another --name, or change it with arctic access update ${name}.`,
       });
     await this.watchDeviceFiles(client);
-    const rule = same ?? (await putRule(client.ifNew(), name, input));
+    const isDone = same !== undefined && (flags.description === undefined || same.description === input.description);
+    const rule = isDone ? same : await putRule(same ? client.ifMatch(same.etag) : client.ifNew(), name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);

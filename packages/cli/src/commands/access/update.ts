@@ -18,7 +18,10 @@ export default class AccessUpdate extends ClusterCommand {
     const { args, flags } = await this.parse(AccessUpdate);
     const fields = ruleFieldsFrom(flags);
     if (Object.keys(fields).length === 0)
-      throw usageFailure("there is nothing to change.", "Add --from, --to, --ports, --proxy or --no-proxy.");
+      throw usageFailure(
+        "there is nothing to change.",
+        "Add --from, --to, --ports, --proxy, --no-proxy or --description.",
+      );
     const { client } = await this.connect(flags);
     const before = pickNamed("rule", await client.allRules(), args.rule);
     const { name, etag } = before;

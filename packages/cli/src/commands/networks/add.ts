@@ -1,7 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { inputOfNetwork, type Network, type NetworkInput } from "@arctic/agent/client";
 import { readNetwork } from "@arctic/core/readers";
-import { freeName, gatewayFlag, nameFlag, nameFrom, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
+import {
+  descriptionFlag,
+  freeName,
+  gatewayFlag,
+  nameFlag,
+  nameFrom,
+  networkFieldsFrom,
+  networkFlags,
+} from "../../access/flags.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -26,6 +34,7 @@ export default class NetworksAdd extends ClusterCommand {
     name: nameFlag({ helpValue: "NAME", summary: "Name of the network. Default: its gateway's name, or internet." }),
     peer: gatewayFlag(true),
     ...networkFlags(),
+    description: descriptionFlag,
   };
 
   async run(): Promise<void> {
@@ -53,7 +62,8 @@ export default class NetworksAdd extends ClusterCommand {
 /** Adds the input's gateways to the existing network. Throws a Failure if the input differs in any other field. */
 function withGateways(before: Network, { peer_ids, ...others }: NetworkInput): NetworkInput {
   const kept = inputOfNetwork(before);
-  if (isDeepStrictEqual(kept, { ...kept, ...others })) return { ...kept, peer_ids: [...kept.peer_ids, ...peer_ids] };
+  if (isDeepStrictEqual(kept, inputOfNetwork({ ...before, ...others } as Network)))
+    return { ...kept, peer_ids: [...kept.peer_ids, ...peer_ids] };
   throw new Failure(EXIT.general, "ALREADY_EXISTS", `the network ${before.name} exists already, as ${before.cidr}.`, {
     next: `Choose another --name, or change it with arctic networks update ${before.name}.`,
   });

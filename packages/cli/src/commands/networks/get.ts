@@ -24,6 +24,7 @@ export default class NetworksGet extends ClusterCommand {
       const head = fields([
         ["name", network.name],
         ["first name", network.first_name],
+        ["description", network.description],
         ["addresses", network.cidr],
         ["known to others as", network.as],
         ["gateways", gatewaysText(network, peers)],

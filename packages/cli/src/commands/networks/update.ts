@@ -1,7 +1,14 @@
 import { inputOfNetwork, type Network } from "@arctic/agent/client";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
-import { cidrFlag, gatewayFlag, nameFlag, networkFieldsFrom, networkFlags } from "../../access/flags.ts";
+import {
+  cidrFlag,
+  descriptionFlag,
+  gatewayFlag,
+  nameFlag,
+  networkFieldsFrom,
+  networkFlags,
+} from "../../access/flags.ts";
 import { warnOfEffects } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
@@ -25,6 +32,7 @@ export default class NetworksUpdate extends ClusterCommand {
     cidr: cidrFlag({ helpValue: "CIDR", summary: "The addresses of the LAN." }),
     peer: gatewayFlag(false),
     ...networkFlags(),
+    description: descriptionFlag,
   };
 
   async run(): Promise<void> {
@@ -44,7 +52,10 @@ export default class NetworksUpdate extends ClusterCommand {
       ...(flags.name && { name: flags.name }),
     };
     if (Object.keys(fields).length === 0)
-      throw usageFailure("there is nothing to change.", "Add --name, --cidr, --peer, --group, --as or --masquerade.");
+      throw usageFailure(
+        "there is nothing to change.",
+        "Add --name, --cidr, --peer, --group, --as, --masquerade or --description.",
+      );
     warnOfEffects({ networks, rules, devices }, before.name, { ...before, ...fields } as Network);
     await this.watchDeviceFiles(client, devices ?? []);
     const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOfNetwork(before), ...fields });

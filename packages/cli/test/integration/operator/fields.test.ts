@@ -24,6 +24,7 @@ const populated = (gateway: PeerId) => ({
     peer_ids: [gateway],
     groups: ["shops"],
     masquerade: true,
+    description: "Shop in Lyon, $FLOOR 2",
   },
   device: {
     peer_id: gateway,
@@ -37,12 +38,14 @@ const populated = (gateway: PeerId) => ({
     search_domains: ["example.com"],
     endpoint: "vpn.example.com:51830",
     mtu: 1300,
+    description: "never",
   },
   rule: {
     from: ["staff"],
     to: ["shop"],
     ports: ["tcp/443"],
     proxy: false,
+    description: "<b>Tills</b>\n\u001b[31m#4711",
   },
   defaults: {
     routes: ["10.0.0.0/8"],
@@ -138,4 +141,15 @@ test("the client's inputs and the base values of the dashboard's forms have ever
     rule: fieldsOf(POLICY_FIELDS.rule, rule),
     defaults: fieldsOf(DEFAULTS_FIELDS, defaults),
   }).toEqual(full);
+});
+
+test("a description is a note of its record, stays one line of text, and can be removed", async () => {
+  const { founder } = office;
+  expect(await founder.ok("access list")).toContain("<b>Tills</b> \ufffd[31m#4711");
+  expect((await founder.run(`access update till --description ${"x".repeat(201)}`)).code).toBe(2);
+  await expect(office.client.putRule("till", { ...full.rule, description: "\ud800" })).rejects.toThrow("surrogate");
+  for (const item of ["networks update shop", "devices update router", "access update till"])
+    await founder.ok(`${item} --description=`);
+  const { network, device, rule } = await read();
+  expect([network, device, rule].map(({ description }) => description)).toEqual([undefined, undefined, undefined]);
 });

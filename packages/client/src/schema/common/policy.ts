@@ -1,5 +1,6 @@
 /** The fields and defaults that the schemas and operations of networks, devices and rules share. */
-import { readName } from "@arctic/core/access";
+import { MOST, readName } from "@arctic/core/access";
+import type { Reading } from "@arctic/core/readers";
 import * as z from "zod";
 import { faults } from "./fault.ts";
 import { clientId, instant, readBy } from "./fields.ts";
@@ -7,6 +8,17 @@ import { base } from "./operation.ts";
 
 /** The name of a network, a group or a rule. */
 export const policyName = readBy(readName, z.string());
+
+function readDescription(given: unknown): Reading<string | undefined> {
+  if (typeof given !== "string") return { ok: false, problem: "is not a text: put it in quotes" };
+  if (/\p{Surrogate}/u.test(given)) return { ok: false, problem: "has an unpaired surrogate" };
+  if ([...given].length > MOST.description)
+    return { ok: false, problem: `is longer than ${MOST.description} characters` };
+  return { ok: true, value: given.trim() || undefined };
+}
+
+/** Free text of at most 200 characters. An empty text is the same as none. */
+export const policyDescription = readBy(readDescription, z.string().optional()).optional();
 
 /** A schema for each field of a table. With `satisfies`, the compiler finds a field that a schema lacks. */
 export type SchemasFor<Table> = Record<keyof Table, z.ZodType>;
