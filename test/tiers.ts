@@ -54,7 +54,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/agent/test/integration/{kills,restore}.test.ts",
   "packages/agent/test/integration/trust/{authority,stolen-key}.test.ts",
   "packages/cli/test/integration/{credentials,interrupted,join,second-day}.test.ts",
-  "packages/cli/test/integration/operator/{export,plans,rights}.test.ts",
+  "packages/cli/test/integration/operator/{export,load-balancer,plans,rights}.test.ts",
   "packages/team/test/integration/quick-start.test.ts",
 ];
 

@@ -18,6 +18,7 @@ const NEEDS = [
   { packages: ["python3", "python3-cryptography"], files: /second-implementation/ },
   { packages: ["chromium"], files: /test\/browser\/|test\/system\/reports\/|custom-records|quick-start/ },
   { packages: ["prometheus"], files: /examples\/monitoring\//, isSystemOnly: true },
+  { packages: ["haproxy", "openssl"], files: /load-balancer/, isSystemOnly: true },
   { packages: ["libnm0"], files: /device-importers/, isSystemOnly: true },
   { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },

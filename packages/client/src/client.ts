@@ -68,6 +68,20 @@ function clientOver(session: Session, extra: CallHeaders) {
       ReplyOf<N>
     >;
 
+  /** Repeats a request that the peer it removes has refused, so that a load balancer hands it to another agent. */
+  const callOther = async <N extends OperationName>(
+    name: N,
+    parts: Parts,
+    tries = BALANCER_TRIES,
+  ): Promise<ReplyOf<N>> => {
+    try {
+      return await call(name, parts);
+    } catch (error) {
+      if (tries === 1 || !(error instanceof ApiError && Object(error.details).needs_other_peer === true)) throw error;
+      return callOther(name, parts, tries - 1);
+    }
+  };
+
   /** Sends the request. If the agent answers that an operator has to sign a decision, signs it and sends the request again. */
   const decided = async <N extends OperationName>(
     name: N,
@@ -76,14 +90,15 @@ function clientOver(session: Session, extra: CallHeaders) {
     check?: (details: Readonly<Record<string, unknown>>) => Promise<void>,
   ): Promise<ReplyOf<N>> => {
     try {
-      return await call(name, parts);
+      return await callOther(name, parts);
     } catch (error) {
       const isAsked = error instanceof ApiError && /^(SIGNATURE|ADMISSION)_NEEDED$/.test(error.code);
       if (!isAsked || !session.canSign) throw error;
       const details = (error.details ?? {}) as Readonly<Record<string, unknown>>;
       await check?.(details);
       const after = msFromRfc3339(String(details.after));
-      return call(name, { ...parts, decision: await session.decision((by) => sign({ ...by, after }, details), extra) });
+      const decision = await session.decision((by) => sign({ ...by, after }, details), extra);
+      return callOther(name, { ...parts, decision });
     }
   };
 
@@ -354,6 +369,8 @@ function clientOver(session: Session, extra: CallHeaders) {
 }
 
 const crypto = cryptoFromNode(nodeCrypto);
+
+const BALANCER_TRIES = 5;
 
 /** The peer that an agent found at an address. */
 export interface FoundPeer {

@@ -10,13 +10,28 @@ import {
   TlsMismatchError,
   type Trust,
 } from "@arctic/agent/client";
-import { endpointsOf, type KnownCluster } from "../config/config.ts";
+import { endpointsOf, fingerprintsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
-import { credentialsOf, identityOf, openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
+import {
+  boundTo,
+  credentialsOf,
+  identityOf,
+  openClient,
+  pinned,
+  requireListening,
+  trustOfCluster,
+} from "../session/clients.ts";
 import { isEnded, withName } from "../session/pick.ts";
-import { acceptTimeoutMsOf, givenAuth, givenTrust, type SessionFlags, timeoutMsOf } from "../session/session.ts";
+import {
+  acceptTimeoutMsOf,
+  checkedEndpoint,
+  givenAuth,
+  givenTrust,
+  type SessionFlags,
+  timeoutMsOf,
+} from "../session/session.ts";
 import { observeAccess } from "./access-plan.ts";
 import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
@@ -37,15 +52,38 @@ export async function prepare(
   options: { readonly isPruning: boolean; readonly isIgnoringUnreachable: boolean },
 ): Promise<Prepared> {
   const probes = await probePeers(compose, access);
-  const { hub, observed } = await observeByFirst(compose, probes, hubsOf(compose, probes, access));
+  const named = await hubAtUrl(compose, access);
+  const { hub, observed } = await observeByFirst(
+    compose,
+    probes,
+    named ? [named] : await hubsOf(compose, probes, access),
+  );
   const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
+  if (named !== undefined) requireMember(observed, named);
   if (plan.access.conflict !== undefined)
     throw new Failure(EXIT.general, "CONFLICT", `${plan.access.conflict}.`, {
       next: "Nothing was changed. With --prune, networks that are not in the file are deleted.",
     });
-  return { compose, probes, hub, observed, plan };
+  // A recovery token or an access token cannot be relayed, so its caller still dials the members that answer.
+  const isRelayed = named?.auth.type === "credentials";
+  return { compose, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
+}
+
+/** Throws a Failure if the file describes another cluster than the hub's. */
+function requireMember({ peerByName }: Observed, hub: Hub): void {
+  if ([...peerByName.values()].some(({ type }) => type === "member")) return;
+  throw configFailure(
+    `no peer of the file is a member of the cluster at ${hub.client.currentEndpoint()}.`,
+    "Nothing was changed. Check --url, or list a member of that cluster under peers.",
+  );
+}
+
+/** Marks the members as silent, so that the hub relays all calls to them. */
+function withMembersSilent(probes: Prepared["probes"], { peerByName }: Observed): Prepared["probes"] {
+  const silent: Probe = { type: "silent", reason: "it is reached through --url" };
+  return new Map([...probes].map(([name, seen]) => [name, peerByName.get(name)?.type === "member" ? silent : seen]));
 }
 
 function unreachable({ unreachable: peers }: Plan): Failure {
@@ -64,6 +102,7 @@ type Probe =
 
 /** The peer through which the cluster is read and changed. */
 export interface Hub {
+  /** The peer's name in the file, or the hub's URL if the file does not have its address. */
   readonly name: string;
   readonly publicKey: string;
   readonly client: Client;
@@ -74,6 +113,8 @@ export interface Hub {
 
 /** How a compose command authenticates. `given` and `trust` come from flags, and override the store. */
 export interface Access {
+  /** The agent or load balancer that serves as the hub, from `--url`. */
+  readonly url: string | undefined;
   readonly given: ClientAuth | undefined;
   readonly trust: Trust | undefined;
   readonly store: CredentialStore;
@@ -87,7 +128,7 @@ async function probePeers(compose: Compose, access: Access): Promise<Map<string,
   const probes = compose.peers.map(async ({ name, address }): Promise<[string, Probe]> => {
     // Use a short timeout for a known member: if its agent hangs, other members can report on it. A new host must
     // answer itself.
-    const isReplaceable = known.has(address) && compose.peers.length > 1;
+    const isReplaceable = access.url !== undefined || (known.has(address) && compose.peers.length > 1);
     return [name, await probe(address, isReplaceable ? access.acceptTimeoutMs : access.timeoutMs, access)];
   });
   return new Map(await Promise.all(probes));
@@ -97,7 +138,7 @@ async function probePeers(compose: Compose, access: Access): Promise<Map<string,
  * Returns the peers for which credentials exist, starting with the current cluster's peers. Empty if no host is
  * bootstrapped yet.
  */
-function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Hub[] {
+async function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Access): Promise<Hub[]> {
   const peers = hubCandidates(compose).flatMap((name) => {
     const seen = probes.get(name);
     return seen?.type === "peer" ? [{ name, seen }] : [];
@@ -116,8 +157,44 @@ function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, access: Ac
     const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
     return [{ name, publicKey: seen.identity.public_key, client, auth, cluster }];
   });
-  if (hubs.length === 0 && peers.length > 0) throw noCredentials(peers.map(({ name }) => name));
-  return hubs;
+  if (hubs.length > 0 || peers.length === 0) return hubs;
+  // The configuration does not list a host that joined with a ticket, but it lists other peers of the host's cluster.
+  const joined = access.store
+    .clusters()
+    .find(({ cluster_id }) => peers.some(({ seen }) => seen.identity.cluster_id === cluster_id));
+  if (joined === undefined || endpointsOf(joined).length === 0) throw noCredentials(peers.map(({ name }) => name));
+  const { timeoutMs, acceptTimeoutMs, given: auth = credentialsOf(joined) } = access;
+  const trust = access.trust ?? trustOfCluster(joined);
+  const client = openClient({ endpoints: endpointsOf(joined), trust, auth, timeoutMs, acceptTimeoutMs });
+  return [hubOver(compose, await client.getIdentity(), { client, auth, cluster: joined })];
+}
+
+/** Returns the hub that `--url` names. Returns `undefined` without that flag, or if the host is not bootstrapped. */
+async function hubAtUrl(compose: Compose, access: Access): Promise<Hub | undefined> {
+  const { url, store, timeoutMs, acceptTimeoutMs } = access;
+  if (url === undefined) return undefined;
+  const seen = access.trust === undefined ? await probe(url, timeoutMs, access) : undefined;
+  if (seen?.type === "not_bootstrapped") return undefined;
+  const options = { endpoints: [url], timeoutMs, acceptTimeoutMs };
+  const clusters = store.clusters();
+  const identity = await identityOf(
+    openClient({ ...options, trust: access.trust ?? pinned(...clusters.flatMap(fingerprintsOf)) }),
+  );
+  if (identity === undefined) return undefined;
+  const cluster = clusters.find(({ cluster_id }) => cluster_id === identity.cluster_id);
+  const auth = access.given ?? (cluster && credentialsOf(cluster));
+  const trust = access.trust ?? (cluster && trustOfCluster(cluster));
+  if (auth === undefined) throw noCredentials([url]);
+  return hubOver(compose, identity, { client: openClient({ ...options, trust, auth }), auth, cluster });
+}
+
+/** Makes a hub of a client whose requests may reach any agent. `identity` is the identity of one such agent. */
+function hubOver(compose: Compose, identity: ClusterIdentity, hub: Pick<Hub, "client" | "auth" | "cluster">): Hub {
+  const url = hub.client.currentEndpoint();
+  const name = compose.peers.find(({ address }) => `https://${address}` === url)?.name ?? url;
+  // A new host accepts only the peer with `publicKey`, so that peer has to add it.
+  const { addPeer } = boundTo(identity.peer_id, hub);
+  return { ...hub, name, publicKey: identity.public_key, client: { ...hub.client, addPeer } };
 }
 
 /** Reads the cluster through the first hub that is not an internal peer. */
@@ -241,6 +318,7 @@ export function accessFrom(
     (path) => path !== undefined,
   );
   return {
+    url: flags.url === undefined ? undefined : checkedEndpoint(flags.url).text,
     given: givenAuth(flags),
     trust: givenTrust(flags),
     store: new CredentialStore(configPath, writable),

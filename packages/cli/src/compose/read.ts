@@ -1,7 +1,7 @@
 import { foldedWord } from "@arctic/core/readers";
 import { isMap, isScalar } from "yaml";
 import { parseYaml, YamlError } from "../config/yaml-file.ts";
-import { issueText, type Position, positionOf } from "../config/yaml-issue.ts";
+import { type Issue, issueText, type Position, positionOf } from "../config/yaml-issue.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { hasAccessSections } from "./access-schema.ts";
@@ -22,12 +22,36 @@ export function parseCompose(text: string, path: string, variables: Variables = 
   const missing = substitute(document, variables);
   if (missing.length > 0)
     throw composeFailure(path, missing, ({ offset, message }) => ({ ...lines.linePos(offset), text: message }));
-  const checked = checkCompose(asComposeFile(path, () => expand(file)));
+  const { checked, isPartial } = checkAsFarAsPossible(asComposeFile(path, () => expand(file)));
   if ("compose" in checked) return checked.compose;
-  throw composeFailure(path, checked.issues, (issue) => ({
-    ...positionOf(document, lines, issue.path),
-    text: issueText(issue),
-  }));
+  const describe = (issue: Issue) => ({ ...positionOf(document, lines, issue.path), text: issueText(issue) });
+  throw composeFailure(path, checked.issues, describe, isPartial);
+}
+
+/**
+ * Checks the file. Zod passes the issues of a list as the arguments of one call, which overflows the stack at about
+ * 100,000 issues. In that case, this checks ever shorter beginnings of the lists, and never returns a valid file.
+ */
+function checkAsFarAsPossible(
+  value: unknown,
+  maxEntries = Number.POSITIVE_INFINITY,
+): { checked: ReturnType<typeof checkCompose>; isPartial: boolean } {
+  const isPartial = Number.isFinite(maxEntries);
+  try {
+    const checked = checkCompose(isPartial ? shortened(value, maxEntries) : value);
+    if (!isPartial || "issues" in checked) return { checked, isPartial };
+    const message = "has too many mistakes to list, late in a long list";
+    return { checked: { issues: [{ path: [], message }] }, isPartial };
+  } catch (error) {
+    if (!(error instanceof RangeError) || maxEntries <= 1) throw error;
+    return checkAsFarAsPossible(value, isPartial ? maxEntries / 4 : 16_384);
+  }
+}
+
+function shortened(value: unknown, maxEntries: number): unknown {
+  if (Array.isArray(value)) return value.slice(0, maxEntries).map((entry) => shortened(entry, maxEntries));
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, shortened(field, maxEntries)]));
 }
 
 /**
@@ -57,14 +81,16 @@ interface Mistake extends Position {
   readonly text: string;
 }
 
-function composeFailure<T>(path: string, all: readonly T[], describe: (one: T) => Mistake): Failure {
+function composeFailure<T>(path: string, all: readonly T[], describe: (one: T) => Mistake, isPartial = false): Failure {
   const lines = all
     .slice(0, MISTAKES_SHOWN)
     .map(describe)
     .map(({ line, col, text }) => `${path}:${line}:${col}: ${text}`);
   if (all.length > lines.length) lines.push(`and ${all.length - lines.length} more`);
   return configFailure(
-    all.length === 1 ? `${lines[0]}.` : `${all.length} mistakes:\n  ${lines.join("\n  ")}`,
+    all.length === 1
+      ? `${lines[0]}.`
+      : `${isPartial ? "more than " : ""}${all.length} mistakes:\n  ${lines.join("\n  ")}`,
     "Nothing was changed. For an example: arctic compose init -f example.yaml",
   );
 }

@@ -12,6 +12,9 @@ export interface Environment {
   /** The access token, without the trailing newline that files and secrets often have. */
   readonly token: string | undefined;
   readonly recoveryToken: string | undefined;
+  /** A pipeline's credential, which signs requests without a configuration file. */
+  readonly clientId: string | undefined;
+  readonly clientSecret: string | undefined;
   readonly isColorWanted: boolean;
   /** True if internal errors should show their stack trace. */
   readonly isDebugging: boolean;
@@ -28,6 +31,8 @@ export function environmentOf(): Environment {
     variables,
     token: nonEmpty(variables.ARCTIC_TOKEN?.trim()),
     recoveryToken: nonEmpty(variables.ARCTIC_RECOVERY_TOKEN?.trim()),
+    clientId: nonEmpty(variables.ARCTIC_CLIENT_ID?.trim()),
+    clientSecret: nonEmpty(variables.ARCTIC_CLIENT_SECRET?.trim()),
     isColorWanted: nonEmpty(variables.NO_COLOR) === undefined,
     isDebugging: nonEmpty(variables.ARCTIC_DEBUG) !== undefined,
   };

@@ -10,6 +10,7 @@ import {
   type Trust,
 } from "@arctic/agent/client";
 import { createBatch } from "@arctic/agent/client/portable";
+import type { PeerId } from "@arctic/core";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 
 /** The API clients of the running command. */
@@ -66,4 +67,15 @@ export async function identityOf(client: Client): Promise<ClusterIdentity | unde
     if (error instanceof ApiError && error.code === "NOT_BOOTSTRAPPED") return undefined;
     throw error;
   }
+}
+
+/**
+ * Returns a client whose calls all reach this peer, even through a load balancer. Only signed requests are relayed, so
+ * a client with a token is returned unchanged.
+ */
+export function boundTo(
+  peerId: PeerId,
+  { client, auth }: { readonly client: Client; readonly auth: ClientAuth },
+): Client {
+  return auth.type === "credentials" ? client.viaPeer(peerId) : client;
 }

@@ -10,7 +10,7 @@ import {
   type KnownCluster,
 } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
-import { environmentOf } from "../host/environment.ts";
+import { type Environment, environmentOf } from "../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf, usageFailure, valueFrom } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { credentialsOf, openClient, pinned, requireListening, trustOfCluster } from "./clients.ts";
@@ -98,14 +98,27 @@ export function acceptTimeoutMsOf(flags: SessionFlags, config: Config): number {
   return (flags.timeout ?? config.preferences.timeout ?? 1.4) * 1000;
 }
 
-/** The token from the flags or the environment. A recovery token overrides an access token. */
+/**
+ * The token or credential from the flags or the environment. A recovery token overrides an access token, which
+ * overrides a credential.
+ */
 export function givenAuth(flags: SessionFlags): ClientAuth | undefined {
   const environment = environmentOf();
   const recovery =
     flags["recovery-token"] ?? environment.recoveryToken ?? recoveryTokenIn(flags["recovery-token-file"]);
   if (recovery !== undefined) return { type: "recovery", token: recovery };
   const token = flags.token ?? environment.token;
-  return token === undefined ? undefined : { type: "token", token };
+  return token === undefined ? credentialIn(environment) : { type: "token", token };
+}
+
+function credentialIn({ clientId, clientSecret }: Environment): ClientAuth | undefined {
+  if (clientId === undefined && clientSecret === undefined) return undefined;
+  const next =
+    "Set ARCTIC_CLIENT_ID and ARCTIC_CLIENT_SECRET to what arctic credentials create printed, or unset both.";
+  if (clientSecret === undefined) throw configFailure("ARCTIC_CLIENT_SECRET is not set.", next);
+  // Do not quote the value: it may be the secret in the wrong variable.
+  if (!isId("cli", clientId)) throw configFailure("ARCTIC_CLIENT_ID is not a client id, such as cli_01KB….", next);
+  return { type: "credentials", clientId, clientSecret };
 }
 
 /** Returns the method of verifying the server that the flags select, if any. */

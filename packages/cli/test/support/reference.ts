@@ -43,6 +43,7 @@ With \`--json\`, an error is a JSON object on stderr with \`error\` and \`code\`
 |---|---|
 | \`ARCTIC_CONFIG\` | the configuration file, like \`--config\` |
 | \`ARCTIC_TOKEN\` | an access token, like \`--token\` |
+| \`ARCTIC_CLIENT_ID\`, \`ARCTIC_CLIENT_SECRET\` | a credential to use instead of the configured one. With \`--url\` and \`--ca-file\`, a pipeline needs no configuration file |
 | \`ARCTIC_RECOVERY_TOKEN\` | the recovery token of the host, like \`--recovery-token\` |
 | \`XDG_CONFIG_HOME\`, \`XDG_CACHE_HOME\` | the folders that hold \`arctic/\`, instead of \`~/.config\` and \`~/.cache\` |
 | \`NO_COLOR\` | turns colors off |

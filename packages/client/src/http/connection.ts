@@ -22,6 +22,8 @@ export interface WireReply {
   readonly text: string;
   /** The agent's time, from the HTTP `Date` header. */
   readonly date: string | undefined;
+  /** The records that a write has stored, from the header `X-Arctic-Seen`. */
+  readonly seen: string | undefined;
 }
 
 /** A reply whose body is still arriving. */
@@ -150,7 +152,8 @@ export class ConnectionPool {
         readText(incoming).then(
           (text) => {
             cancel();
-            resolve({ status: incoming.statusCode ?? 0, text, date: incoming.headers.date });
+            const { date, "x-arctic-seen": seen } = incoming.headers;
+            resolve({ status: incoming.statusCode ?? 0, text, date, seen: seen?.toString() });
           },
           (error) => fail(reasonOf(error)),
         );

@@ -2,7 +2,6 @@ import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } f
 import type { TokenStore } from "../compat/deprecated.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
-import { problemSchema } from "../schema/common/problem.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
@@ -14,6 +13,8 @@ import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
 import { firstListening, type Trust } from "./opening.ts";
+import { RecentWrites } from "./recent-writes.ts";
+import { jsonOf, problemOf } from "./reply.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
 export type ClientAuth =
@@ -76,6 +77,7 @@ export class Session {
   #connections: ConnectionPool[];
   #working: Endpoint | undefined;
   readonly #signer: Signer | undefined;
+  readonly #recentWrites = new RecentWrites();
   #customerId: CustomerId | undefined;
   #closing = new AbortController();
 
@@ -221,7 +223,11 @@ export class Session {
     if (isOpen) return this.#send(operation.method, path, jsonHeader(body), body);
     // If a request concerns the answering peer without naming it, bind the token to that peer.
     const peer = operation.isAboutItself === true ? (extra.peer ?? (await this.answeringPeer())) : extra.peer;
-    return this.#sendSigned(operation.method, path, body, extra, { peer, decision: parts.decision });
+    // A load balancer may hand the request to another agent, which then has to relay it. Only signed requests are
+    // relayed, and a request for a dashboard link contains the secret.
+    const isRelayable = this.canSign && operation !== OPERATIONS.createDashboardLink;
+    const headers = isRelayable ? { ...extra, peer } : extra;
+    return this.#sendSigned(operation.method, path, body, headers, { peer, decision: parts.decision });
   }
 
   /** Signs and sends the request. If the agent's clock differs from ours, signs and sends it again by the agent's clock. */
@@ -234,7 +240,7 @@ export class Session {
   ) {
     const send = () => {
       const signed = { method, path, body: body ?? "", peer, id: extra.idempotencyKey };
-      const headers = { ...this.#authHeaders(signed), ...headersOf(extra) };
+      const headers = { ...this.#authHeaders(signed), ...headersOf(extra), ...this.#recentWrites.headers() };
       Object.assign(headers, jsonHeader(body));
       if (decision !== undefined)
         headers["x-arctic-decision"] = [decision]
@@ -246,6 +252,7 @@ export class Session {
     let reply = await send();
     for (let left = ADJUSTMENTS; left > 0 && reply.status === 401 && this.#adjust(reply.date, reply.text); left -= 1)
       reply = await send();
+    this.#recentWrites.add(reply.seen);
     return reply;
   }
 
@@ -362,32 +369,4 @@ function pathOf(operation: Pick<Operation, "path">, parts: Parts): string {
   for (const [name, value] of Object.entries(parts.query ?? {}))
     if (value !== undefined) query.set(name, String(value));
   return query.size === 0 ? path : `${path}?${query}`;
-}
-
-/** Parses the refusal in a reply. The reply may also come from a server that is not an agent. */
-function problemOf(endpoint: string, status: number, text: string): ApiError {
-  try {
-    const parsed = problemSchema.safeParse(JSON.parse(text));
-    if (parsed.success) {
-      const { error, code, details, error_description } = parsed.data;
-      const message = typeof error_description === "string" ? error_description : error;
-      return new ApiError(endpoint, status, code, message, details);
-    }
-  } catch {
-    // Not JSON: reported below.
-  }
-  return new ApiError(
-    endpoint,
-    status,
-    "REPLY_MALFORMED",
-    `${endpoint} answered ${status} without an Arctic problem; is it an agent?`,
-  );
-}
-
-function jsonOf(endpoint: string, text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new ApiError(endpoint, 200, "REPLY_MALFORMED", `${endpoint} did not answer with JSON; is it an agent?`);
-  }
 }

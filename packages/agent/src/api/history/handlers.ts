@@ -1,9 +1,9 @@
 import type { History } from "@arctic/client/schema";
-import { includesScope, rfc3339FromMs } from "@arctic/core";
+import { includesScope, isId, type PeerId, rfc3339FromMs } from "@arctic/core";
 import type { HistoryStore, Position } from "../../history/history-store.ts";
 import { messageOf } from "../../host/log.ts";
 import { Problem } from "../http/problem.ts";
-import { type Call, type Handlers, reply } from "../resources/context.ts";
+import { type Call, type Handlers, relayTo, reply } from "../resources/context.ts";
 import { SCOPE_BY_TYPE } from "./subjects.ts";
 
 const DEFAULT_PAGE = 100;
@@ -12,16 +12,18 @@ const MAX_PAGE_CHARS = 300_000;
 
 export const historyHandlers: Pick<Handlers, "getHistory"> = {
   getHistory: (call) => {
-    const before = positionFrom(call.query.cursor);
+    const cursor = cursorFrom(call.query.cursor);
+    // Each peer numbers its history itself, so only the peer that returned the first page can continue.
+    if (cursor?.peer !== undefined && cursor.peer !== call.peer().identity.peerId) return relayTo(cursor.peer);
     try {
-      return reply(pageBefore(call, before));
+      return reply(pageBefore(call, cursor?.before));
     } catch (error) {
       throw new Problem("CONFLICT", `this peer cannot read its history (${messageOf(error)}): ask another peer`);
     }
   },
 };
 
-function pageBefore({ context, caller, query }: Call<"getHistory">, before: Position | undefined): History {
+function pageBefore({ context, caller, query, peer }: Call<"getHistory">, before: Position | undefined): History {
   const { limit = DEFAULT_PAGE } = query;
   const types = Object.entries(SCOPE_BY_TYPE).filter(([, scope]) => includesScope(caller?.scopes ?? [], scope));
   const found = context.history.read(
@@ -34,11 +36,12 @@ function pageBefore({ context, caller, query }: Call<"getHistory">, before: Posi
     chars += JSON.stringify(change).length;
     return chars <= MAX_PAGE_CHARS;
   });
+  const last = page.length < found.length ? page.at(-1) : undefined;
   return {
     changes: page.map(({ change }) => change),
     since: rfc3339FromMs(context.history.since() ?? context.clock.now()),
     gaps: gapsOf(context.history),
-    next_cursor: page.length < found.length ? page.at(-1)?.position.join("-") : undefined,
+    next_cursor: last && [...last.position, peer().identity.peerId].join("-"),
   };
 }
 
@@ -52,9 +55,10 @@ function gapsOf(store: HistoryStore): History["gaps"] {
     .map(({ from, until }) => ({ from: from === 0 ? undefined : rfc3339FromMs(from), until: rfc3339FromMs(until) }));
 }
 
-function positionFrom(cursor: string | undefined): Position | undefined {
-  if (cursor === undefined) return undefined;
-  const [, at, sequence] = /^(\d{1,15})-(\d{1,15})$/.exec(cursor) ?? [];
-  if (at === undefined) throw new Problem("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
-  return [Number(at), Number(sequence)];
+function cursorFrom(text: string | undefined): { before: Position; peer: PeerId | undefined } | undefined {
+  if (text === undefined) return undefined;
+  const [, at, sequence, peer] = /^(\d{1,15})-(\d{1,15})(?:-(.+))?$/.exec(text) ?? [];
+  if (at === undefined || (peer !== undefined && !isId("peer", peer)))
+    throw new Problem("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
+  return { before: [Number(at), Number(sequence)], peer: peer as PeerId | undefined };
 }

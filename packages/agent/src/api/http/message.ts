@@ -19,7 +19,7 @@ export interface Answer {
   /** JSON text, or what `contentType` says; empty for 204. */
   readonly body: string;
   readonly contentType: string;
-  /** Headers besides the content type. They are not relayed. */
+  /** Headers besides the content type. Only `X-Arctic-Seen` is relayed. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 

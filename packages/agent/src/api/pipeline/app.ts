@@ -12,6 +12,7 @@ import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
 import { answerHandshakes } from "../policy/handshakes.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
+import { SeenRecords } from "../relaying/seen-records.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
 import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
@@ -40,6 +41,7 @@ export function createApi(context: ApiContext): Api {
     tokens: new TokenVerifier(),
     outcomes: new Outcomes(context.clock, context.store, context.storedOutcomes),
     streams: new EventStreams(),
+    seen: new SeenRecords(),
   };
   const pages = extraPages(state);
 

@@ -24,6 +24,7 @@ import { networkHandlers } from "../policy/networks.ts";
 import { traceHandlers } from "../policy/trace.ts";
 import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
+import { SEEN_HEADER, type SeenRecords, seenIn, withStoredRecords } from "../relaying/seen-records.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
 import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
 import { credentialHandlers } from "../resources/credentials.ts";
@@ -86,6 +87,7 @@ export interface ApiState extends AuthState {
   readonly context: ApiContext;
   readonly outcomes: Outcomes;
   readonly streams: EventStreams;
+  readonly seen: SeenRecords;
 }
 
 /** An authorized request, with its body. */
@@ -144,7 +146,9 @@ export async function handleRequest(
     checkBinding(caller, { method: incoming.method, path: pathOf(incoming), body: bytes }, operation, { self, origin });
   const request = { incoming, route, caller, id, isRepeatable: chosenId !== undefined, bytes, wanted };
   if (operation.format === "event_stream") return openStream(state, request);
-  return operation.effect === "read" ? perform(state, request, {}) : performAndLog(state, request);
+  if (peer !== undefined && caller !== undefined) await state.seen.waitFor(peer, headers.get(SEEN_HEADER));
+  if (operation.effect === "read") return perform(state, request, {});
+  return withStoredRecords(caller && peer, () => performAndLog(state, request));
 }
 
 const NO_BYTES = new Uint8Array();
@@ -304,6 +308,7 @@ export function relayRequest(
     path: pathOf(incoming),
     token: bearer,
     decision: headers.get(DECISION_HEADER) ?? undefined,
+    seen: seenIn(headers.get(SEEN_HEADER)),
     body: bytes.length === 0 ? undefined : Buffer.from(bytes).toString("utf8"),
     ...conditionsFrom(headers),
     hops: origin.type === "relay" ? origin.hops + 1 : 1,

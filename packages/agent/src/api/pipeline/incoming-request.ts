@@ -8,6 +8,7 @@ import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/mess
 import { Problem, problemFromIssues } from "../http/problem.ts";
 import { markProven } from "../http/server.ts";
 import type { RelayedRequest } from "../relaying/relay.ts";
+import { SEEN_HEADER } from "../relaying/seen-records.ts";
 import type { Route } from "./router.ts";
 
 /** A request that arrived over HTTP, or over a member's link. */
@@ -56,13 +57,14 @@ export function incomingFromHttp(message: IncomingMessage, response: ServerRespo
 
 /** Wraps a request that a member relays. */
 export function incomingFromRelay(from: PeerId, request: RelayedRequest): IncomingRequest {
-  const { id, method, token, decision, body, hops, if_match, if_none_match } = request;
+  const { id, method, token, decision, seen, body, hops, if_match, if_none_match } = request;
   const headers = new Map([
     ["authorization", `Bearer ${token}`],
     ["idempotency-key", id],
   ]);
   if (body !== undefined) headers.set("content-type", JSON_TYPE);
   if (decision !== undefined) headers.set(DECISION_HEADER, decision);
+  if (seen !== undefined) headers.set(SEEN_HEADER, seen);
   if (if_match !== undefined) headers.set("if-match", if_match);
   if (if_none_match !== undefined) headers.set("if-none-match", if_none_match);
   return {

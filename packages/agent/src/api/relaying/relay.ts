@@ -5,6 +5,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Conditions } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
+import { SEEN_HEADER, seenIn } from "./seen-records.ts";
 
 /** An operator's request on its way to another peer. */
 export interface RelayedRequest extends Conditions {
@@ -17,6 +18,8 @@ export interface RelayedRequest extends Conditions {
   readonly token: string;
   /** The operator's signed decisions, encoded as in `X-Arctic-Decision`. */
   readonly decision: string | undefined;
+  /** The records that the operator has seen, as in `X-Arctic-Seen`. */
+  readonly seen?: string | undefined;
   /** JSON text. */
   readonly body: string | undefined;
   /** The number of links that the request has crossed, including the current link. */
@@ -45,6 +48,7 @@ const requestSchema = z
       .max(16_384)
       .regex(/^[A-Za-z0-9_,-]*$/)
       .optional(),
+    seen: z.string().max(16_384).optional(),
     if_match: z.string().max(16_384).optional(),
     if_none_match: z.string().max(16_384).optional(),
     body: z.string().optional(),
@@ -96,12 +100,14 @@ const answerSchema = z.object({
     .string()
     .regex(/^[\x20-\x7e]{1,100}$/)
     .default(JSON_TYPE),
+  seen: z.string().optional(),
 });
 
 function answerFrom(to: PeerId, request: RelayedRequest, text: string): Answer {
   try {
-    const { status, body, content_type: contentType } = answerSchema.parse(parseJson(text));
-    return { status, body, contentType };
+    const { status, body, content_type: contentType, ...rest } = answerSchema.parse(parseJson(text));
+    const seen = seenIn(rest.seen);
+    return { status, body, contentType, ...(seen !== undefined && { headers: { [SEEN_HEADER]: seen } }) };
   } catch {
     // Reported below. An answer that cannot be parsed is never passed on.
   }
@@ -121,8 +127,10 @@ function unknownOutcome({ id, method }: RelayedRequest, what: string): Problem {
 export function createRelayAnswerer(perform: (from: PeerId, request: RelayedRequest) => Promise<Answer>) {
   return async (from: PeerId, text: string): Promise<string> => {
     const request = requestFrom(text);
-    const { status, body, contentType } = fitting(request === undefined ? MALFORMED : await perform(from, request));
-    return JSON.stringify({ status, body, ...(contentType === JSON_TYPE ? {} : { content_type: contentType }) });
+    const answer = request === undefined ? MALFORMED : await perform(from, request);
+    const { status, body, contentType, headers } = fitting(answer);
+    const seen = headers?.[SEEN_HEADER];
+    return JSON.stringify({ status, body, seen, ...(contentType === JSON_TYPE ? {} : { content_type: contentType }) });
   };
 }
 
@@ -133,8 +141,8 @@ function requestFrom(text: string): RelayedRequest | undefined {
   try {
     const parsed = requestSchema.safeParse(parseJson(text));
     if (!parsed.success) return undefined;
-    const { id, method, path, token, decision, body, hops, if_match, if_none_match } = parsed.data;
-    return { id, method, path, token, decision, body, hops, if_match, if_none_match };
+    const { id, method, path, token, decision, seen, body, hops, if_match, if_none_match } = parsed.data;
+    return { id, method, path, token, decision, seen, body, hops, if_match, if_none_match };
   } catch {
     return undefined;
   }

@@ -57,11 +57,13 @@ export const peerHandlers: Pick<
       throw new Problem(
         "INVALID_REQUEST",
         "path.peer_id: this is the answering peer: leave with DELETE /v1/peers/self, or send the request to another member",
+        { needs_other_peer: true },
       );
     if (call.origin.type === "relay" && call.origin.from === peer_id)
       throw new Problem(
         "INVALID_REQUEST",
         "path.peer_id: this peer relays the request, and its links would close before the answer: call another member directly, or leave with DELETE /v1/peers/self",
+        { needs_other_peer: true },
       );
     if (peerOrProblem(peer, peer_id).state !== "revoked") applyDecisions(peer, revocation(call));
     return reply({ ...peerOrProblem(peer, peer_id), ...oldDeletedPeerFields(peer_id) });

@@ -1,5 +1,6 @@
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { boundTo } from "../../session/clients.ts";
 
 export default class PeersRemoveSelf extends ClusterCommand {
   static override summary = "Remove the answering peer from the cluster, permanently.";
@@ -9,11 +10,12 @@ export default class PeersRemoveSelf extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersRemoveSelf);
-    const { client } = await this.connect(flags, "no_failover");
+    const session = await this.connect(flags, "no_failover");
+    const { client } = session;
     const [peer] = await client.allPeers({ is_local: "true" });
     const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
     await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
-    await client.removeSelf();
+    await (peer === undefined ? client : boundTo(peer.id, session)).removeSelf();
     this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);
   }
 }

@@ -12,6 +12,11 @@ peers:
 `;
 
 describe("a compose file", () => {
+  test("with 150,000 mistakes is refused with the first of them", () => {
+    const text = `${HEAD}access: [${"1,".repeat(150_000)}]`;
+    expect(() => parseCompose(text, "f")).toThrow(/^more than \d+ mistakes:\n.*access\[0\] must be of type object/);
+  });
+
   test("is filled with defaults", () => {
     const { services } = parseCompose(
       `${HEAD}services: [{name: s, source_peer: alpha, target_peer: beta, routes: [{dest_cidr: fd00::/48}]}]`,
