@@ -281,7 +281,7 @@ export class LocalPeer {
   open(until: Millis, acceptKey: string | undefined): void {
     const key = acceptKey === undefined ? undefined : bytesFromBase64url(acceptKey);
     const { accept_key: _, ...rest } = this.#metadata;
-    this.#storeMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
+    this.storeMetadata({ ...rest, open_until: until, ...(acceptKey === undefined ? {} : { accept_key: acceptKey }) });
     this.feed({ type: "open", until, ...(key === undefined ? {} : { acceptKey: key }) });
   }
 
@@ -289,7 +289,7 @@ export class LocalPeer {
   upgrade(cluster: ClusterId, records: readonly SignedRecord[]): Rejection | undefined {
     const rejection = this.feed({ type: "move", cluster, records });
     if (rejection !== undefined) return rejection;
-    this.#storeMetadata(upgradedMetadata(this.#metadata));
+    this.storeMetadata(upgradedMetadata(this.#metadata));
     this.dataplane.start();
     return undefined;
   }
@@ -297,7 +297,7 @@ export class LocalPeer {
   /** Sets the addresses to announce. `undefined` restores the configured or detected addresses. Throws StoreError. */
   announce(addresses: readonly string[] | undefined): void {
     const { announced_addresses: _, ...rest } = this.#metadata;
-    this.#storeMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
+    this.storeMetadata(addresses === undefined ? rest : { ...rest, announced_addresses: [...addresses] });
   }
 
   /** The addresses that this peer's record should contain. */
@@ -310,7 +310,7 @@ export class LocalPeer {
     return this.#options.defaultAddresses();
   }
 
-  #storeMetadata(metadata: LocalMetadata): void {
+  storeMetadata(metadata: LocalMetadata): void {
     this.#options.store.commit({ metadata });
     this.#metadata = metadata;
   }

@@ -1,6 +1,7 @@
 import { copyFileSync, existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-import { bytesFromBase64url } from "@arctic/core";
+import { bytesFromBase64url, isTombstone, type PeerBody, type SignedRecord } from "@arctic/core";
+import { isFollower } from "@arctic/core/access";
 import {
   checkOwnDirectory,
   checkSecretFile,
@@ -14,6 +15,7 @@ import {
 import { checkIntegrity, lockFor } from "../store/database-file.ts";
 import { migrate } from "../store/migrations.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
+import type { LocalMetadata } from "../store/store.ts";
 import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
 import { BACKUP_TABLE } from "./backup.ts";
 import { commitPeerKey, preparePeerKey } from "./peer-key.ts";
@@ -38,7 +40,9 @@ export function restore(file: string, stateDir: string): string {
     const contents = extractFiles(made, file);
     syncFile(made);
     putInPlace(stateDir, made, contents);
-    return `${stateDir} holds the peer ${contents.peer} as of ${contents.madeAt}: start the agent, and it gets its later changes back from its peers`;
+    const holds = `${stateDir} holds the peer ${contents.peer} as of ${contents.madeAt}`;
+    if (!contents.isAlone) return `${holds}: start the agent, and it gets its later changes back from its peers`;
+    return `${holds}.\nWarning: the backup's cluster has no second peer, so removals since then cannot be preserved. When you start the agent, deleted devices and rules and revoked credentials work again. Remove them again at once, and then run: arctic conflicts dismiss lost-removals`;
   } finally {
     removeFile(made);
     lock.close();
@@ -48,6 +52,8 @@ export function restore(file: string, stateDir: string): string {
 interface BackupContents {
   readonly peer: string;
   readonly madeAt: string;
+  /** True if the backup knows no other agent, which could return later changes. */
+  readonly isAlone: boolean;
   readonly secretKey: Uint8Array;
   readonly tls: string | undefined;
 }
@@ -93,14 +99,26 @@ function extractFiles(path: string, file: string): BackupContents {
     const contents = {
       peer: metadata.peer_id,
       madeAt: String(text("made_at")),
+      isAlone: !hasOtherAgent(database, metadata.peer_id),
       secretKey,
       tls: tls === undefined ? undefined : String(tls),
     };
+    if (contents.isAlone) {
+      const noted: LocalMetadata = { removals_lost_since: contents.madeAt, ...metadata };
+      database.prepare("UPDATE fact SET document = ? WHERE name = 'facts'").run(JSON.stringify(noted));
+    }
     database.exec(`PRAGMA secure_delete = ON; DROP TABLE ${BACKUP_TABLE}`);
     return contents;
   } finally {
     database.close();
   }
+}
+
+function hasOtherAgent(database: DatabaseSync, self: string): boolean {
+  const rows = database.prepare("SELECT document FROM record WHERE key LIKE 'peer|%'").all();
+  return rows
+    .map(({ document }) => JSON.parse(String(document)) as SignedRecord)
+    .some((record) => record.owner !== self && !isTombstone(record) && !isFollower(record.body as unknown as PeerBody));
 }
 
 /**

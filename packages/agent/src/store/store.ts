@@ -40,6 +40,8 @@ export const localMetadataSchema = z.object({
     .optional(),
   /** Set by an operator. Replaces the configured or detected addresses. */
   announced_addresses: z.array(address).optional(),
+  /** The date of a restored backup that had no second peer to return later removals. Present until it is dismissed. */
+  removals_lost_since: z.string().optional(),
 });
 export type LocalMetadata = z.infer<typeof localMetadataSchema>;
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { Bootstrapped } from "../../src/api/client/index.ts";
+import type { Bootstrapped, Conflict } from "../../src/api/client/index.ts";
 import {
   type AgentProcess,
   loopbackEnvironment,
@@ -123,6 +123,34 @@ describe("a backup and its restore", () => {
     }
     again.close();
     other.close();
+  });
+
+  it("reports lost removals until they are dismissed, if the cluster has no second peer", async () => {
+    const original = await start("a");
+    const made = await original.client().bootstrap({ license: authority.issue(), name: "a" });
+    const file = join(directory, "a.backup");
+    await command("backup", file, "a");
+    await original.end("SIGKILL");
+    expect((await command("restore", file, "again")).output).toContain("removals since then cannot be preserved");
+    const codesAfterStart = async (isDismissing: boolean) => {
+      const agent = await start("again");
+      const client = agent.client(authOf(made));
+      const codes = (await client.getPeer(made.peer_id)).faults?.map(({ code }) => code);
+      if (isDismissing) await client.dismissConflict({ subject: "lost-removals", kept: {} as Conflict["kept"] });
+      client.close();
+      await agent.end("SIGKILL");
+      return codes;
+    };
+    expect(await codesAfterStart(false)).toContain("removals_lost");
+    expect(await codesAfterStart(true)).toContain("removals_lost");
+    expect(await codesAfterStart(false)).not.toContain("removals_lost");
+  });
+
+  it("reports no lost removals if the cluster has a second peer", async () => {
+    await cluster();
+    const file = join(directory, "a.backup");
+    await command("backup", file, "a");
+    expect((await command("restore", file, "again")).output).toContain("gets its later changes back");
   });
 
   it("is a consistent snapshot of an agent that keeps writing", async () => {

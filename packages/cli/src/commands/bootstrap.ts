@@ -3,9 +3,12 @@ import * as Flags from "@oclif/core/flags";
 import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
+import { confirm } from "../host/prompt.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
+import { boundTo } from "../session/clients.ts";
+import { warnOfLostConfiguration } from "../session/losses.ts";
 import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
@@ -18,7 +21,8 @@ export default class BootstrapCommand extends ClusterCommand {
   static override description =
     "The host becomes the first peer of a new cluster. The configuration stores the cluster, the secret of its credential and the " +
     "fingerprint of the agent's certificate. To let the host join an existing cluster instead, specify a peer of that cluster with " +
-    "--accept-key. Within one hour, run arctic peers add there. --reopen does the same for a host that is a peer already.";
+    "--accept-key. Within one hour, run arctic peers add there. --reopen does the same for a host that is a peer already, and first lists " +
+    "the networks, devices and rules that its cluster would lose.";
   static override examples = [
     "arctic bootstrap --url https://10.0.0.1:8080 --license-file license.json --name alpha",
     "arctic bootstrap --url https://10.0.0.2:8080 --license-file license.json --name beta --accept-key KEY",
@@ -60,7 +64,12 @@ export default class BootstrapCommand extends ClusterCommand {
         "--reopen needs the cluster that may add the peer.",
         "Add --accept-key KEY, with the public key of a peer in that cluster. arctic cluster identity shows it there.",
       );
-    const { client } = await this.connect(flags);
+    const session = await this.connect(flags);
+    const { peer_id } = await session.client.getIdentity();
+    const client = boundTo(peer_id, session);
+    const isCostly = await warnOfLostConfiguration(client, peer_id, "when another cluster adds this host");
+    // Scripts get only the warning: opening the host loses nothing yet.
+    if (isCostly && process.stdin.isTTY) await confirm("Open the host to another cluster?", flags);
     const reply = await client.reopen(accepted);
     this.print(flags, reply, () => fields([["open until", reply.open_until]]));
     say(nextStep(flags, client.currentEndpoint()));

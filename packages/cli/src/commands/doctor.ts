@@ -1,8 +1,10 @@
+import type { Device } from "@arctic/agent/client";
 import { type ClusterProblem, capabilitiesOfPeer, problemsOf } from "@arctic/agent/client/portable";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
+import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import type { Color, Paint } from "../view/color.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
@@ -31,10 +33,17 @@ export default class Doctor extends ClusterCommand {
     }));
     const value = { peers: answers.length, diagnoses, not_checked: missing };
     this.print(flags, value, (paint) => doctorText(answers.length, diagnoses, paint));
+    const lockedOut = cluster.devices?.filter(hasOldGatewayKey) ?? [];
+    if (lockedOut.length > 0)
+      say(oneLine(`Warning: the gateway has a new key, so ${namesText(lockedOut)} cannot connect. ${NEW_FILE_ADVICE}`));
     if (missing.length > 0) say(`Not checked: ${missingText(missing)}.`);
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
+}
+
+function hasOldGatewayKey({ file_status }: Device): boolean {
+  return file_status?.reasons.some(({ code }) => code === "gateway_key_changed") === true;
 }
 
 const COLORS: Readonly<Record<ClusterProblem["severity"], Color | undefined>> = {

@@ -23,6 +23,7 @@ import {
   requireListening,
   trustOfCluster,
 } from "../session/clients.ts";
+import { warnOfLostConfiguration } from "../session/losses.ts";
 import { isEnded, withName } from "../session/pick.ts";
 import {
   acceptTimeoutMsOf,
@@ -66,9 +67,31 @@ export async function prepare(
     throw new Failure(EXIT.general, "CONFLICT", `${plan.access.conflict}.`, {
       next: "Nothing was changed. With --prune, networks that are not in the file are deleted.",
     });
+  await warnOfTakeovers(plan, probes, access);
   // A recovery token or an access token cannot be relayed, so its caller still dials the members that answer.
   const isRelayed = named?.auth.type === "credentials";
   return { compose, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
+}
+
+/** Lists what the configured clusters lose whose hosts the plan adds. */
+async function warnOfTakeovers(
+  { steps }: Plan,
+  probes: Prepared["probes"],
+  { store, timeoutMs }: Access,
+): Promise<void> {
+  for (const step of steps) {
+    const seen = step.type === "add" ? probes.get(step.peer) : undefined;
+    if (step.type !== "add" || seen?.type !== "peer") continue;
+    const own = store.clusters().find((cluster) => isKnownIn(cluster, seen.identity));
+    if (own === undefined) continue;
+    const client = openClient({
+      endpoints: [step.address],
+      trust: trustOfCluster(own),
+      auth: credentialsOf(own),
+      timeoutMs,
+    });
+    await warnOfLostConfiguration(client, seen.identity.peer_id, `when ${step.peer} is added`);
+  }
 }
 
 /** Throws a Failure if the file describes another cluster than the hub's. */

@@ -37,7 +37,14 @@ export const bootstrapSchema = z.strictObject({
 export type Bootstrap = z.infer<typeof bootstrapSchema>;
 
 export const reopenSchema = z.strictObject(takeoverFields);
-export const reopenedSchema = z.object({ open_until: instant, ...OLD_FIELDS.reopened });
+export const reopenedSchema = z.object({
+  open_until: instant,
+  /** The names of what the peer's cluster loses if another cluster takes the peer over. Absent before 0.6. */
+  loses: z
+    .object({ networks: z.array(z.string()), devices: z.array(z.string()), rules: z.array(z.string()) })
+    .optional(),
+  ...OLD_FIELDS.reopened,
+});
 
 export const bootstrappedSchema = z.object({
   peer_id: peerId,

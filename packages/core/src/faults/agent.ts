@@ -51,6 +51,8 @@ export const AGENT_FAULTS = {
     `this host's clock differs from most neighbours (${peers}): set it, and use NTP`,
   records_conflict: ({ count }: Facts<"count">) =>
     `an owner signed two different records with the same version, ${count} times: was a host cloned, or started from an old disk while the current one was running?`,
+  removals_lost: ({ at }: Facts<"at">) =>
+    `it was restored from a backup of ${at} without a second peer, so whatever was deleted or revoked since then works again: remove it again, then run arctic conflicts dismiss lost-removals`,
   /** One post to the webhook has failed. `webhook_failed` follows if the retry fails too. */
   post_failed: POST_FAILED,
   webhook_failed: framed(POST_FAILED, (_, why) => `its webhook fails: ${why}`),

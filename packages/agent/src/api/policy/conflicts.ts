@@ -26,6 +26,7 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     const { subject, value } = call.body;
     const scope = subject.startsWith("approval:") ? "services.write" : "access.write";
     if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `dismissing this conflict needs the scope ${scope}`);
+    if (subject === "lost-removals") return reply(dismissLostRemovals(call.peer()));
     const conflict = call.peer().policy.conflicts.find((one) => one.subject === subject);
     if (conflict === undefined) throw new Problem("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
     if (!isSameValue(conflict.kept.value, value))
@@ -35,6 +36,13 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     return reply(undefined);
   },
 };
+
+/** Removes the notice that a restore has left on this peer. */
+function dismissLostRemovals(peer: LocalPeer): undefined {
+  const { removals_lost_since, ...rest } = peer.metadata;
+  if (removals_lost_since === undefined) throw new Problem("NOT_FOUND", "this peer reports no lost removals");
+  peer.storeMetadata(rest);
+}
 
 export function conflictFaults(peer: LocalPeer): Fault[] {
   return conflictsOf(peer)

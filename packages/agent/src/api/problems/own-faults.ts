@@ -42,6 +42,7 @@ export function ownFaults(peer: LocalPeer): Fault[] {
     ...uplinks(peer),
     ...lossyLines(peer),
     ...webhook(peer),
+    ...lostRemovals(peer),
   ].map(withDetail);
 }
 
@@ -126,6 +127,10 @@ function isUp({ node }: LocalPeer, id: PeerId): boolean {
 
 function webhook({ webhookFailure }: LocalPeer): Fault[] {
   return webhookFailure === undefined ? [] : [{ code: "webhook_failed", facts: webhookFailure.facts }];
+}
+
+function lostRemovals({ metadata: { removals_lost_since: at } }: LocalPeer): Fault[] {
+  return at === undefined ? [] : [fault("removals_lost", { at })];
 }
 
 function uplinks({ dataplane }: LocalPeer): Fault[] {

@@ -3,6 +3,7 @@ import { createSecret } from "@arctic/client/signing";
 import { foundCluster, founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import { surveyUpgrade, upgradeCluster } from "../../compat/api/cluster-upgrade.ts";
+import { type Losses, lossesWithout } from "../../devices/losses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
@@ -16,7 +17,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgr
       );
     const until = context.clock.now() + LIMITS.openMs;
     peer().open(until, body.accept_key);
-    return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until) });
+    return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until), loses: lossesOf(peer()) });
   },
   surveyUpgrade: ({ peer, context, body }) => reply(surveyUpgrade(peer(), body, context.clock.now())),
   upgradeCluster: ({ peer, context, body }) => {
@@ -32,6 +33,12 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgr
     return reply(made, { cluster_id: made.cluster_id, client_id: made.client_id });
   },
 };
+
+function lossesOf(peer: LocalPeer): Losses {
+  const { networks, devices, failovers, rules } = peer.policy;
+  const members = peer.otherMembers().map(({ peerId }) => peerId);
+  return lossesWithout(peer.identity.peerId, { members, networks, devices, failovers, rules });
+}
 
 function requireAlone(peer: LocalPeer): void {
   const others = peer.otherMembers();

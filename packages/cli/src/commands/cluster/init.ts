@@ -2,6 +2,8 @@ import * as Flags from "@oclif/core/flags";
 import { requireWritable } from "../../config/config-file.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { warnOfLostConfiguration } from "../../session/losses.ts";
+import { isEnded } from "../../session/pick.ts";
 import { replaceCluster } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { fields } from "../../view/table.ts";
@@ -21,7 +23,13 @@ export default class ClusterInit extends ClusterCommand {
     const { flags } = await this.parse(ClusterInit);
     const session = await this.connect(flags);
     if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
-    if (flags.force) await confirm("Replace the cluster of this peer? All its credentials lose access.", flags);
+    if (flags.force) {
+      // The agent refuses a peer that has other members, so such a peer loses nothing.
+      const [self, other] = (await session.client.allPeers().catch(() => [])).filter((peer) => !isEnded(peer));
+      if (self !== undefined && other === undefined)
+        await warnOfLostConfiguration(session.client, self.id, "when this peer gets a new cluster");
+      await confirm("Replace the cluster of this peer? All its credentials lose access.", flags);
+    }
     const made = await session.client.initCluster(flags.force ? { force: true } : {});
     const { cluster_id, client_id, client_secret } = made;
     const isSaved = client_secret !== undefined && session.cluster !== undefined;

@@ -1,12 +1,16 @@
+import type { Client, Conflict } from "@arctic/agent/client";
 import { conflictText } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { oneLine } from "../../view/table.ts";
 
+const LOST_REMOVALS = "lost-removals";
+
 export default class ConflictsDismiss extends ClusterCommand {
   static override summary = "Accept the version that was kept, and stop reporting the conflict.";
-  static override description = "To get the discarded change instead, make that change again.";
+  static override description =
+    "To get the discarded change instead, make that change again. The subject lost-removals dismisses the warning that follows the restore of a cluster's only peer.";
   static override examples = ["arctic conflicts dismiss rule:web"];
   static override args = {
     subject: Args.string({
@@ -24,6 +28,8 @@ export default class ConflictsDismiss extends ClusterCommand {
       [subject.toLowerCase(), name.toLowerCase()].includes(wanted),
     );
     const [conflict] = matching;
+    if (wanted === LOST_REMOVALS && (await dismissLostRemovals(client)))
+      return this.print(flags, { dismissed: wanted }, () => "Dismissed the warning about lost removals.");
     if (conflict === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", `${args.subject} has no conflict.`, {
         next: "See arctic conflicts list.",
@@ -38,4 +44,15 @@ export default class ConflictsDismiss extends ClusterCommand {
       oneLine(`Dismissed the conflict of ${title}. Kept ${kept}.`),
     );
   }
+}
+
+/** Dismisses the warning on each peer that reports it. Returns false if no peer does. */
+async function dismissLostRemovals(client: Client): Promise<boolean> {
+  const restored = (await client.allPeers()).filter(({ faults }) =>
+    faults?.some(({ code }) => code === "removals_lost"),
+  );
+  // The warning has no kept version.
+  const notice = { subject: LOST_REMOVALS, kept: {} as Conflict["kept"] };
+  for (const { id } of restored) await client.viaPeer(id).dismissConflict(notice);
+  return restored.length > 0;
 }

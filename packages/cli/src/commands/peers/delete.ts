@@ -5,6 +5,7 @@ import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { warnOfLostFiles } from "../../session/losses.ts";
 import { pickPeer, withName } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
@@ -45,6 +46,7 @@ export default class PeersDelete extends ClusterCommand {
       if (network.peer_ids.includes(peer.id))
         say(`Warning: the network ${network.name} loses ${network.peer_ids.length > 1 ? "a" : "its only"} gateway.`);
     await warnIfKeyIsShared(client, peer.id, peer.name);
+    await warnOfLostFiles(client, peer.id);
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     const revoked = await session.client.deletePeer(peer.id, flags.reason);
     savePeers(session, await session.client.allPeers());

@@ -10,6 +10,7 @@ import { carryOut } from "../../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
 import type { Session } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
@@ -46,6 +47,8 @@ export default class PeersReplace extends ClusterCommand {
     const heir = given === undefined ? "a new host" : `${given.name} (${given.id})`;
     const revocation = isMember ? " This revokes it permanently." : "";
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
+    if ((await warnOfLostFiles(client, legacy.id as Peer["id"])) && isMember)
+      say("To keep those files working, restore the host's backup instead: arctic-agent restore FILE");
     await confirm(oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`), flags);
     await this.watchDeviceFiles(client);
     if (isMember) {

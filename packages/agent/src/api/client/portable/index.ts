@@ -40,6 +40,7 @@ export {
 } from "@arctic/client/portable";
 export { reasonForReplacing } from "../../../compat/old-revocations.ts";
 export { isUnknownField } from "../../../compat/refusals.ts";
+export { type Losses, lossesWithout } from "../../../devices/losses.ts";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {
   type Configuration,

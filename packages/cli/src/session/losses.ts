@@ -1,0 +1,56 @@
+/** Tells the operator what an irreversible command costs, before the command asks for a confirmation. */
+
+import { ApiError, type Client, type Peer } from "@arctic/agent/client";
+import { isEnded, type Losses, lossesWithout } from "@arctic/agent/client/portable";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
+import { namesText } from "./file-watch.ts";
+
+/** Lists the devices whose files stop working for good when their gateway is revoked or leaves. Returns true if there are any. */
+export async function warnOfLostFiles(client: Client, peerId: Peer["id"]): Promise<boolean> {
+  const { devices } = await readLosses(client, peerId);
+  if (devices.length === 0) return false;
+  const advice = "Each needs a new file from another gateway.";
+  say(oneLine(`Warning: the files of these devices will stop working: ${listText(devices)}. ${advice}`));
+  return true;
+}
+
+/**
+ * Lists what a cluster loses when its peer moves to another cluster. Returns true if it loses anything.
+ * @param when completes the sentence, such as "when another cluster adds hq"
+ */
+export async function warnOfLostConfiguration(client: Client, peerId: Peer["id"], when: string): Promise<boolean> {
+  const lost = Object.entries(await readLosses(client, peerId)).filter(([, names]) => names.length > 0);
+  if (lost.length === 0) return false;
+  say(oneLine(`Warning: ${when}, its present cluster loses the following, and nothing is carried over:`));
+  for (const [what, names] of lost) say(`  ${what}: ${oneLine(listText(names))}`);
+  return true;
+}
+
+/** A refused read does not fail the command, because a caller may be allowed to remove a peer but not to read devices. */
+async function readLosses(client: Client, peerId: Peer["id"]): Promise<Losses> {
+  try {
+    const [peers, networks, devices, failovers, rules] = await Promise.all([
+      client.allPeers(),
+      client.allNetworks().catch(emptyIfUnknown),
+      client.allDevices().catch(emptyIfUnknown),
+      client.allFailovers(),
+      client.allRules().catch(emptyIfUnknown),
+    ]);
+    const members = peers.filter((peer) => !isEnded(peer)).map(({ id }) => id);
+    return lossesWithout(peerId, { members, networks, devices, failovers, rules });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    say(oneLine(`Warning: cannot tell which networks and devices depend on this peer: ${error.message}.`));
+    return { networks: [], devices: [], rules: [] };
+  }
+}
+
+function emptyIfUnknown(error: unknown): never[] {
+  if (error instanceof ApiError && error.code === "NOT_FOUND") return [];
+  throw error;
+}
+
+function listText(names: readonly string[]): string {
+  return namesText(names.map((name) => ({ name })));
+}
