@@ -11,6 +11,7 @@ import {
   parseScopes,
   replacePeer,
   revoke,
+  revokeKeepingRemovals,
   rotateKey,
   type ServiceId,
   type SignedRecord,
@@ -173,7 +174,8 @@ function clientOver(session: Session, extra: CallHeaders) {
 
     getLicense: () => call("getLicense"),
     /** Installs a successor of the current license. Installing the same license again changes nothing. */
-    putLicense: (license: object) => call("putLicense", { body: { license } }),
+    putLicense: (license: object, query: QueryOf<"putLicense"> = {}) =>
+      call("putLicense", { body: { license }, query }),
 
     listPeers: (query: QueryOf<"listPeers"> = {}) => call("listPeers", { query }),
     /** All pages of `listPeers`. */
@@ -279,11 +281,13 @@ function clientOver(session: Session, extra: CallHeaders) {
       return { ticket: login.textFor(reply), client_id: key.clientId, expires_at: reply.expires_at };
     },
     redeemLogin: (body: BodyOf<"redeemLogin">) => call("redeemLogin", { body }),
-    /** Revokes a credential. Its decisions up to `decisions_until` (default: now) remain valid. */
+    /** Revokes a credential. Its decisions up to `decisions_until` (default: now) and its removals remain valid. */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
-      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) =>
-        revoke(by, idToRevoke(clientId, id), "revoked by an operator", until);
+      const sign = (by: Decider, { id, keeps_removals }: Readonly<Record<string, unknown>>) =>
+        until !== undefined && keeps_removals === true && query.removals !== "undo"
+          ? revokeKeepingRemovals(by, idToRevoke(clientId, id), "revoked by an operator", until)
+          : revoke(by, idToRevoke(clientId, id), "revoked by an operator", until);
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);
     },
 

@@ -1,5 +1,5 @@
 /** Tickets and display texts. They use no Node APIs, so they also run in a browser. */
-export { capabilitiesOfPeer, isUnknownRoute } from "./compat/old-agents.ts";
+export { capabilitiesOfPeer, isUnknownQuery, isUnknownRoute } from "./compat/old-agents.ts";
 export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";

@@ -97,3 +97,4 @@ export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./acces
 export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
 export { findObstacles, type Obstacle } from "./compat/exports/obstacles.ts";
 export { policySubjectOf } from "./kinds/policy.ts";
+export { authorityAfter, lostByRenewal, type TrustChange } from "./trust/recovery.ts";

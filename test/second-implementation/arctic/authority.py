@@ -50,10 +50,23 @@ def last_version_at(instant_ms):
     return (instant_ms + 1) * 1024 - 1
 
 
+def cutoff_of(decisions_until, removals_until):
+    """The highest versions at which an ended client's decisions, and its removals, are valid."""
+    times = [ms_from_time(decisions_until), ms_from_time(removals_until)]
+    decides, removes = [0 if ms is None else last_version_at(ms) for ms in times]
+    return decides, max(decides, removes)
+
+
 class Key:
     def __init__(self, key_id, client):
         self.key_id, self.client = key_id, client
         self.opens_until, self.decides_until = ENDLESS, ENDLESS
+        self.removes_until = ENDLESS
+
+    def is_in_time(self, record):
+        is_deletion = record["kind"] == "policy" and record.get("body", {}).get("deleted") is True
+        is_removal = is_deletion or record["kind"] == "revocation"
+        return record["version"] <= (self.removes_until if is_removal else self.decides_until)
 
 
 class Client:
@@ -85,18 +98,21 @@ class Authority:
     # ---- clients
 
     def _walk(self, cluster):
-        operator = self.license.get("operator")
-        root = None if operator is None else self._add(operator["client_id"], ["admin"], None)
+        operators = [self.license["operator"]] if "operator" in self.license else []
+        root = None
+        for operator in operators + self.license.get("former_operators", []):
+            root = self.clients.get(operator["client_id"]) or self._add(operator["client_id"], ["admin"], root)
         founder = "cli_" + ids.ulid_of(cluster)
         if any(r["id"] == founder and r["owner"] == founder for r in self._of("credential")):
             self._add(founder, ["admin"], root)
         waiting = list(self.clients.values())
         while waiting:
             client = waiting.pop(0)
-            end = self._end(client)
+            end, removal_end = self._end(client)
             self._rotate(client)
             for key in client.keys:
                 key.decides_until = min(key.decides_until, end)
+                key.removes_until = min(key.removes_until, removal_end)
                 key.opens_until = 0 if client.ended_by is not None else key.opens_until
             for key in client.keys:
                 waiting += self._made_by(client, key)
@@ -111,23 +127,23 @@ class Authority:
         client.keys.append(key)
 
     def _end(self, client):
-        """The highest version at which a client's decisions are valid."""
-        endings, until = [], ENDLESS
+        """The highest versions at which a client's decisions, and its removals, are valid."""
+        endings, cutoffs = [], [(ENDLESS, ENDLESS)]
         for record in self._of("revocation"):
             decider = self.decider_of(record, "credentials.write") if ids.subject(record["id"]) == client.client_id else None
             if decider is None or not client.is_below(decider):
                 continue
             revoked_at = record["body"]["revoked_at"]
             endings.append((ms_from_time(revoked_at), decider.client_id))
-            until = min(until, last_version_at(ms_from_time(record["body"].get("decisions_until", revoked_at))))
+            cutoffs.append(cutoff_of(record["body"].get("decisions_until", revoked_at), record["body"].get("removals_until")))
         if endings:
             client.ended_by = min(endings)[1]
         for end in self.license.get("ends", []):
             if end["id"] == client.client_id:
                 client.ended_by = "license"
-                instant = end.get("decisions_until")
-                return min(until, 0 if instant is None else last_version_at(ms_from_time(instant)))
-        return until
+                cutoffs.append(cutoff_of(end.get("decisions_until"), end.get("removals_until")))
+                break
+        return [min(versions) for versions in zip(*cutoffs)]
 
     def _rotate(self, client):
         for record in self._of("rotation"):
@@ -147,6 +163,7 @@ class Authority:
                     replaced.opens_until = min(replaced.opens_until, opens_until)
                     end = max(record["version"], last_version_at(until))
                     replaced.decides_until = min(replaced.decides_until, end)
+                    replaced.removes_until = min(replaced.removes_until, end)
             self._add_key(client, record["id"])
 
     def _made_by(self, client, key):
@@ -162,7 +179,7 @@ class Authority:
 
     def decider_of(self, record, scope):
         key = self.keys.get(record["owner"])
-        if key is None or record["version"] > key.decides_until or not includes(key.client.scopes, scope):
+        if key is None or not key.is_in_time(record) or not includes(key.client.scopes, scope):
             return None
         return key.client
 

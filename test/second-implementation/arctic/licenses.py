@@ -22,8 +22,9 @@ SHAPE = obj(
     max_nodes=integer(1),
     max_services=integer(0),
     features=list_of(text(64), 64),
-    ends=optional(list_of(obj(id=_ended, decisions_until=optional(time)), 256)),
+    ends=optional(list_of(obj(id=_ended, decisions_until=optional(time), removals_until=optional(time)), 256)),
     operator=optional(obj(client_id=id_of("cli"), public_key=key32)),
+    former_operators=optional(list_of(obj(client_id=id_of("cli"), public_key=key32), 64)),
     key_id=text(64, 1),
     signature=text(),
 )

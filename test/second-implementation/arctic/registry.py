@@ -123,7 +123,7 @@ class Receiver:
             if key is None:
                 return "record_owner_unknown"
             is_shown_by_guest = self.is_guest and key.opens_until <= self.now_ms
-            return "record_owner_ended" if record["version"] > key.decides_until or is_shown_by_guest else None
+            return "record_owner_ended" if not key.is_in_time(record) or is_shown_by_guest else None
         if owner not in authority.admitted:
             return "record_owner_unknown"
         standing = authority.standing_of(owner)

@@ -64,11 +64,18 @@ export function licenseFields(license: License, now: number): string {
     ["features", license.features.join(", ")],
     ["replaces", license.replaces.join(", ")],
     ["operator", license.operator?.client_id],
+    ["former operators", license.former_operators?.map(({ client_id }) => client_id).join(", ")],
     ["revokes", license.ends?.map(endText).join(", ")],
     ["signed by", license.key_id],
   ]);
 }
 
-function endText({ id, decisions_until }: NonNullable<License["ends"]>[number]): string {
-  return decisions_until === undefined ? id : `${id} (its decisions until ${decisions_until} stay)`;
+function endText({
+  id,
+  decisions_until,
+  removals_until = decisions_until,
+}: NonNullable<License["ends"]>[number]): string {
+  if (decisions_until === undefined) return id;
+  const removals = removals_until === decisions_until ? "" : ` and its removals until ${removals_until}`;
+  return `${id} (its decisions until ${decisions_until}${removals} stay)`;
 }

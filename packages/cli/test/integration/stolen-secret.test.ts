@@ -96,7 +96,10 @@ test("a renewal keeps the revocations, and a license without them is refused", a
       ],
       [[], []],
     );
-  expect(ends).toEqual([[{ id: founder, decisions_until: goodUntil }], [...ends[0], { id }]]);
+  expect(ends).toEqual([
+    [{ id: founder, decisions_until: goodUntil, removals_until: expect.any(String) }],
+    [...ends[0], { id }],
+  ]);
   expect(operators[1]).toEqual(operators[0]);
 
   await owner.ok("license", "update", at("license-3.json"));
@@ -106,8 +109,21 @@ test("a renewal keeps the revocations, and a license without them is refused", a
   expect([lost.code, lost.stderr]).toEqual([2, expect.stringContaining(founder)]);
 });
 
-test("the operator of a license cannot be replaced", async () => {
+test("a second recovery ends the first operator, and keeps what that operator decided", async () => {
+  const first = JSON.parse(readFileSync(at("license-3.json"), "utf8")).operator;
+  const made = await owner.json("credentials", "create", "--scopes", "peers.read");
+  copyFileSync(at("config.yaml"), at("thief.yaml"));
   const key = (await owner.json("license", "operator-key")).operator_key;
-  const refused = await owner.arctic(...renew("--license", at("license-3.json"), "--operator-key", key));
-  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining("lists the operator")]);
+  const recovery = ["--operator-key", key, "--end", first.client_id, "--end", founder];
+  await owner.ok(...renew("--license", at("license-3.json"), ...recovery, "--out", at("license-5.json")));
+  const { license } = await owner.json("license", "update", at("license-5.json"));
+  expect(license.former_operators).toEqual([first]);
+  expect(license.ends).toContainEqual(expect.objectContaining({ id: founder, decisions_until: goodUntil }));
+  expect((await thief.arctic("peers", "list")).code).toBe(5);
+  const { credentials } = await owner.json("credentials", "list");
+  expect(credentials.map((one: { client_id: string }) => one.client_id)).toContain(made.client_id);
+
+  const back = ["--operator-key", `${first.client_id}:${first.public_key}`];
+  const refused = await owner.arctic(...renew("--license", at("license-5.json"), ...back));
+  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining("cannot become it again")]);
 });

@@ -13,7 +13,7 @@ import {
 } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { eventSchema } from "./event.ts";
-import { licenseReplySchema, licenseStateSchema, putLicenseSchema } from "./license.ts";
+import { licenseReplySchema, licenseStateSchema, putLicenseQuery, putLicenseSchema } from "./license.ts";
 import { peerStateSchema } from "./peer.ts";
 import { joinSchema } from "./ticket.ts";
 
@@ -230,6 +230,7 @@ export const clusterOperations = {
     license: "exempt",
     place: "primary",
     summary: "Installs a successor of the license on all peers; installing the same one again changes nothing",
+    query: putLicenseQuery,
     body: putLicenseSchema,
     reply: licenseReplySchema,
   },

@@ -65,9 +65,14 @@ const credentialListQuery = z.strictObject({ include_revoked: queryFlag.optional
 
 /**
  * The credential's decisions up to `decisions_until` (default: now) remain valid. `1970-01-01T00:00:00Z` invalidates
- * all of them.
+ * all of them. Its later revocations and deletions also remain valid, unless `removals` is `undo`. If access would
+ * return, the agent answers `CONFLICT` and lists it in `details.restored_access`, unless `restore_access` is true.
  */
-const deleteCredentialQuery = z.strictObject({ decisions_until: z.iso.datetime().optional() });
+const deleteCredentialQuery = z.strictObject({
+  decisions_until: z.iso.datetime().optional(),
+  removals: z.enum(["keep", "undo"]).optional(),
+  restore_access: queryFlag.optional(),
+});
 
 const createdCredentialSchema = z.object({
   ...credentialSchema.shape,

@@ -1,5 +1,6 @@
 import { complaintOfLicense, type License } from "@arctic/core";
 import * as z from "zod";
+import { queryFlag } from "./common/fields.ts";
 
 export const licenseStateSchema = z.enum(["valid", "warning", "grace", "read_only", "suspended"]);
 
@@ -19,9 +20,17 @@ export const licenseReplySchema = z.object({
   days_left: z.int(),
   /** SHA-256 of the document, base64url. */
   hash: z.string(),
+  /** True if the agent knows a license's `removals_until` and `former_operators`. Absent before 0.6. */
+  keeps_removals: z.boolean().optional(),
 });
 export type LicenseReply = z.infer<typeof licenseReplySchema>;
 
 const document = z.record(z.string(), z.unknown()).refine((fields) => Object.keys(fields).length > 0, "no license");
 /** The license document, alone or in the field `license`. The handler validates it. */
 export const putLicenseSchema = z.union([z.strictObject({ license: document }), document]);
+
+/**
+ * If the license would bring removed access back, the agent answers `CONFLICT` and lists that access in
+ * `details.restored_access`, unless `restore_access` is true.
+ */
+export const putLicenseQuery = z.strictObject({ restore_access: queryFlag.optional() });

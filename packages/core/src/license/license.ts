@@ -32,16 +32,26 @@ export interface License {
   readonly features: readonly string[];
   /**
    * Peers (`peer_`) and clients (`cli_`) that this license ends, whatever operators decided. A client's decisions up to
-   * `decisions_until` still count, and none count if that field is absent. At most 256.
+   * `decisions_until` still count, and none count if that field is absent. Its revocations and deletions also count up
+   * to `removals_until`. At most 256.
    */
   readonly ends?:
-    | readonly { readonly id: PeerId | ClientId; readonly decisions_until?: string | undefined }[]
+    | readonly {
+        readonly id: PeerId | ClientId;
+        readonly decisions_until?: string | undefined;
+        readonly removals_until?: string | undefined;
+      }[]
     | undefined;
   /**
    * An operator's key that this license puts above the cluster's founder. For use after the founder's secret was
    * stolen.
    */
   readonly operator?: { readonly client_id: ClientId; readonly public_key: string } | undefined;
+  /**
+   * The operators of earlier licenses, the latest first. Each is below its successor and above the founder, so that its
+   * decisions stay valid. At most 64.
+   */
+  readonly former_operators?: readonly NonNullable<License["operator"]>[] | undefined;
   /** The root that signed. */
   readonly key_id: string;
   /** Ed25519 over the other fields, base64url. */
@@ -61,8 +71,10 @@ export type LicenseTerms = Pick<
   | "features"
   | "ends"
   | "operator"
+  | "former_operators"
 >;
 
+const operatorShape = object({ client_id: idOf("cli"), public_key: key32 });
 const licenseShape = object({
   customer_id: idOf("cust"),
   license_id: idOf("lic"),
@@ -77,11 +89,13 @@ const licenseShape = object({
       object({
         id: matching<PeerId | ClientId>((id) => isId("peer", id) || isId("cli", id), "neither a peer_ nor a cli_ id"),
         decisions_until: optional(instant),
+        removals_until: optional(instant),
       }),
       256,
     ),
   ),
-  operator: optional(object({ client_id: idOf("cli"), public_key: key32 })),
+  operator: optional(operatorShape),
+  former_operators: optional(listOf(operatorShape, 64)),
   key_id: text(1, 64),
   signature: matching(() => true, "not a string"),
 });
@@ -147,4 +161,12 @@ export function isSuccessor(held: License, next: License): boolean {
     isNamed &&
     (msFromRfc3339(next.issued_at) ?? 0) > (msFromRfc3339(held.issued_at) ?? 0)
   );
+}
+
+/** The clients that a license puts above the founder, the highest first. */
+export function operatorsOf({
+  operator,
+  former_operators = [],
+}: Pick<License, "operator" | "former_operators">): NonNullable<License["operator"]>[] {
+  return [operator ?? [], former_operators].flat();
 }

@@ -10,6 +10,7 @@ import {
   earlierEnding,
   endedByLicense,
   endingOf,
+  isInTime,
 } from "./clients.ts";
 import type { OwnAdmission, Revocation } from "./decision.ts";
 
@@ -88,12 +89,13 @@ export class Authority {
    * peer holds the decisions that an operator's key made before the key ended, and the durable records of former
    * members.
    */
-  isHeld({ kind, id, owner, version }: SignedRecord, isDurable: boolean): boolean | undefined {
+  isHeld(record: SignedRecord, isDurable: boolean): boolean | undefined {
+    const { kind, id, owner } = record;
     // This record grants nothing. Without it no peer could tell which decisions are the founder's.
     if (kind === "credential" && id === owner && owner === this.#founder) return true;
     if (!isId("peer", owner)) {
       const key = this.clients.key(owner);
-      return key === undefined ? undefined : version <= key.decidesUntil;
+      return key === undefined ? undefined : isInTime(key, record);
     }
     return this.#admitted.has(owner) ? isDurable || this.standingOf(owner) === "member" : undefined;
   }

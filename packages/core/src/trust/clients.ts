@@ -1,6 +1,7 @@
 import { type Millis, msFromRfc3339 } from "../base/time.ts";
+import { isJsonObject } from "../encoding/json.ts";
 import { type ClientId, type ClusterId, founderOf, type OperatorKeyId } from "../identity/id.ts";
-import type { License } from "../license/license.ts";
+import { type License, operatorsOf } from "../license/license.ts";
 import { VERSION_PER_MS } from "../registry/record.ts";
 import type { Credential, Decisions, OwnAdmission, Revocation, Rotation } from "./decision.ts";
 import { includesScope, parseScopes, type Scope } from "./scope.ts";
@@ -9,7 +10,7 @@ import { includesScope, parseScopes, type Scope } from "./scope.ts";
 export interface Client {
   readonly clientId: ClientId;
   readonly scopes: readonly Scope[];
-  /** The client that created this client. For the founder it is the license's operator, if there is one. */
+  /** The client that created this client. Above the founder, the license's operators continue the chain. */
   readonly madeBy: ClientId | undefined;
   readonly createdAt: Millis;
   readonly ended: Ending | undefined;
@@ -27,6 +28,20 @@ export interface ClientKey {
   readonly opensUntil: Millis;
   /** Decisions of a higher version do not count. */
   readonly decidesUntil: number;
+  /** If present, the key's removals count up to this version, although its other decisions end at `decidesUntil`. */
+  readonly removesUntil?: number;
+}
+
+/** The parts of a decision that say whether its key signed it in time. */
+type Signed = { readonly owner: string; readonly version: number; readonly kind?: string; readonly body?: unknown };
+
+/** The highest versions at which the decisions and the removals of an ended client count. */
+type Cutoff = Pick<ClientKey, "decidesUntil" | "removesUntil">;
+
+/** True if the key signed the decision before its end. A revocation or a deletion may have a later end. */
+export function isInTime({ decidesUntil, removesUntil = 0 }: ClientKey, { kind, version, body }: Signed): boolean {
+  const isRemoval = kind === "revocation" || (kind === "policy" && isJsonObject(body) && body.deleted === true);
+  return version <= decidesUntil || (isRemoval && version <= removesUntil);
 }
 
 /** The end of a peer or a client: its signer, time and reason. */
@@ -40,7 +55,7 @@ export interface Ending {
 
 export interface ClientsInput {
   readonly cluster: ClusterId;
-  readonly license: Pick<License, "ends" | "operator">;
+  readonly license: Pick<License, "ends" | "operator" | "former_operators">;
   readonly decisions: Decisions;
   /** Replaced keys that no longer authenticate to the API, whatever the clock shows. */
   readonly closedKeys?: ReadonlySet<OperatorKeyId>;
@@ -60,22 +75,25 @@ export class Clients {
   readonly #keys = new Map<OperatorKeyId, Mutable<ClientKey>>();
 
   constructor({ cluster, license, decisions, closedKeys, isConsented }: ClientsInput) {
-    const { operator } = license;
-    if (operator !== undefined) this.#add(operator.client_id, operator.public_key, { scopes: ["admin"] });
+    let lowest: ClientId | undefined;
+    for (const { client_id, public_key } of operatorsOf(license)) {
+      this.#add(client_id, public_key, { scopes: ["admin"], madeBy: lowest });
+      lowest = client_id;
+    }
     const founder = founderOf(cluster);
     const founding = decisions.credentialsByOwner.get(founder)?.find(({ id }) => id === founder);
     if (founding !== undefined) {
       const createdAt = msFromRfc3339(founding.body.created_at);
-      this.#add(founder, founding.key, { scopes: ["admin"], madeBy: operator?.client_id, createdAt });
+      this.#add(founder, founding.key, { scopes: ["admin"], madeBy: lowest, createdAt });
     }
     // The map lists each client after its ancestors, so their decisions about the client are known by now.
     for (const client of this.#clients.values()) {
       const revocations = decisions.revocationsByClient.get(client.clientId) ?? [];
-      const decidesUntil = this.#end(client, license, revocations);
+      const cutoff = this.#end(client, license, revocations);
       // Set the first key's end before the rotations: a later rotation by that key must not replace keys that count.
-      for (const key of client.keys) key.decidesUntil = decidesUntil;
+      for (const key of client.keys) Object.assign(key, cutoff);
       for (const rotation of decisions.rotationsByClient.get(client.clientId) ?? [])
-        if (isConsented(rotation)) this.#rotate(client, rotation, decidesUntil);
+        if (isConsented(rotation)) this.#rotate(client, rotation, cutoff);
       for (const key of client.keys)
         if (client.ended !== undefined || (key.opensUntil < Infinity && closedKeys?.has(key.keyId))) key.opensUntil = 0;
       for (const { keyId } of client.keys)
@@ -103,9 +121,9 @@ export class Clients {
   }
 
   /** The client that signed a decision, if its key signed it in time and it has the scope. */
-  deciderOf(record: { readonly owner: string; readonly version: number }, scope: Scope): Client | undefined {
+  deciderOf(record: Signed, scope: Scope): Client | undefined {
     const key = this.#keys.get(record.owner as OperatorKeyId);
-    if (key === undefined || record.version > key.decidesUntil) return undefined;
+    if (key === undefined || !isInTime(key, record)) return undefined;
     const client = this.#clients.get(key.clientId);
     return client !== undefined && includesScope(client.scopes, scope) ? client : undefined;
   }
@@ -128,37 +146,47 @@ export class Clients {
     this.#addKey(client, clientId, publicKey);
   }
 
-  #addKey(client: OpenClient, keyId: OperatorKeyId, publicKey: string, decidesUntil = Number.POSITIVE_INFINITY): void {
+  #addKey(
+    client: OpenClient,
+    keyId: OperatorKeyId,
+    publicKey: string,
+    cutoff: Cutoff = { decidesUntil: Infinity },
+  ): void {
     const { clientId } = client;
-    const key = { keyId, clientId, publicKey, opensUntil: Number.POSITIVE_INFINITY, decidesUntil };
+    const key = { keyId, clientId, publicKey, opensUntil: Number.POSITIVE_INFINITY, ...cutoff };
     client.keys.push(key);
     this.#keys.set(keyId, key);
   }
 
-  /**
-   * Ends a client if the license or an ancestor has revoked it. Returns the highest version at which its decisions
-   * count.
-   */
-  #end(client: OpenClient, license: ClientsInput["license"], revocations: readonly Revocation[]): number {
+  /** Ends a client if the license or an ancestor has revoked it. Of several endings, the earliest instants apply. */
+  #end(client: OpenClient, license: ClientsInput["license"], revocations: readonly Revocation[]): Cutoff {
     let decidesUntil = Number.POSITIVE_INFINITY;
+    let removesUntil = Number.POSITIVE_INFINITY;
+    // The shape of a revocation does not check `removals_until`: the record must count on every peer.
+    const cut = (decisionsUntil: string | undefined, { removals_until }: Readonly<Record<string, unknown>>): void => {
+      const until = versionUntil(decisionsUntil);
+      decidesUntil = Math.min(decidesUntil, until);
+      removesUntil = Math.min(removesUntil, Math.max(until, versionUntil(removals_until)));
+    };
     for (const revocation of revocations) {
       const revoker = this.deciderOf(revocation, "credentials.write");
       if (revoker === undefined || !this.isAbove(revoker.clientId, client)) continue;
       client.ended = earlierEnding(client.ended, endingOf(revocation, revoker.clientId));
-      const { decisions_until, revoked_at } = revocation.body;
-      decidesUntil = Math.min(decidesUntil, versionUntil(decisions_until ?? revoked_at));
+      cut(revocation.body.decisions_until ?? revocation.body.revoked_at, revocation.body);
     }
     const end = license.ends?.find(({ id }) => id === client.clientId);
-    if (end === undefined) return decidesUntil;
-    client.ended = endedByLicense;
-    return Math.min(decidesUntil, versionUntil(end.decisions_until));
+    if (end !== undefined) {
+      client.ended = endedByLicense;
+      cut(end.decisions_until, end);
+    }
+    return removesUntil > decidesUntil ? { decidesUntil, removesUntil } : { decidesUntil };
   }
 
   /**
    * Adds a client's new key. Rotations come in the order of their versions. So a replaced key can sign no further
-   * rotation, and no key of an ended client can (`decidesUntil`).
+   * rotation, and no key of an ended client can (`cutoff`).
    */
-  #rotate(client: OpenClient, rotation: Rotation, decidesUntil: number): void {
+  #rotate(client: OpenClient, rotation: Rotation, cutoff: Cutoff): void {
     const { id, owner, version, body } = rotation;
     const key = this.#keys.get(owner);
     if (key === undefined || version > key.decidesUntil || this.#keys.has(id)) return;
@@ -172,9 +200,11 @@ export class Clients {
       if (!body.replaces.includes(replaced.keyId)) continue;
       replaced.opensUntil = Math.min(replaced.opensUntil, opensUntil);
       // Decisions from before the rotation always count: a stolen key must not undo a cluster.
-      replaced.decidesUntil = Math.min(replaced.decidesUntil, Math.max(version, versionUntil(body.replaced_until)));
+      const end = Math.max(version, versionUntil(body.replaced_until));
+      replaced.decidesUntil = Math.min(replaced.decidesUntil, end);
+      if (replaced.removesUntil !== undefined) replaced.removesUntil = Math.min(replaced.removesUntil, end);
     }
-    this.#addKey(client, id, body.public_key, decidesUntil);
+    this.#addKey(client, id, body.public_key, cutoff);
   }
 
   #maySign(client: Client, credential: Credential): boolean {
@@ -200,7 +230,7 @@ export function earlierEnding(a: Ending | undefined, b: Ending): Ending {
 }
 
 /** The highest version that can be written at an instant (RFC 3339). 0 if there is no instant. */
-function versionUntil(at: string | undefined): number {
-  const until = msFromRfc3339(at ?? "");
+function versionUntil(at: unknown): number {
+  const until = typeof at === "string" ? msFromRfc3339(at) : undefined;
   return until === undefined ? 0 : (until + 1) * VERSION_PER_MS - 1;
 }

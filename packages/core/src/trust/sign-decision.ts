@@ -98,6 +98,17 @@ export function revoke(by: Decider, id: PeerId | ClientId, reason: string, decis
   return signDecision(by, "revocation", from, { ...body, decisions_until: rfc3339FromMs(decisionsUntil) });
 }
 
+/**
+ * Ends a client and undoes its decisions after `decisionsUntil`, except for its removals: the peers and clients that it
+ * revoked and the subjects that it deleted stay removed. Every member needs the capability `keepsRemovals`.
+ */
+export function revokeKeepingRemovals(by: Decider, id: ClientId, reason: string, decisionsUntil: Millis): SignedRecord {
+  const revoked_at = rfc3339FromMs(endOf(by));
+  const body = { reason, revoked_at, decisions_until: rfc3339FromMs(decisionsUntil), removals_until: revoked_at };
+  // The leading zero leaves the id that `revoke` uses free, so that the same key can still undo the removals.
+  return signDecision(by, "revocation", `${id}:0${decisionsUntil}`, body);
+}
+
 /** Ends a peer, and records that the member named `successorName` takes its place. That member may join later. */
 export function replacePeer(by: Decider, id: PeerId, reason: string, successorName: string): SignedRecord {
   const body = { reason, revoked_at: rfc3339FromMs(endOf(by)), successor_name: successorName };

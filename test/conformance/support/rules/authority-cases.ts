@@ -10,7 +10,13 @@ import type { Client } from "../../../../packages/core/src/trust/clients.ts";
 import { isConsented } from "../../../../packages/core/src/trust/consent.ts";
 import { sortedDecisions } from "../../../../packages/core/src/trust/decision.ts";
 import type { Scope } from "../../../../packages/core/src/trust/scope.ts";
-import { admitPeer, createClient, revoke, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
+import {
+  admitPeer,
+  createClient,
+  revoke,
+  revokeKeepingRemovals,
+  rotateKey,
+} from "../../../../packages/core/src/trust/sign-decision.ts";
 import {
   by,
   clusterOf,
@@ -33,7 +39,7 @@ const [p, q, r] = ["p", "q", "r"].map((name) => identityOf(name).peerId) as [Pee
 const twin = peerIdFromKey(crypto, identityOf("p").publicKey, NOW);
 const founded = createClient(by(founder, NOW - 30 * DAY_MS), founder, ["admin"]);
 
-type Terms = Pick<License, "ends" | "operator">;
+type Terms = Pick<License, "ends" | "operator" | "former_operators">;
 interface AuthorityCase {
   readonly name: string;
   readonly decisions: readonly SignedRecord[];
@@ -46,7 +52,7 @@ interface AuthorityCase {
 export function authorityVectors() {
   return {
     description:
-      "`cluster`, the license's `ends` and `operator`, the decisions, and `left` (the peers whose own record is a tombstone) are the input, in any order. The output is `members`, the `standings` of several peers (null: a stranger), and the `clients` in the order of their ids with their `keys`: `opens_until_ms` and `decides_until` (a version) are null if they have no end. Times are milliseconds.",
+      "`cluster`, the license's `ends`, `operator` and `former_operators`, the decisions, and `left` (the peers whose own record is a tombstone) are the input, in any order. The output is `members`, the `standings` of several peers (null: a stranger), and the `clients` in the order of their ids with their `keys`: `opens_until_ms` and `decides_until` (a version) are null if they have no end. Times are milliseconds.",
     cluster: clusterOf(founder),
     cases: cases().map(({ name, decisions, license = {}, left = [] }) => ({
       name,
@@ -277,6 +283,48 @@ function cases(): AuthorityCase[] {
       revoked(outside, founder.clientId, 5),
       admitted(founder, q, 4),
     ),
+    ...recoveryCases(),
+  ];
+}
+
+function recoveryCases(): AuthorityCase[] {
+  const keeping = (days: number, untilDays: number) =>
+    revokeKeepingRemovals(at(founder, days), ann.clientId, "test", ago(untilDays));
+  const named = ({ clientId, publicKey }: OperatorKey) => ({
+    client_id: clientId,
+    public_key: Buffer.from(publicKey).toString("base64url"),
+  });
+  const stolen = [
+    ...[founded, made(founder, ann, 20), made(ann, ben, 19), admitted(founder, p, 19), admitted(founder, q, 19)],
+    ...[revoked(ann, p, 8), revoked(ann, ben.clientId, 8), admitted(ann, r, 8), revoked(ann, q, 4)],
+  ];
+  const annsNext = operatorOf("ann's next", ann.clientId);
+  const rotation = rotateKey(at(ann, 15), annsNext, [ann.clientId]);
+  const end = { id: ann.clientId, decisions_until: rfc3339FromMs(ago(9)), removals_until: rfc3339FromMs(ago(5)) };
+  return [
+    { name: "a client's removals count up to removals_until", decisions: [...stolen, keeping(5, 9)] },
+    { name: "a second revocation does not extend the removals", decisions: [...stolen, keeping(5, 7), keeping(2, 9)] },
+    {
+      name: "a second revocation undoes the removals",
+      decisions: [...stolen, keeping(5, 9), revoked(founder, ann.clientId, 2, 9)],
+    },
+    {
+      name: "the removals of a replaced key end with that key",
+      decisions: [...stolen, rotation, revoked(annsNext, q, 8), keeping(5, 9)],
+    },
+    { name: "the license keeps a client's removals", decisions: stolen, license: { ends: [end] } },
+    {
+      name: "a former operator is below the license's operator, and above the founder",
+      license: { operator: named(cat), former_operators: [named(outside)] },
+      decisions: [
+        founded,
+        admitted(outside, p, 9),
+        revoked(outside, founder.clientId, 8),
+        revoked(outside, cat.clientId, 7),
+        revoked(cat, outside.clientId, 6),
+        admitted(outside, q, 5),
+      ],
+    },
   ];
 }
 

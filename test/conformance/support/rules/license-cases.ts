@@ -162,6 +162,8 @@ function malformed(license: License) {
         ["257 ends", { ends: Array.from({ length: 257 }, () => ended) }],
         ["an end with the id of a license", { ends: [{ id: license.license_id }] }],
         ["an end with an empty time", { ends: [{ ...ended, decisions_until: "" }] }],
+        ["an end with an empty time for its removals", { ends: [{ ...ended, removals_until: "" }] }],
+        ["a former operator without a key", { operator, former_operators: [{ client_id: operator.client_id }] }],
         ["an operator without a key", { operator: { client_id: operator.client_id } }],
         ["an operator with the id of a license", { operator: { ...operator, client_id: license.license_id } }],
       ] as const

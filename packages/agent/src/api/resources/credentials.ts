@@ -5,22 +5,27 @@ import {
   type ClientId,
   founderOf,
   includesScope,
+  type Millis,
   msFromRfc3339,
   operatorKeyFrom,
   parseScopes,
   revoke,
+  revokeKeepingRemovals,
   rfc3339FromMs,
   type Scope,
+  type SignedRecord,
   scopeName,
 } from "@arctic/core";
 import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
 import { clientsWithShownIds } from "../../compat/old-clients.ts";
+import { agentsThatUndoRemovals } from "../../compat/old-recovery.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
+import { checkRecovery } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
@@ -59,13 +64,31 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
     if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client)) throw notAboveProblem(peer, client);
     const reason = `revoked by ${callerName(call.caller)}`;
-    applyDecisions(
-      peer,
-      call.decide({ kind: "revocation", id: client_id, sign: (by) => revoke(by, client_id, reason, until) }),
-    );
+    const record =
+      until === undefined
+        ? call.decide({ kind: "revocation", id: client_id, sign: (by) => revoke(by, client_id, reason) })
+        : backdatedRevocation(call, client_id, reason, until);
+    if ("body" in record && record.body.decisions_until !== undefined) checkRecovery(call, { decisions: [record] });
+    applyDecisions(peer, record);
     return reply(undefined);
   },
 };
+
+/** Returns a revocation that undoes a client's decisions after `until`. It keeps the removals if all agents can. */
+function backdatedRevocation(
+  call: Call<"deleteCredential">,
+  id: ClientId,
+  reason: string,
+  until: Millis,
+): SignedRecord {
+  const keepsRemovals = call.query.removals !== "undo" && agentsThatUndoRemovals(call.peer()).length === 0;
+  return call.decide({
+    kind: "revocation",
+    id,
+    details: { keeps_removals: keepsRemovals },
+    sign: (by) => (keepsRemovals ? revokeKeepingRemovals : revoke)(by, id, reason, until),
+  });
+}
 
 /** A client under the id that its users know. If it has a stand-in, `clientId` is the id of the stand-in. */
 type ShownClient = Client & { readonly shownId: ClientId; readonly name?: string | undefined };

@@ -1,6 +1,7 @@
 import type { LicenseReply } from "@arctic/client/schema";
-import { complaintOfLicense, isJsonObject, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
+import { complaintOfLicense, isJsonObject, isSuccessor, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
 import { Problem, throwIfRejected } from "../http/problem.ts";
+import { checkRenewal } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
@@ -12,6 +13,8 @@ export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
     const notes = { license_id: document.license_id, license_hash: licenseHash(crypto, document) };
     // Reinstalling the current license is harmless, but core would refuse it: a license cannot succeed itself.
     if (licenseHash(crypto, node.cluster.license) === notes.license_hash) return reply(licenseReply(call), notes);
+    // Core refuses a license that is not a successor.
+    if (isSuccessor(node.cluster.license, document)) checkRenewal(call, document);
     throwIfRejected(call.peer().feed({ type: "license", document }));
     return reply(licenseReply(call), notes);
   },
@@ -39,5 +42,6 @@ function licenseReply({ peer, context }: Pick<Call<"getLicense">, "peer" | "cont
     state: peer().licenseState,
     days_left: Math.floor((expiresAt - context.clock.now()) / DAY_MS),
     hash: licenseHash(context.crypto, license),
+    keeps_removals: true,
   };
 }

@@ -1,8 +1,9 @@
 import type { Client, Credential } from "@arctic/agent/client";
-import { includesScope, parseScopes } from "@arctic/core";
+import { type ClientId, includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { OLD_NAMES } from "../../compat/deprecated.ts";
+import { revokeAtOldAgent } from "../../compat/old-recovery.ts";
 import {
   type DeviceState,
   deleteDevices,
@@ -14,6 +15,7 @@ import { warn } from "../../devices/warnings.ts";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ask, confirm } from "../../host/prompt.ts";
+import { withAgreement } from "../../license/restored-access.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickCredential } from "../../session/pick.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
@@ -27,7 +29,9 @@ export default class CredentialsDelete extends ClusterCommand {
     "Its open tickets become invalid. The peers, networks and rules that it added stay. The CLI lists the credentials that it created and the " +
     "devices that it added or re-keyed, and asks whether to remove them too; with --yes they stay, unless you add --with-created or " +
     "--with-devices. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
-    "later changes, but devices whose keys it revoked stay locked out. A credential can be revoked by the credential that created " +
+    "later additions and changes, but everything that it revoked or deleted stays removed. If the theft was earlier than you thought, " +
+    "run the command again with an earlier time. Before any access returns, the CLI lists it and asks. " +
+    "A credential can be revoked by the credential that created " +
     "it, and by that credential's creators. Only the license's operator can revoke the shared credential.";
   static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
@@ -47,6 +51,11 @@ export default class CredentialsDelete extends ClusterCommand {
       summary:
         "Also undo the credential's decisions after this time, such as 2h or 'yesterday 18:00'. Default: undo nothing.",
     }),
+    "undo-removals": Flags.boolean({
+      dependsOn: ["decisions-until"],
+      summary:
+        "Also undo the credential's revocations and deletions after that time. Use it if a thief deleted things.",
+    }),
   };
 
   async run(): Promise<void> {
@@ -58,13 +67,16 @@ export default class CredentialsDelete extends ClusterCommand {
       openTickets(client, "client"),
     ]);
     const live = all.filter(({ revoked_at }) => revoked_at === undefined);
-    const ticket = live.some(({ name }) => name === args.client) ? undefined : findTicket(tickets, args.client);
+    const isNamed = ({ name, client_id }: Credential): boolean => args.client === name || args.client === client_id;
+    // A revoked credential can be revoked again, from an earlier time.
+    const candidates = until !== undefined && !live.some(isNamed) && all.some(isNamed) ? all : live;
+    const ticket = candidates.some(({ name }) => name === args.client) ? undefined : findTicket(tickets, args.client);
     if (ticket !== undefined) {
       const { value, text } = await withdraw(client, ticket, flags);
       return this.print(flags, value, () => oneLine(text));
     }
-    const { client_id } = pickCredential(live, args.client);
-    const created = createdBy(client_id, all).filter((one) => live.includes(one));
+    const { client_id } = pickCredential(candidates, args.client);
+    const created = createdBy(client_id, all).filter((one) => candidates.includes(one));
     if (created.length > 0) say(oneLine(`${args.client} has created these credentials: ${namesOf(created)}`));
     const caller = live.find(({ is_current }) => is_current);
     const mayDeleteDevices = includesScope(parseScopes(caller?.scopes ?? []), "access.write");
@@ -101,8 +113,9 @@ export default class CredentialsDelete extends ClusterCommand {
     const withDevices =
       flags["with-devices"] || (added.length > 0 && mayDeleteDevices && (await offer("Delete those devices too?")));
 
-    for (const id of revoked) await awaitRemoval(client.deleteCredential(id, { decisions_until: until }));
-    const devices = await settleDevices(client, before, { revoked, withDevices, isBackdated: until !== undefined });
+    await revokeAll(client, revoked, flags);
+    const keepsRemovals = until !== undefined && !flags["undo-removals"];
+    const devices = await settleDevices(client, before, { revoked, withDevices, keepsRemovals });
     const left = new Set((await client.allCredentials()).map((one) => one.client_id));
     const kept = created.filter((one) => left.has(one.client_id));
     const value = {
@@ -122,10 +135,38 @@ export default class CredentialsDelete extends ClusterCommand {
   }
 }
 
+interface RevocationFlags {
+  readonly yes: boolean;
+  readonly "decisions-until": string | undefined;
+  readonly "undo-removals": boolean;
+}
+
+/** Revokes the credentials in order. If the operator declines one, the Failure names those that are already revoked. */
+async function revokeAll(client: Client, ids: readonly ClientId[], flags: RevocationFlags): Promise<void> {
+  for (const [index, id] of ids.entries()) {
+    try {
+      await awaitRemoval(revokeOne(client, id, flags));
+    } catch (error) {
+      if (index === 0 || !(error instanceof Failure) || error.code !== "NOT_CONFIRMED") throw error;
+      throw new Failure(EXIT.partial, error.code, `revoked ${ids.slice(0, index).join(", ")}, but not ${id}.`);
+    }
+  }
+}
+
+function revokeOne(client: Client, id: ClientId, flags: RevocationFlags): Promise<unknown> {
+  const decisions_until = flags["decisions-until"];
+  if (decisions_until === undefined) return client.deleteCredential(id);
+  const removals = flags["undo-removals"] ? "undo" : "keep";
+  return withAgreement(flags, (agreed) => client.deleteCredential(id, { decisions_until, removals, ...agreed })).catch(
+    (error: unknown) => revokeAtOldAgent(error, flags, () => client.deleteCredential(id, { decisions_until })),
+  );
+}
+
 interface Revocation {
   readonly revoked: readonly string[];
   readonly withDevices: boolean;
-  readonly isBackdated: boolean;
+  /** True if decisions were undone, and the devices that the credentials had locked out must stay locked out. */
+  readonly keepsRemovals: boolean;
 }
 
 /**
@@ -135,16 +176,16 @@ interface Revocation {
 async function settleDevices(
   client: Client,
   before: DeviceState | undefined,
-  { revoked, withDevices, isBackdated }: Revocation,
+  { revoked, withDevices, keepsRemovals }: Revocation,
 ): Promise<{ deleted: string[]; kept: string[]; hasFailed: boolean } | undefined> {
   // Read the list again, because the credential could add devices until it was revoked.
   const after = await readDeviceState(client).catch(() => undefined);
   if (before === undefined || after === undefined) {
-    const undone = isBackdated ? ", and those that it locked out after that time work again" : "";
+    const undone = keepsRemovals ? ", and those that it locked out after that time may work again" : "";
     warn([`cannot list the devices. Devices that the credential added stay${undone}: check arctic devices list.`]);
     return undefined;
   }
-  const revived = isBackdated ? await keepLockedOut(client, before, after) : { deleted: [], failed: [] };
+  const revived = keepsRemovals ? await keepLockedOut(client, before, after) : { deleted: [], failed: [] };
   const handled = [...revived.deleted, ...revived.failed];
   const own = devicesOf(revoked, after.devices).filter((device) => !handled.includes(device));
   const kept = withDevices ? await deleteDevices(client, own) : own;

@@ -1,4 +1,4 @@
-import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
+import { isId, type License, msFromRfc3339, operatorsOf, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
@@ -14,7 +14,7 @@ export default class LicenseRenew extends BaseCommand {
   static override description =
     "It keeps the customer and the license id, so a cluster accepts it in place of the old one. Limits, features and revocations " +
     "stay, unless you change them. --end revokes peers and credentials, overriding the operators' decisions. --operator-key adds an operator " +
-    "who outranks all others. Use both to recover a cluster whose first secret was stolen.";
+    "who outranks all others. Use both to recover a cluster whose highest secret was lost or stolen. The decisions of an earlier operator stay valid.";
   static override examples = [
     "arctic license renew --key root.key --license license.json --expires 365d --out license-2.json",
     "arctic license renew --key root.key --license license.json --expires 365d --max-nodes 50 --out license-2.json",
@@ -47,7 +47,11 @@ export default class LicenseRenew extends BaseCommand {
       dependsOn: ["end"],
       summary:
         "Also undo the decisions that the credentials in --end made after this time (RFC 3339, UTC). For a stolen secret, give the last " +
-        "time when it was safe. Default: now.",
+        "time when it was safe. Their revocations and deletions stay. Default: now.",
+    }),
+    "undo-removals": Flags.boolean({
+      dependsOn: ["decisions-until"],
+      summary: "Also undo their revocations and deletions after that time. Use it if a thief deleted things.",
     }),
     "operator-key": Flags.string({
       helpValue: "KEY",
@@ -68,7 +72,11 @@ export default class LicenseRenew extends BaseCommand {
       );
     }
     const { signature: _signature, key_id: _keyId, ...terms } = old;
-    const ends = withRevocations(old.ends, flags.end ?? [], flags["decisions-until"] ?? rfc3339FromMs(now));
+    const ends = withRevocations(old.ends, flags.end ?? [], {
+      now: rfc3339FromMs(now),
+      decisionsUntil: flags["decisions-until"],
+      undoesRemovals: flags["undo-removals"],
+    });
     const license = signLicense(key, {
       ...terms,
       ...(ends.length === 0 ? {} : { ends }),
@@ -88,30 +96,47 @@ export default class LicenseRenew extends BaseCommand {
   }
 }
 
-/**
- * Returns the operator for the new license. Refuses to replace an existing operator, because that would undo all its
- * decisions.
- */
-function operatorOf({ operator: current }: License, text: string | undefined): Pick<License, "operator"> {
+/** Returns the operators of the new license. A replaced operator moves below the new one, so its decisions stay valid. */
+function operatorOf(old: License, text: string | undefined): Pick<License, "operator" | "former_operators"> {
   if (text === undefined) return {};
   const operator = operatorFrom(text);
-  if (current === undefined || current.client_id === operator.client_id) return { operator };
+  if (old.operator === undefined || old.operator.client_id === operator.client_id) return { operator };
+  const former_operators = operatorsOf(old);
+  if (former_operators.every(({ client_id }) => client_id !== operator.client_id))
+    return { operator, former_operators };
   throw usageFailure(
-    `the license already lists the operator ${current.client_id}. Replacing it would undo all its decisions.`,
-    "Use that operator to create more credentials: arctic credentials create",
+    `${operator.client_id} was the license's operator before, and cannot become it again.`,
+    "Create a new operator: arctic license operator-key",
   );
 }
 
 type Ends = NonNullable<License["ends"]>;
 
+/** How the credentials in `--end` end. The instants are RFC 3339. */
+interface Cutoff {
+  readonly now: string;
+  readonly decisionsUntil: string | undefined;
+  readonly undoesRemovals: boolean;
+}
+
 /**
- * Merges the old license's revocations with the new revocations. A new entry replaces an old entry with the same id.
+ * Merges the old license's revocations with the new revocations. A credential that is already revoked changes its entry
+ * only with `--decisions-until`.
  */
-function withRevocations(current: Ends | undefined, ids: readonly string[], decisionsUntil: string): Ends {
+function withRevocations(current: Ends | undefined, ids: readonly string[], cutoff: Cutoff): Ends {
+  const { now, decisionsUntil, undoesRemovals } = cutoff;
   const named = ids.map((id): Ends[number] => {
     if (isId("peer", id)) return { id };
-    if (isId("cli", id)) return { id, decisions_until: decisionsUntil };
-    throw usageFailure(`--end ${id} is not the id of a peer or credential.`, "Ids start with peer_ or cli_.");
+    if (!isId("cli", id))
+      throw usageFailure(`--end ${id} is not the id of a peer or credential.`, "Ids start with peer_ or cli_.");
+    const earlier = current?.find((end) => end.id === id);
+    if (decisionsUntil === undefined) return earlier ?? { id, decisions_until: now };
+    const removedUntil = earlier === undefined ? now : (earlier.removals_until ?? earlier.decisions_until);
+    return {
+      id,
+      decisions_until: decisionsUntil,
+      removals_until: undoesRemovals ? decisionsUntil : (removedUntil ?? decisionsUntil),
+    };
   });
   const kept = (current ?? []).filter(({ id }) => !named.some((other) => other.id === id));
   return [...kept, ...named];

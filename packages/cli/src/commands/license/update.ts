@@ -1,10 +1,14 @@
+import { isDeepStrictEqual } from "node:util";
 import { isId, type License } from "@arctic/core";
+import { lostByRenewal } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
+import { checkAtOldAgent } from "../../compat/old-recovery.ts";
 import { requireWritable } from "../../config/config-file.ts";
 import { keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
+import { withAgreement } from "../../license/restored-access.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
@@ -13,7 +17,8 @@ export default class LicenseUpdate extends ClusterCommand {
   static override summary = "Install a renewed license in the cluster.";
   static override description =
     "It reaches all peers within a heartbeat. If the license contains the operator key from arctic license operator-key, the " +
-    "configuration uses that operator from then on. If no credential's secret works any more, use the recovery token of a host.";
+    "configuration uses that operator from then on. If no credential's secret works any more, use the recovery token of a host. " +
+    "If the license would restore access that was removed, the CLI lists that access and asks.";
   static override examples = [
     "arctic license update license-2.json",
     "arctic license update license-2.json --url https://10.0.0.1:8080 --recovery-token-file recovery.token",
@@ -26,50 +31,45 @@ export default class LicenseUpdate extends ClusterCommand {
     const { args, flags } = await this.parse(LicenseUpdate);
     const document = readLicense(args.license);
     const session = await this.connect(flags);
-    const { license: present } = await session.client.getLicense();
-    requireAllRevocations(present, document);
-    // A license that revokes a credential can undo the device deletions that the credential made.
-    const revokesClients = clientEndsOf(document).some((end) => !clientEndsOf(present).includes(end));
+    const present = await session.client.getLicense();
+    requireAllRevocations(present.license, document);
+    const newEnds = newClientEnds(present.license, document);
+    await checkAtOldAgent(present, document, newEnds, flags);
+    // Devices that return are deleted again, except after `--undo-removals`, which writes two equal instants.
+    const keepsRemovals = newEnds.some(
+      (end) => end.removals_until === undefined || end.removals_until !== end.decisions_until,
+    );
     const readDevices = () => readDeviceState(session.client).catch(() => undefined);
-    const before = revokesClients ? await readDevices() : undefined;
+    const before = keepsRemovals ? await readDevices() : undefined;
     const { license_operator: prepared } = session.config;
     const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
     if (operator !== undefined) requireWritable(session.configPath);
     const entry = operator === undefined ? undefined : await configEntryOf(session);
-    const reply = await session.client.putLicense(document);
+    const reply = await withAgreement(flags, (agreed) => session.client.putLicense(document, agreed));
     if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
     this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
     if (operator !== undefined) say(`${session.configPath} now uses the license's operator ${operator.client_id}.`);
-    if (!revokesClients) return;
+    if (!keepsRemovals) return;
     const after = await readDevices();
     if (before !== undefined && after !== undefined) await keepLockedOut(session.client, before, after);
     else warn(["devices that a revoked credential had locked out may work again: check arctic devices list."]);
   }
 }
 
-function clientEndsOf({ ends = [] }: License): string[] {
-  return ends.filter(({ id }) => isId("cli", id)).map(({ id, decisions_until }) => `${id} ${decisions_until}`);
+/** Returns the revocations of credentials that the next license adds or changes. */
+function newClientEnds({ ends: present = [] }: License, { ends = [] }: License): NonNullable<License["ends"]> {
+  return ends.filter((end) => isId("cli", end.id) && !present.some((held) => isDeepStrictEqual(held, end)));
 }
 
 /**
  * Throws a usage failure if the new license lacks a revocation or the operator of the current license. Such a license
- * was renewed from an older one.
+ * was renewed from an older one. The agent refuses it too, unless the agent is old.
  */
 function requireAllRevocations(license: License, next: License): void {
-  const lost = lostRevocations(license, next);
+  const lost = lostByRenewal(license, next);
   if (lost.length === 0) return;
   throw usageFailure(
     `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as its operator. Nothing was changed.`,
     "Renew the current license instead: arctic license show --json > license.json",
   );
-}
-
-/** Returns the ids that the current license revokes or names as operator, but the next license omits. */
-function lostRevocations(current: License, next: License): string[] {
-  const named = new Set([...(next.ends ?? []).map(({ id }) => id), next.operator?.client_id]);
-  const required = [
-    ...(current.ends ?? []).map(({ id }) => id),
-    ...(current.operator === undefined ? [] : [current.operator.client_id]),
-  ];
-  return required.filter((id) => !named.has(id));
 }

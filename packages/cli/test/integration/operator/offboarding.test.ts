@@ -49,13 +49,43 @@ describe("devices", () => {
     const replaced = await add("replaced");
     await ida.ok("devices delete stolen --yes");
     await ida.ok("devices update replaced --new-key");
-    const { code, stderr } = await founder.run(`credentials delete ida --decisions-until ${replaced.changed_at} --yes`);
-    expect(code).toBe(0);
+    const line = `credentials delete ida --decisions-until ${replaced.changed_at} --yes`;
+    expect(await founder.run(line)).toMatchObject({ code: 0, stderr: expect.not.stringContaining("restores") });
     expect(await deviceNames()).toEqual([]);
-    await founder.ok(/arctic (devices add stolen .*)/.exec(stderr)?.[1] ?? "");
-    expect(await office.client.allDevices()).toMatchObject([
-      { public_key: stolen.public_key, address: stolen.address },
-    ]);
+
+    const { code, stderr } = await founder.run(`${line} --undo-removals`);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/restores access.*device stolen.*device replaced/s)]);
+    expect(await office.client.allDevices()).toEqual(
+      expect.arrayContaining([stolen, replaced].map(({ public_key }) => expect.objectContaining({ public_key }))),
+    );
+  });
+
+  test("a lost admin's removals stay, even if the theft turns out to be earlier", async () => {
+    const admin = await office.colleague("lost");
+    const leaver = await office.colleague("leaver", "--role operator", admin);
+    const { changed_at: safe } = await founder.json("access allow --name supplier --from all --to hq");
+    await admin.ok("credentials delete leaver --yes");
+    await admin.ok("access delete supplier --yes");
+    const { changed_at: later } = await admin.json("access allow --name foreign --from all --to all");
+    await founder.ok(`credentials delete lost --decisions-until ${later} --yes`);
+    expect(await office.client.allRules()).toMatchObject([{ name: "foreign" }]);
+    await founder.ok(`credentials delete lost --decisions-until ${safe} --yes`);
+    expect(await office.client.allRules()).toEqual([]);
+    expect((await leaver.run("access list")).code).toBe(5);
+  });
+
+  test("the agent refuses a revocation that widens a rule again, unless the request accepts that", async () => {
+    const strict = await office.colleague("strict");
+    const { changed_at: decisions_until } = await founder.json("access allow --name web --from all --to hq");
+    await strict.ok("access update web --ports tcp/443");
+    const id = (await office.client.allCredentials()).find(({ name }) => name === "strict")?.client_id ?? "cli_";
+    await expect(office.client.deleteCredential(id, { decisions_until })).rejects.toMatchObject({
+      code: "CONFLICT",
+      details: { restored_access: [{ type: "rule", name: "web" }] },
+    });
+    await strict.ok("access list");
+    await office.client.deleteCredential(id, { decisions_until, restore_access: "true" });
+    expect((await office.client.allRules())[0]?.ports).toBeUndefined();
   });
 
   test("a caller that may not delete a revived device is told its name", async () => {
@@ -71,8 +101,18 @@ describe("devices", () => {
     });
     writeFileSync(office.at("license.json"), JSON.stringify(successor));
     const token = `--url https://${office.agent.address()} --recovery-token-file ${office.agent.config.stateDir}/recovery.token`;
-    const { stderr } = await founder.run(`license update ${office.at("license.json")} ${token}`);
-    expect(stderr).toMatch(/found still has access .* arctic devices delete found/);
+    const line = `license update ${office.at("license.json")} ${token}`;
+    expect(await founder.run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining("device found") });
+    expect(await deviceNames()).toEqual([]);
+    expect((await founder.run(`${line} --yes`)).stderr).toMatch(
+      /found still has access .* arctic devices delete found/,
+    );
+
+    const forgetful = authority.issue({ license_id: license.license_id, issued_at: new Date().toISOString() });
+    await expect(office.client.putLicense(forgetful, { restore_access: "true" })).rejects.toMatchObject({
+      code: "CONFLICT",
+      details: { lost: [client_id] },
+    });
   });
 
   test("--public-key reinstates a key, and says when and by whom it was revoked", async () => {

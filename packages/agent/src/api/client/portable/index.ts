@@ -19,6 +19,7 @@ export {
   invitedIdentity,
   isMissing,
   issuedFileOf,
+  isUnknownQuery,
   isUnknownRoute,
   LOGIN_PREFIX,
   localMomentReader,

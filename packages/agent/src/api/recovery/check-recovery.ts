@@ -1,0 +1,52 @@
+/** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
+import { type Crypto, type License, operatorsOf } from "@arctic/core";
+import { lostByRenewal, type TrustChange } from "@arctic/core/access";
+import { agentsThatUndoRemovals, whyMisread } from "../../compat/old-recovery.ts";
+import type { Clock } from "../../host/clock.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { Problem } from "../http/problem.ts";
+import { restoredAccess } from "./restored-access.ts";
+
+interface RecoveryRequest {
+  readonly context: { readonly crypto: Crypto; readonly clock: Clock };
+  readonly peer: () => LocalPeer;
+  readonly query: { readonly restore_access?: string | undefined };
+}
+
+const NAMED_IN_MESSAGE = 10;
+
+/** Throws a Problem that lists the access that the change would restore, unless the request accepts that. */
+export function checkRecovery({ context, peer, query }: RecoveryRequest, change: TrustChange): void {
+  if (query.restore_access === "true") return;
+  const restored = restoredAccess(context.crypto, peer(), change, context.clock.now());
+  if (restored.length === 0) return;
+  const named = restored.slice(0, NAMED_IN_MESSAGE).map(({ type, name }) => `${type} ${name}`);
+  const more = restored.length > named.length ? ` and ${restored.length - named.length} more` : "";
+  throw new Problem(
+    "CONFLICT",
+    `nothing was changed, because this would restore access that was removed: ${named.join(", ")}${more}. ` +
+      "To accept that, use the CLI of this agent's release, or repeat the request with restore_access=true",
+    { restored_access: restored, outdated_peers: agentsThatUndoRemovals(peer()) },
+  );
+}
+
+/** Throws Problem if a successor of the license drops a revocation or an operator, or restores access. */
+export function checkRenewal(request: RecoveryRequest, license: License): void {
+  const peer = request.peer();
+  const held = peer.node.cluster.license;
+  const lost = lostByRenewal(held, license);
+  if (lost.length > 0)
+    throw new Problem(
+      "CONFLICT",
+      `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as an operator: renew the current license instead`,
+      { lost },
+    );
+  if (trustTermsOf(held) === trustTermsOf(license)) return;
+  const reason = whyMisread(request.context.crypto, peer, license);
+  if (reason !== undefined) throw new Problem("CONFLICT", reason);
+  checkRecovery(request, { license });
+}
+
+function trustTermsOf(license: License): string {
+  return JSON.stringify([license.ends ?? [], operatorsOf(license)]);
+}

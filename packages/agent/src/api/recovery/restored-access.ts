@@ -1,0 +1,81 @@
+/** Compares a cluster before and after a revocation or a new license, and lists the access that would return. */
+import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
+import { authorityAfter, endOfDevice, Policy, type TrustChange } from "@arctic/core/access";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { clientNames } from "../access/client-names.ts";
+
+/** Something that an operator removed or restricted, and that would be back as it was before. */
+interface RestoredAccess {
+  readonly type: "credential" | "peer" | "network" | "device" | "rule" | "service" | "setting" | "decisions of";
+  readonly name: string;
+}
+
+/** The fields that say what a network, device or rule grants. A list grants each of its items. */
+const GRANTING_FIELDS = ["cidr", "as", "groups", "public_key", "address", "network", "from", "to", "ports"];
+
+/** Returns the access that the cluster would have after the change, and does not have now. */
+export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustChange, now: Millis): RestoredAccess[] {
+  const { node } = peer;
+  const { registry, cluster } = node;
+  const next = authorityAfter(crypto, node, change);
+  const before = new Policy(node, now);
+  const after = new Policy({ registry, cluster: { id: cluster.id, clients: next.clients } }, now);
+  const names = clientNames(node);
+  const clients = [...next.clients.all()].filter(
+    ({ clientId, ended }) => ended === undefined && cluster.clients.get(clientId)?.ended !== undefined,
+  );
+  const members = new Set(authorityAfter(crypto, node, {}).members());
+  const peers = next.members().filter((id) => !members.has(id));
+  const devices = after.devices.filter((device) => endOfDevice(device) > now);
+  const services = registry
+    .live("service")
+    .filter(({ id }) => before.approvalOf(id) === "ended" && after.approvalOf(id) !== "ended");
+  const namesByType: [RestoredAccess["type"], string[]][] = [
+    ["credential", clients.map(({ clientId }) => names.get(clientId) ?? clientId)],
+    ["peer", peers.map((id) => peer.bodyOf(id)?.name ?? id)],
+    ["network", widened(before.networks, after.networks)],
+    ["device", widened(before.devices, devices)],
+    ["rule", widened(before.rules, after.rules)],
+    ["service", services.map(({ id, body }) => String(body.name ?? id))],
+    ["setting", before.requiresApproval && !after.requiresApproval ? ["services without approval"] : []],
+    ["decisions of", laterEnds(cluster.license, change.license).map((id) => names.get(id) ?? id)],
+  ];
+  return namesByType.flatMap(([type, list]) => list.map((name) => ({ type, name })));
+}
+
+interface Named {
+  readonly name: string;
+  readonly first_name?: string | undefined;
+  readonly expires_at?: string | undefined;
+}
+
+/** Returns the names of the items that are new in `after`, last longer, or grant something that they did not. */
+function widened(before: readonly Named[], after: readonly Named[]): string[] {
+  const idOf = ({ name, first_name = name }: Named): string => first_name;
+  const endOf = ({ expires_at = "" }: Named): Millis => msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
+  const presentById = new Map(before.map((item) => [idOf(item), item]));
+  const isWider = (item: Named): boolean => {
+    const present = presentById.get(idOf(item));
+    if (present === undefined || endOf(item) > endOf(present)) return true;
+    return GRANTING_FIELDS.some((field) => grantsMore(field, Reflect.get(present, field), Reflect.get(item, field)));
+  };
+  return after.filter(isWider).map(({ name }) => name);
+}
+
+function grantsMore(field: string, present: unknown, next: unknown): boolean {
+  // A rule without ports allows all ports.
+  if (field === "ports" && (present === undefined || next === undefined)) return present !== undefined;
+  const granted = [present].flat();
+  return next !== undefined && [next].flat().some((item) => !granted.includes(item));
+}
+
+/**
+ * Returns the clients whose decisions would count for longer. This peer has dropped those decisions, so it cannot say
+ * what they grant, but another peer may still hold them.
+ */
+function laterEnds(held: License, next: License | undefined): string[] {
+  const msOf = (instant = ""): Millis => msFromRfc3339(instant) ?? 0;
+  return (held.ends ?? []).flatMap(({ id, decisions_until }) =>
+    msOf(next?.ends?.find((end) => end.id === id)?.decisions_until) > msOf(decisions_until) ? [id] : [],
+  );
+}

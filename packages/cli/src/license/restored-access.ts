@@ -1,0 +1,33 @@
+/** Asks the operator before a revocation or a license brings removed access back. */
+import { ApiError } from "@arctic/agent/client";
+import { undoneRemovalsWarnings } from "../compat/old-recovery.ts";
+import { warn } from "../devices/warnings.ts";
+import { confirm } from "../host/prompt.ts";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
+
+interface Refusal {
+  readonly restored_access?: readonly { readonly type: string; readonly name: string }[];
+  readonly outdated_peers?: readonly string[];
+}
+
+/**
+ * Sends a request. If the agent refuses because access would return, lists that access, asks for confirmation, and
+ * sends the request again. Throws a Failure if the operator does not agree.
+ */
+export async function withAgreement<T>(
+  flags: { readonly yes: boolean },
+  send: (query: { readonly restore_access?: "true" }) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send({});
+  } catch (error) {
+    const { restored_access, outdated_peers = [] }: Refusal = (error instanceof ApiError && error.details) || {};
+    if (restored_access === undefined) throw error;
+    warn(undoneRemovalsWarnings(outdated_peers));
+    say("This restores access that was removed:");
+    for (const { type, name } of restored_access) say(`  ${oneLine(`${type} ${name}`)}`);
+    await confirm("Restore this access?", flags);
+    return send({ restore_access: "true" });
+  }
+}
