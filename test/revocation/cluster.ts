@@ -12,6 +12,10 @@ import { type Result, runCli } from "./cli.ts";
 import { Site } from "./site.ts";
 
 export const OPERATORS = ["ana", "ben", "eva"] as const;
+/** A colleague whom the first operator has invited. */
+export const LEAVER = "lea";
+/** Outside the folder that `reset` empties. */
+export const LICENSE_KEY = "../license.key";
 
 const TICK_MS = 200;
 /** Loopback delivers a message within a turn of the event loop, however busy the machine is. */
@@ -41,7 +45,7 @@ export class Cluster {
       return JSON.parse(stdout);
     };
     const hostFlags = ({ name }: Site): string => `--name ${name} --recovery-token-file ${name}/recovery.token`;
-    await must(`init ${hostFlags(this.hq)} --license-key license.key`);
+    await must(`init ${hostFlags(this.hq)} --license-key ${LICENSE_KEY}`);
     for (const site of this.sites.slice(1))
       await must(`join ${(await must("peers invite")).ticket} ${hostFlags(site)}`, site);
     const areAnnounced = async () => (await this.hq.client.allPeers()).every((peer) => peer.has_dataplane);
@@ -50,7 +54,8 @@ export class Cluster {
     await must("networks add 10.2.0.0/24 --name plant --peer north");
     await must("devices range 10.99.0.0/24");
     for (const name of OPERATORS)
-      await must(`login ${(await must(`credentials invite --name ${name} --role operator`)).ticket}`, this.hq, name);
+      await must(`login ${(await must(`credentials invite --name ${name} --role admin`)).ticket}`, this.hq, name);
+    await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
     await this.converge();
     await this.stop(this.sites);
     for (const { name, stateDir } of this.sites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
@@ -75,15 +80,31 @@ export class Cluster {
   }
 
   /** Runs a command line at a site. The operator's computer uses that site's clock. */
-  async run(operator: string, site: Site, line: string, url = site.url): Promise<Result> {
-    const flags = ["--config", join(this.#folder, `${operator}.yaml`), "--url", url];
+  run(operator: string, site: Site, line: string, url = site.url): Promise<Result> {
+    return this.runLocally(operator, site, `${line} --url ${url} --timeout 90`);
+  }
+
+  /** Runs a command line without naming an agent. */
+  async runLocally(operator: string, site: Site, line: string): Promise<Result> {
+    const flags = ["--config", this.#configOf(operator)];
     const { now } = Date;
     Date.now = site.clock.now;
     try {
-      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--timeout", "90", "--yes", "--json"]));
+      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--yes", "--json"]));
     } finally {
       Date.now = now;
     }
+  }
+
+  /** Copies an operator's configuration for the rest of the history. Returns the operator name of the copy. */
+  copyConfig(operator: string, name: string): string {
+    const copy = `current/${name}`;
+    cpSync(this.#configOf(operator), this.#configOf(copy));
+    return copy;
+  }
+
+  #configOf(operator: string): string {
+    return join(this.#folder, `${operator}.yaml`);
   }
 
   async stop(sites: readonly Site[]): Promise<void> {

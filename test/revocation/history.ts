@@ -3,6 +3,7 @@ import { createRandom, type Random } from "../simulation/random.ts";
 import type { Cluster } from "./cluster.ts";
 import { Violation } from "./judge.ts";
 import { isExpired } from "./model.ts";
+import { Recovery } from "./recovery.ts";
 import { Steps } from "./steps.ts";
 import { DEVICES, ITEMS, type Item } from "./subjects.ts";
 
@@ -16,6 +17,7 @@ export interface Played {
 type Choice = readonly [kind: string, weight: number, play: () => void | Promise<void>];
 
 const STEPS = 14;
+const RECOVERY_STEPS = 7;
 
 export async function playHistory(cluster: Cluster, seed: number): Promise<Played> {
   const random = createRandom(seed);
@@ -42,6 +44,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
   for (const item of items) yield ["add", 1, () => steps.add(item)];
   yield ["export", 1, () => steps.exportFile()];
   yield ["backup", 1, () => steps.backUp()];
+  yield ["wait", 1, () => steps.waitAnHour()];
   let stepsOnThisSide = 1;
   for (let count = 0; count < STEPS; count += 1) {
     const isMoving =
@@ -50,9 +53,23 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
     const choices = isMoving
       ? partitionChoices(cluster, steps, random)
       : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps)];
-    yield random.pick(choices.flatMap((choice) => Array<Choice>(choice[1]).fill(choice))) as Choice;
+    yield pickByWeight(random, choices);
   }
   yield ["heal", 1, () => steps.connect(cluster.sites)];
+  const recovery = new Recovery(cluster, steps, random.fork());
+  yield ["revoke leaver", 1, () => recovery.revokeLeaver()];
+  for (let count = 0; count < RECOVERY_STEPS; count += 1) {
+    yield pickByWeight(random, [
+      ...items.flatMap((item) => itemChoices(steps, item)),
+      ["revoke stolen", 20, () => recovery.revokeStolen()],
+      ["recover by license", 12, () => recovery.recoverByLicense()],
+      ["renew license", 4, () => recovery.renewLicense()],
+    ]);
+  }
+}
+
+function pickByWeight(random: Random, choices: readonly Choice[]): Choice {
+  return random.pick(choices.flatMap((choice) => Array<Choice>(choice[1]).fill(choice))) as Choice;
 }
 
 function itemChoices(steps: Steps, item: Item): Choice[] {
@@ -80,6 +97,7 @@ function clusterChoices({ clock }: Cluster, steps: Steps): Choice[] {
     ["rollback", 8, () => steps.rollBack()],
     ["backup", 1, () => steps.backUp()],
     ["restore", 2, () => steps.restore()],
+    ["wait", 2, () => steps.waitAnHour()],
     ["skew", 4, () => steps.skewClock()],
     ["expire", expiring.some((value) => !isExpired(value, clock.now())) ? 15 : 0, () => steps.waitAnHour()],
   ];

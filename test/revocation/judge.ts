@@ -5,11 +5,13 @@ import {
   isExpired,
   isSame,
   type Knowledge,
+  type Origin,
   type Outcomes,
   outcomesOf,
   revocationsOf,
   type State,
   type Subject,
+  undoWrites,
   type Value,
   withWrite,
 } from "./model.ts";
@@ -27,6 +29,8 @@ export class Violation extends Error {
 }
 
 export class Judge {
+  /** The origin of the command that is checked next. */
+  origin: Origin = { operator: "", step: 0 };
   readonly #cluster: Cluster;
   readonly #knownBySite = new Map<Site, Knowledge>();
   #state: State = new Map();
@@ -59,11 +63,34 @@ export class Judge {
       const before = this.#state.get(subject);
       const after = found.get(subject);
       this.#compare(site, subject, after, expected.get(subject) ?? [before]);
-      if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after));
+      if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after, this.origin));
     }
     this.#state = found;
     await this.#cluster.converge();
     await this.#checkDataplanes();
+  }
+
+  /**
+   * Checks a recovery that undoes an operator's writes from a step on. `told` is the command's output, which must name
+   * each subject that returns.
+   */
+  async checkUndone(operator: string, step: number, told: string): Promise<void> {
+    const before = this.#state;
+    undoWrites(this.known, { operator, step });
+    await this.#cluster.converge();
+    const found = await readState(this.#cluster.hq.client);
+    for (const { subject } of ITEMS) {
+      const key = before.get(subject)?.key;
+      const isOtherKeyBack = outcomesOf(this.known, subject).some(
+        (value) => value?.key !== undefined && value.key !== key,
+      );
+      const hasReturned = found.has(subject) && (!before.has(subject) || found.get(subject)?.key !== key);
+      if (hasReturned && !told.includes(subject)) throw new Violation("access returns silently", subject);
+      // The key of a discarded version counts as revoked. If such a version returns, the CLI deletes the device.
+      if (isOtherKeyBack && !found.has(subject))
+        this.#share(withWrite(this.known, subject, undefined, { operator: "", step }));
+    }
+    await this.checkSites();
   }
 
   /** Checks that a failed command has changed nothing. */

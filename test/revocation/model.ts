@@ -19,7 +19,16 @@ export type State = ReadonlyMap<Subject, Value>;
 /** The acceptable values of a subject. `undefined` means that the subject is absent. */
 export type Outcomes = readonly (Value | undefined)[];
 
+/** The operator and the number of the step that made a write. */
+export interface Origin {
+  readonly operator: string;
+  readonly step: number;
+}
+
 export interface Write {
+  readonly origin: Origin;
+  /** True once a recovery has undone the value. The keys that the write revoked stay revoked. */
+  isUndone?: boolean;
   readonly subject: Subject;
   /** `undefined` for a deletion. */
   readonly value: Value | undefined;
@@ -31,10 +40,17 @@ export interface Write {
 export type Knowledge = ReadonlySet<Write>;
 
 /** Adds a write. The write revokes the keys of all versions that it replaces, except for the key that it keeps. */
-export function withWrite(known: Knowledge, subject: Subject, value: Value | undefined): Knowledge {
+export function withWrite(known: Knowledge, subject: Subject, value: Value | undefined, origin: Origin): Knowledge {
   const replacedKeys = latestWrites(known, subject).flatMap((write) => write.value?.key ?? []);
   const revokedKeys = replacedKeys.filter((key) => key !== value?.key);
-  return new Set([...known, { subject, value, revokedKeys, seen: known }]);
+  return new Set([...known, { origin, subject, value, revokedKeys, seen: known }]);
+}
+
+/** Undoes the values that an operator wrote from a step on. The operator's deletions stay. */
+export function undoWrites(known: Knowledge, { operator, step }: Origin): void {
+  for (const write of known)
+    if (write.origin.operator === operator && write.origin.step >= step && write.value !== undefined)
+      write.isUndone = true;
 }
 
 /**
@@ -77,6 +93,6 @@ export function isSame(a: Value | undefined, b: Value | undefined): boolean {
 
 /** The writes to a subject that no other write has replaced. */
 function latestWrites(known: Knowledge, subject: Subject): Write[] {
-  const writes = [...known].filter((write) => write.subject === subject);
+  const writes = [...known].filter((write) => write.subject === subject && write.isUndone !== true);
   return writes.filter((write) => !writes.some(({ seen }) => seen.has(write)));
 }

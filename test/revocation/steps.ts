@@ -26,7 +26,18 @@ const HOUR_MS = 3_600_000;
 /** A skewed clock reorders several steps, but stays within the five minutes that peers tolerate. */
 const SKEWS_MS = [-130_000, 130_000];
 
+/** A time that lies between all earlier and all later writes, whatever the clocks show. */
+export interface SafePoint {
+  /** RFC 3339. */
+  readonly at: string;
+  /** The first step after that time. */
+  readonly step: number;
+}
+
 export class Steps {
+  /** The operators whose credentials work. */
+  readonly operators = new Set<string>(OPERATORS);
+  readonly safePoints: SafePoint[] = [];
   readonly log: string[] = [];
   readonly judge: Judge;
   readonly #cluster: Cluster;
@@ -95,6 +106,7 @@ export class Steps {
 
   async waitAnHour(): Promise<void> {
     this.log.push("an hour passes");
+    this.safePoints.push({ at: new Date(this.#now + HOUR_MS / 2).toISOString(), step: this.#serial + 1 });
     this.#now += HOUR_MS;
     this.#cluster.setTime(this.#now);
     await this.judge.checkSites();
@@ -209,7 +221,8 @@ export class Steps {
   }
 
   async #run(site: Site, line: string, comment?: string): Promise<Result> {
-    const operator = this.#pick(OPERATORS);
+    const operator = this.#pick([...this.operators]);
+    this.judge.origin = { operator, step: this.#serial };
     this.log.push(`${operator} at ${site.name}: arctic ${line}${comment === undefined ? "" : `  # ${comment}`}`);
     const result = await this.#cluster.run(operator, site, line);
     if (result.error !== undefined) this.log.push(`  fails with ${result.error}`);
@@ -244,6 +257,6 @@ function subjectOf({ type, name }: Change): Subject {
   return `${type} ${name}` as Subject;
 }
 
-function requireSuccess({ error, stderr }: Result): void {
+export function requireSuccess({ error, stderr }: Result): void {
   if (error !== undefined) throw new Violation(`the command fails with ${error}`, stderr);
 }

@@ -32,14 +32,14 @@ export interface ClientKey {
   readonly removesUntil?: number;
 }
 
-/** The parts of a decision that say whether its key signed it in time. */
-type Signed = { readonly owner: string; readonly version: number; readonly kind?: string; readonly body?: unknown };
-
 /** The highest versions at which the decisions and the removals of an ended client count. */
 type Cutoff = Pick<ClientKey, "decidesUntil" | "removesUntil">;
 
 /** True if the key signed the decision before its end. A revocation or a deletion may have a later end. */
-export function isInTime({ decidesUntil, removesUntil = 0 }: ClientKey, { kind, version, body }: Signed): boolean {
+export function isInTime(
+  { decidesUntil, removesUntil = 0 }: ClientKey,
+  { kind, version, body }: Parameters<Clients["deciderOf"]>[0],
+): boolean {
   const isRemoval = kind === "revocation" || (kind === "policy" && isJsonObject(body) && body.deleted === true);
   return version <= decidesUntil || (isRemoval && version <= removesUntil);
 }
@@ -121,7 +121,10 @@ export class Clients {
   }
 
   /** The client that signed a decision, if its key signed it in time and it has the scope. */
-  deciderOf(record: Signed, scope: Scope): Client | undefined {
+  deciderOf(
+    record: { readonly owner: string; readonly version: number; readonly kind?: string; readonly body?: unknown },
+    scope: Scope,
+  ): Client | undefined {
     const key = this.#keys.get(record.owner as OperatorKeyId);
     if (key === undefined || !isInTime(key, record)) return undefined;
     const client = this.#clients.get(key.clientId);

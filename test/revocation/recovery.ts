@@ -1,0 +1,121 @@
+/** The steps that take a cluster back after a theft. They run while all sites are connected. */
+import { writeFileSync } from "node:fs";
+import type { Random } from "../simulation/random.ts";
+import type { Result } from "./cli.ts";
+import { type Cluster, LEAVER, LICENSE_KEY, OPERATORS } from "./cluster.ts";
+import { Violation } from "./judge.ts";
+import type { Site } from "./site.ts";
+import { requireSuccess, type SafePoint, type Steps } from "./steps.ts";
+
+export class Recovery {
+  readonly #cluster: Cluster;
+  readonly #steps: Steps;
+  readonly #random: Random;
+  /** The credentials that must stay revoked, by name or id. */
+  readonly #revoked = new Set<string>();
+  /** The configuration of the highest operator: the founder, or the license's operator. */
+  #owner = "founder";
+  #licenses = 0;
+
+  constructor(cluster: Cluster, steps: Steps, random: Random) {
+    this.#cluster = cluster;
+    this.#steps = steps;
+    this.#random = random;
+  }
+
+  /** The operator who invited the leaver revokes her. No later recovery may bring her back. */
+  async revokeLeaver(): Promise<void> {
+    await this.#run(OPERATORS[0], `credentials delete ${LEAVER}`);
+    this.#revoked.add(LEAVER);
+    await this.#cluster.converge();
+  }
+
+  /** Revokes an operator from a safe point on. The operator may have been revoked before, from another time. */
+  async revokeStolen(): Promise<void> {
+    const name = this.#random.pick(OPERATORS) as string;
+    const safe = await this.#safePoint();
+    const result = await this.#run(this.#owner, `credentials delete ${name} --decisions-until ${safe.at}`);
+    this.#revoked.add(name);
+    await this.#checkUndone(name, safe, result);
+  }
+
+  /** Replaces the highest operator with a new license, and undoes that operator's decisions from a safe point on. */
+  async recoverByLicense(): Promise<void> {
+    const safe = await this.#safePoint();
+    const lost = this.#owner;
+    const { credentials } = JSON.parse((await this.#run(lost, "credentials list")).stdout);
+    const { client_id } = credentials.find(({ is_current }: { is_current: boolean }) => is_current);
+    this.#owner = this.#cluster.copyConfig(lost, `owner-${this.#licenses}`);
+    const { operator_key } = JSON.parse((await this.#runLocally("license operator-key")).stdout);
+    const result = await this.#renew(` --operator-key ${operator_key} --end ${client_id} --decisions-until ${safe.at}`);
+    this.#revoked.add(client_id);
+    this.#steps.operators.add(this.#owner);
+    await this.#checkUndone(lost, safe, result);
+  }
+
+  /** An ordinary renewal must change nothing. */
+  async renewLicense(): Promise<void> {
+    await this.#steps.waitAnHour();
+    await this.#renew("");
+    await this.#steps.judge.checkUnchanged(this.#site());
+    await this.#steps.judge.checkSites();
+    await this.#checkRevoked();
+  }
+
+  /** Picks a past safe point. An hour passes first, so that no skewed clock dates a write after the recovery. */
+  async #safePoint(): Promise<SafePoint> {
+    const safe = this.#random.pick(this.#steps.safePoints) as SafePoint;
+    await this.#steps.waitAnHour();
+    return safe;
+  }
+
+  async #renew(flags: string): Promise<Result> {
+    const { hq, sites } = this.#cluster;
+    this.#licenses += 1;
+    const path = `license-${this.#licenses}.json`;
+    writeFileSync("license.json", JSON.stringify((await hq.client.getLicense()).license));
+    await this.#runLocally(
+      `license renew --key ${LICENSE_KEY} --license license.json --expires never --out ${path}${flags}`,
+    );
+    const result = await this.#run(this.#owner, `license update ${path}`);
+    const hashes = (): Promise<string[]> =>
+      Promise.all(sites.map(async ({ client }) => (await client.getLicense()).hash));
+    if (!(await this.#cluster.waitUntil(async () => new Set(await hashes()).size === 1)))
+      throw new Violation("the license does not spread", path);
+    return result;
+  }
+
+  async #checkUndone(operator: string, { step }: SafePoint, { stderr }: Result): Promise<void> {
+    this.#steps.operators.delete(operator);
+    if (this.#steps.operators.size === 0) this.#steps.operators.add(this.#owner);
+    await this.#steps.judge.checkUndone(operator, step, stderr);
+    await this.#checkRevoked();
+  }
+
+  async #checkRevoked(): Promise<void> {
+    for (const { name, client } of this.#cluster.sites) {
+      const valid = (await client.allCredentials()).flatMap((one) => [one.client_id, one.name ?? ""]);
+      const back = valid.find((one) => this.#revoked.has(one));
+      if (back !== undefined) throw new Violation("a revoked credential is back", `${back} at ${name}`);
+    }
+  }
+
+  async #run(operator: string, line: string): Promise<Result> {
+    const site = this.#site();
+    this.#steps.log.push(`${operator} at ${site.name}: arctic ${line}`);
+    const result = await this.#cluster.run(operator, site, line);
+    requireSuccess(result);
+    return result;
+  }
+
+  async #runLocally(line: string): Promise<Result> {
+    this.#steps.log.push(`${this.#owner}: arctic ${line}`);
+    const result = await this.#cluster.runLocally(this.#owner, this.#site(), line);
+    requireSuccess(result);
+    return result;
+  }
+
+  #site(): Site {
+    return this.#random.pick(this.#cluster.sites) as Site;
+  }
+}
