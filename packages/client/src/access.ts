@@ -1,6 +1,7 @@
 /** The client's methods for networks, rules and approvals. */
 
-import { type Decider, msFromRfc3339, type ServiceId, type SignedRecord } from "@arctic/core";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import { capabilitiesOfAgent, emptyIfUnknown, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
@@ -19,9 +20,11 @@ import {
   valueOfFailover,
 } from "./schema/device.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
+import { type PolicyChange, policyChangesSchema } from "./schema/policy/change-set.ts";
 import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Service } from "./schema/service.ts";
+import { changeSetRequestSchema, signSet, statementsOfSet } from "./signing/change-set.ts";
 import { grantOf, grantOfWhole, withApproval } from "./signing/service-grant.ts";
 import {
   deviceStatements,
@@ -31,41 +34,60 @@ import {
   type SigningFacts,
   type Statement,
   signingFactsSchema,
-  signStatement,
   withKnowledge,
 } from "./signing/statements.ts";
 
 /** How often to sign again. Another operator may change the subject between the agent's request and our signature. */
 const SIGNING_TRIES = 5;
+const RETRY_MS = 25;
 
 export function accessMethods(session: Session, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}, headers = extra) =>
     session.call(OPERATIONS[name], parts, headers) as Promise<ReplyOf<N>>;
 
   /**
-   * Sends a write, and signs its policy records if the agent asks for that.
+   * Sends a write, and sends it again with signatures for as long as the agent asks for them.
+   * @param signerFor returns the function that signs what a refusal asks for, or `undefined` if it asks for nothing
+   */
+  const withSignatures = async <Reply>(
+    send: (records: readonly SignedRecord[] | undefined) => Promise<Reply>,
+    signerFor: (details: unknown) => ((by: Decider) => SignedRecord[]) | undefined,
+    headers: CallHeaders,
+  ): Promise<Reply> => {
+    let records: readonly SignedRecord[] | undefined;
+    for (let tries = 0; ; tries += 1) {
+      try {
+        return await send(records);
+      } catch (error) {
+        const maySign = error instanceof ApiError && session.canSign && tries < SIGNING_TRIES;
+        const sign = maySign ? signerFor(error.details) : undefined;
+        if (sign === undefined) throw error;
+        // Behind a load balancer, two agents may disagree until gossip has reached both.
+        if (tries > 1) await sleep(RETRY_MS * 2 ** tries);
+        records = await session.decision(sign, headers);
+      }
+    }
+  };
+
+  /**
+   * Sends a single write, and signs its policy records if the agent asks for that.
    * @param statementsFor returns what to sign, given the agent's facts and the value that it proposes
    */
-  const signed = async <N extends OperationName>(
+  const signed = <N extends OperationName>(
     name: N,
     parts: Parts,
     statementsFor: (facts: SigningFacts, proposed: object) => readonly Statement[],
     headers = extra,
   ): Promise<ReplyOf<N>> => {
-    let decision: Parts["decision"];
-    for (let left = SIGNING_TRIES; ; left -= 1) {
-      try {
-        return await call(name, { ...parts, decision }, headers);
-      } catch (error) {
-        const details = (error instanceof ApiError ? error.details : undefined) as Asked | undefined;
-        if (details?.subject === undefined || !session.canSign || left === 0) throw error;
-        const facts = signingFactsSchema.parse(details.facts ?? {});
-        const statements = withKnowledge(statementsFor(facts, details.value ?? {}), facts.knowledge);
-        if (statements[0]?.subject !== details.subject) throw error;
-        const sign = (by: Decider) => signAll({ ...by, after: msFromRfc3339(details.after) }, statements);
-        decision = await session.decision(sign, headers);
-      }
-    }
+    const signerFor = (asked: unknown) => {
+      const details = asked as Asked | undefined;
+      if (details?.subject === undefined) return undefined;
+      const facts = signingFactsSchema.parse(details.facts ?? {});
+      const statements = withKnowledge(statementsFor(facts, details.value ?? {}), facts.knowledge);
+      if (statements[0]?.subject !== details.subject) return undefined;
+      return (by: Decider) => signSet({ ...by, after: msFromRfc3339(details.after) }, [statements]);
+    };
+    return withSignatures((decision) => call(name, { ...parts, decision }, headers), signerFor, headers);
   };
 
   /** Disables relaying. An approval must be proposed by the agent that was called, not by a peer behind it. */
@@ -108,6 +130,26 @@ export function accessMethods(session: Session, extra: CallHeaders) {
   };
 
   const methods = {
+    /**
+     * Changes many networks, devices and rules at once. The agent stores all of the changes or none, in any order, and
+     * gateways enforce them together. Agents before 0.6 refuse it.
+     */
+    applyChanges: (changes: readonly PolicyChange[]) => {
+      const signerFor = (details: unknown) => {
+        const asked = changeSetRequestSchema.safeParse(details).data;
+        if (asked === undefined) return undefined;
+        const groups = statementsOfSet(policyChangesSchema.parse(changes), asked.facts_by_change);
+        return (by: Decider) => signSet({ ...by, after: msFromRfc3339(asked.after) }, groups);
+      };
+      return withSignatures((records) => call("applyChanges", { body: { changes, records } }), signerFor, extra);
+    },
+    /**
+     * Validates changes as `applyChanges` does, and stores nothing.
+     * @param joining hosts that are not members yet, but will be before the changes are applied
+     */
+    checkChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) =>
+      call("checkChanges", { body: { changes, joining } }),
+
     listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
     /** All pages of `listNetworks`. */
     allNetworks: (): Promise<Network[]> =>
@@ -267,12 +309,6 @@ interface Asked {
 const just = (subject: Statement["subject"], value: object | undefined): Statement[] => [{ subject, value }];
 
 const ruleBody = (body: unknown): RuleInput => OPERATIONS.putRule.body.parse(body);
-
-function signAll(by: Decider, statements: readonly Statement[]): SignedRecord[] {
-  const records: SignedRecord[] = [];
-  for (const statement of statements) records.push(signStatement(by, statement, records));
-  return records;
-}
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */
 function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, endpoint: string): object {

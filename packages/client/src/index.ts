@@ -67,6 +67,12 @@ export type { AccessMatrix } from "./schema/monitoring/matrix.ts";
 export type { Overview } from "./schema/monitoring/overview.ts";
 export type { Machine, Top } from "./schema/monitoring/top.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
+export {
+  type ChangeSetOutcome,
+  MAX_CHANGES,
+  type PolicyChange,
+  type UndoneChange,
+} from "./schema/policy/change-set.ts";
 export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
 export type { Conflict, RevokedKey } from "./schema/revocation.ts";
 export {

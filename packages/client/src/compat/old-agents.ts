@@ -1,5 +1,5 @@
 /**
- * Serves agents of 0.2 to 0.4. The API does not show a peer's features, so these functions read its capabilities from
+ * Serves agents of 0.2 to 0.5. The API does not show a peer's features, so these functions read its capabilities from
  * replies and errors. Core's `capabilitiesOf` defines the capabilities. This file also runs in a browser.
  */
 import type { Capabilities } from "@arctic/core/access";
@@ -12,8 +12,13 @@ export function capabilitiesOfPeer({ faults }: Pick<Peer, "faults">): Pick<Capab
 }
 
 /** Returns the capabilities of the agent that sent this reply. */
-export function capabilitiesOfAgent(reply: AccessStatus): Pick<Capabilities, "enforcesRevocations"> {
-  return { enforcesRevocations: reply.peers_without_revocations !== undefined };
+export function capabilitiesOfAgent(
+  reply: AccessStatus,
+): Pick<Capabilities, "enforcesRevocations" | "knowsChangeSets"> {
+  return {
+    enforcesRevocations: reply.peers_without_revocations !== undefined,
+    knowsChangeSets: reply.peers_without_change_sets !== undefined,
+  };
 }
 
 /** True if the agent is too old for the request. Use it only for a route that has no other reason to answer 404. */

@@ -10,6 +10,7 @@ import { matrixOperations } from "./monitoring/matrix.ts";
 import { monitoringOperations } from "./monitoring/operations.ts";
 import { overviewOperations } from "./monitoring/overview.ts";
 import { peerOperations } from "./peer.ts";
+import { changeSetOperations } from "./policy/change-set.ts";
 import { reportOperations } from "./report.ts";
 import { revocationOperations } from "./revocation.ts";
 import { serviceOperations } from "./service.ts";
@@ -22,6 +23,7 @@ export const OPERATIONS = {
   ...serviceOperations,
   ...accessOperations,
   ...failoverOperations,
+  ...changeSetOperations,
   ...revocationOperations,
   ...credentialOperations,
   ...overviewOperations,

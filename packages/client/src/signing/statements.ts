@@ -23,7 +23,7 @@ import * as z from "zod";
 import { deviceNetworkStatements } from "../compat/device-networks.ts";
 import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
-import { type DeviceInput, valueOfDevice } from "../schema/device.ts";
+import { type DeviceInput, deviceOperations, valueOfDevice } from "../schema/device.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {
@@ -71,6 +71,8 @@ export const signingFactsSchema = z.object({
   /** For a device: the address to use unless the request names one, and whether the device had a LAN behind it. */
   address: z.ipv4().optional(),
   had_network: z.boolean().optional(),
+  /** For a renamed device: the file that was issued under its former name. */
+  issued_file: deviceOperations.recordDeviceFile.body.optional(),
   /** For a failover group: the key to use unless the request names one. */
   public_key: z.string().optional(),
   knowledge: knowledgeSchema.optional(),

@@ -51,9 +51,29 @@ export function decisionIn(
   const record = recordFrom(text);
   if (record.kind !== kind || (id !== undefined && subjectOf(record.id) !== id))
     throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}${id === undefined ? "" : ` of ${id}`}`);
-  const key = isOperatorKeyId(record.owner) ? peer.node.cluster.clients.key(record.owner) : undefined;
-  if (key !== undefined && key.clientId === caller?.clientId) return record;
+  if (isSignedByCaller(peer, caller, record)) return record;
   throw new Problem("FORBIDDEN", "X-Arctic-Decision: the caller did not sign this decision");
+}
+
+/** Like {@link decisionIn}, for the policy records in the body of a change set. */
+export function decisionsInBody(
+  peer: LocalPeer,
+  caller: Caller | undefined,
+  values: readonly unknown[] | undefined,
+): SignedRecord[] | undefined {
+  if (caller?.hasStandIn === true) throw new Problem("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
+  return values?.map((value, at) => {
+    const checked = checkRecordShape(value);
+    if (!checked.ok || checked.value.kind !== "policy")
+      throw new Problem("INVALID_REQUEST", `body.records.${at}: not a signed policy record`);
+    if (isSignedByCaller(peer, caller, checked.value)) return checked.value;
+    throw new Problem("FORBIDDEN", `body.records.${at}: the caller did not sign this decision`);
+  });
+}
+
+function isSignedByCaller({ node }: LocalPeer, caller: Caller | undefined, { owner }: SignedRecord): boolean {
+  const key = isOperatorKeyId(owner) ? node.cluster.clients.key(owner) : undefined;
+  return key !== undefined && key.clientId === caller?.clientId;
 }
 
 function recordFrom(text: string): SignedRecord {
@@ -71,38 +91,37 @@ function recordFrom(text: string): SignedRecord {
  * Returns the caller's decision. The request carries it, or this peer signs it with the secret that the caller gave it.
  * Throws Problem if there is no decision, or if it does not fit the request.
  */
-export function decisionOf(
-  { crypto, clock }: { readonly crypto: Crypto; readonly clock: Clock },
-  request: DecisionRequest,
-  wanted: WantedDecision,
-): SignedRecord {
+export function decisionOf(signer: Signer, request: DecisionRequest, wanted: WantedDecision): SignedRecord {
   const attached = decisionIn(request, wanted);
   if (attached !== undefined) return attached;
   const { kind, id, details, sign } = wanted;
   const { peer, caller } = request;
-  const operator = caller?.operator;
   // A caller rotates only its own key.
   const ended = kind === "rotation" ? caller?.clientId : id;
   const after = isId("cli", ended) ? peer.node.cluster.decidedUntil(ended) : undefined;
-  if (operator !== undefined)
-    return sign({
-      crypto,
-      operator,
-      customerId: peer.metadata.customer_id,
-      now: clock.now(),
-      after,
-      batch: caller?.batch,
-    });
-  throw new Problem(
-    "SIGNATURE_NEEDED",
-    "an operator has to sign this: use the CLI, or a token that this peer issued since its last start",
-    {
-      kind,
-      ...(id === undefined ? {} : { id }),
-      ...(after === undefined ? {} : { after: rfc3339FromMs(after) }),
-      ...details,
-    },
-  );
+  const by = deciderOf(signer, peer, caller);
+  if (by !== undefined) return sign({ ...by, after });
+  throw new Problem("SIGNATURE_NEEDED", SIGN_ELSEWHERE, {
+    kind,
+    ...(id === undefined ? {} : { id }),
+    ...(after === undefined ? {} : { after: rfc3339FromMs(after) }),
+    ...details,
+  });
+}
+
+export const SIGN_ELSEWHERE =
+  "an operator has to sign this: use the CLI, or a token that this peer issued since its last start";
+
+/** The parts of the agent that signing needs. */
+interface Signer {
+  readonly crypto: Crypto;
+  readonly clock: Clock;
+}
+
+/** Returns the caller as a signer of decisions, if it has given this peer its secret. */
+export function deciderOf({ crypto, clock }: Signer, peer: LocalPeer, caller: Caller | undefined): Decider | undefined {
+  const { operator, batch } = caller ?? {};
+  return operator && { crypto, operator, customerId: peer.metadata.customer_id, now: clock.now(), batch };
 }
 
 /** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */

@@ -9,7 +9,7 @@ import {
   withKnowledge,
 } from "@arctic/client/signing";
 import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
-import { basisOf, policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
+import { basisOf, policyBody, policySubjectOf, removalSubject, type Subject } from "@arctic/core/access";
 import { signsRemovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
@@ -46,7 +46,7 @@ export function enactAll(call: Signing, statements: readonly Statement[], facts:
 
 /** Whether a write has to be signed. Writing the current value again resolves a conflict. */
 export function needsWrite(
-  { policy }: LocalPeer,
+  { policy }: Pick<LocalPeer, "policy">,
   subject: Subject,
   before: object | undefined,
   value: object,
@@ -94,16 +94,15 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
       if (statement.is_for_later && error instanceof Problem && error.code === "SIGNATURE_NEEDED") break;
       throw error;
     }
-    const earlier = recordAbout(statement.subject, records);
-    const previousAt = earlier === undefined ? policy.changedAt(statement.subject) : versionAt(earlier.version);
-    if (versionAt(record.version) <= previousAt || !says(record, completed(statement, records)))
+    if (!isRecordOf(call.peer(), record, statement, records))
       throw new Problem("SIGNATURE_NEEDED", `${statement.subject} has changed in the meantime: sign it again`, details);
     records.push(record);
   }
   return records;
 }
 
-function knowledgeFor({ policy, identity }: LocalPeer, statements: readonly Statement[]): Knowledge {
+/** Returns the versions and removals that the statements build on. */
+export function knowledgeFor({ policy, identity }: LocalPeer, statements: readonly Statement[]): Knowledge {
   const versions = statements.filter((statement) => isVersion(statement) && !statement.is_for_later);
   return {
     origin: identity.peerId,
@@ -114,13 +113,34 @@ function knowledgeFor({ policy, identity }: LocalPeer, statements: readonly Stat
   };
 }
 
-function says(record: SignedRecord, { subject, value, notes, basis }: Statement): boolean {
+/**
+ * Whether a record says exactly what the statement says, and is the latest record of its subject.
+ * @param signed the earlier records of the same change
+ */
+export function isRecordOf(
+  peer: LocalPeer,
+  record: SignedRecord,
+  statement: Statement,
+  signed: readonly SignedRecord[],
+): boolean {
+  const { subject, value, notes, basis } = completed(statement, signed);
+  const actual = policySubjectOf(record.id) as Subject;
+  const earlier = recordAbout(actual, signed);
   return (
     !isTombstone(record) &&
-    policySubjectOf(record.id) === subject &&
+    (actual === subject || isRemovalElsewhere(peer, actual, subject)) &&
+    versionAt(record.version) > (earlier === undefined ? peer.policy.changedAt(actual) : versionAt(earlier.version)) &&
     canonicalJson(record.body) === canonicalJson(policyBody(value, notes)) &&
     isSameValue(basisOf(record), basis)
   );
+}
+
+/** Behind a load balancer, the caller signs a removal as another member proposed it, with that member as its origin. */
+function isRemovalElsewhere(peer: LocalPeer, actual: Subject, expected: Subject): boolean {
+  const ownSuffix = removalSubject("", peer.identity.peerId);
+  if (!expected.endsWith(ownSuffix)) return false;
+  const target = expected.slice(0, -ownSuffix.length);
+  return peer.otherMembers().some(({ peerId }) => removalSubject(target, peerId) === actual);
 }
 
 /** Whether two values produce the same signed body. */

@@ -30,20 +30,40 @@ export function causeOf(difference: Difference, peer: LocalPeer, arrived: readon
   return { record, revoked: isVoided ? "license" : undefined };
 }
 
+/** A summary of the records that arrived together. */
+interface Arrival {
+  readonly revocation?: SignedRecord | undefined;
+  readonly rename?: SignedRecord | undefined;
+  readonly hasPolicy: boolean;
+  readonly signatures?: ReadonlySet<string>;
+}
+
+/** A change set brings thousands of records and as many differences, so each list is read only once. */
+const arrivalByRecords = new WeakMap<readonly SignedRecord[], Arrival>();
+
+function arrivalOf(arrived: readonly SignedRecord[] | undefined): Arrival {
+  if (arrived === undefined) return { hasPolicy: false };
+  const arrival = arrivalByRecords.get(arrived) ?? {
+    revocation: arrived.findLast(({ kind }) => kind === "revocation"),
+    rename: arrived.findLast(({ kind, id }) => kind === "policy" && policySubjectOf(id).startsWith("name:")),
+    hasPolicy: arrived.some(({ kind }) => kind === "policy"),
+    signatures: new Set(arrived.map(({ signature }) => signature)),
+  };
+  arrivalByRecords.set(arrived, arrival);
+  return arrival;
+}
+
 function recordBehind(
   { type, id, owner, action, record }: Difference,
   { node: { registry }, policy }: LocalPeer,
   arrived: readonly SignedRecord[] | undefined,
 ): SignedRecord | undefined {
-  const revocation = arrived?.findLast(({ kind }) => kind === "revocation");
+  const { revocation, rename, hasPolicy, signatures } = arrivalOf(arrived);
   const decision = (kind: string, about: string) => registry.live(kind).find((one) => subjectOf(one.id) === about);
-  const isNew = (one: SignedRecord | undefined) =>
-    one !== undefined && (arrived?.some(({ signature }) => signature === one.signature) ?? true);
+  const isNew = (one: SignedRecord | undefined) => one !== undefined && (signatures?.has(one.signature) ?? true);
   const newlyInForce = (...subjects: string[]) => subjects.map((subject) => policy.recordOf(subject)).find(isNew);
-  const statements = arrived?.filter(({ kind }) => kind === "policy") ?? [];
   // A removal may void a subject's latest version, and so bring a record into force that arrived earlier.
-  const indirect = (subject: string) => revocation ?? (statements.length > 0 ? policy.recordOf(subject) : undefined);
-  const rename = statements.findLast((one) => policySubjectOf(one.id).startsWith("name:"));
+  const indirect = (subject: string) => revocation ?? (hasPolicy ? policy.recordOf(subject) : undefined);
   if (type === "rule") return newlyInForce(`rule:${id}`, `proxy:${id}`) ?? rename ?? indirect(`rule:${id}`);
   if (type === "network") return newlyInForce(`network:${id}`, `name:${id}`) ?? indirect(`network:${id}`);
   if (type === "device" || type === "failover") return newlyInForce(`${type}:${id}`) ?? indirect(`${type}:${id}`);

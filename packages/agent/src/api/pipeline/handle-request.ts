@@ -5,7 +5,9 @@ import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
 import { signsApprovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
+import { checkLicense } from "../access/license-state.ts";
 import { type Caller, callerName } from "../access/token.ts";
+import { changeSetHandlers } from "../changes/handlers.ts";
 import type { EventStreams } from "../events/event-streams.ts";
 import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
@@ -67,6 +69,7 @@ const HANDLERS: Handlers = {
   ...deviceDefaultsHandlers,
   ...deviceStateHandlers,
   ...failoverHandlers,
+  ...changeSetHandlers,
   ...conflictHandlers,
   ...approvalHandlers,
   ...checkHandlers,
@@ -158,15 +161,6 @@ export function requirePeer(context: ApiContext): LocalPeer {
   const peer = context.peer();
   if (peer === undefined) throw new Problem("NOT_BOOTSTRAPPED", NOT_IN_A_CLUSTER);
   return peer;
-}
-
-/** Throws Problem if the license's current state does not allow the operation. */
-function checkLicense(peer: LocalPeer, { license, effect }: Route["operation"], caller: Caller | undefined): void {
-  if (license === "exempt" || caller?.type === "recovery") return;
-  const state = peer.licenseState;
-  if (state !== "suspended" && !(effect === "write" && state === "read_only")) return;
-  const { expires_at } = peer.node.cluster.license;
-  throw new Problem("LICENSE_EXPIRED", `the license expired at ${expires_at}: install a renewed one`);
 }
 
 /** The fields that an operation adds to its line in the audit log. */

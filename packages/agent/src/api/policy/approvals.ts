@@ -80,6 +80,7 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
     requires_approval: peer.policy.requiresApproval,
     outdated_peers: peersWithout(peer, "knowsNetworks"),
     peers_without_revocations: peersWithout(peer, "enforcesRevocations"),
+    peers_without_change_sets: peersWithout(peer, "knowsChangeSets"),
     faults: conflictFaults(peer),
   };
 }

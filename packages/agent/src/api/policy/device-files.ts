@@ -1,14 +1,7 @@
 /** The WireGuard files of devices: their content, their state, and the cluster's defaults for them. */
-import { type DeviceDefaults, type DeviceTunnel, type FileStatus, valueOfDefaults } from "@arctic/client/schema";
-import { canonicalJson, type PeerId } from "@arctic/core";
-import {
-  DEVICE_DEFAULTS,
-  type Device,
-  deviceIpv6Address,
-  endOfDevice,
-  failoverOf,
-  type Traffic,
-} from "@arctic/core/access";
+import type { DeviceDefaults, DeviceTunnel, FileStatus } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
+import { type Device, deviceIpv6Address, endOfDevice, failoverOf, type Traffic } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
 import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
 import { memoized } from "../../devices/memoized.ts";
@@ -17,32 +10,22 @@ import { fileWarnings } from "../../devices/warnings.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
 import { parseHostPort } from "../../transport/address.ts";
-import { enact, needsWrite } from "../access/enact.ts";
-import { checkConditions, etagOf } from "../http/conditions.ts";
+import { etagOfDefaults } from "../changes/items.ts";
+import { enactChange } from "../changes/single.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { checkTraffic } from "./check.ts";
 
 export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDeviceDefaults"> = {
   getDeviceDefaults: (call) => reply(defaultsOf(call.peer())),
   putDeviceDefaults: (call) => {
-    const { etag, ...before } = defaultsOf(call.peer());
-    // Empty defaults have an entity tag, but `If-None-Match` treats them as absent.
-    const isEmpty = Object.keys(before).length === 0;
-    checkConditions(
-      isEmpty ? { ...call.conditions, if_none_match: undefined } : call.conditions,
-      etag,
-      "the set of defaults for devices",
-    );
-    const value = valueOfDefaults(call.body);
-    if (needsWrite(call.peer(), DEVICE_DEFAULTS, before, value)) enact(call, DEVICE_DEFAULTS, value);
+    enactChange(call, { type: "device_defaults", value: call.body });
     return reply(defaultsOf(call.peer()));
   },
 };
 
-function defaultsOf({ policy: { deviceDefaults } }: LocalPeer): DeviceDefaults {
-  return { ...deviceDefaults, etag: etagOf(canonicalJson(jsonFromBody(deviceDefaults))) } as DeviceDefaults;
+function defaultsOf({ policy }: LocalPeer): DeviceDefaults {
+  return { ...policy.deviceDefaults, etag: etagOfDefaults(policy) } as DeviceDefaults;
 }
 
 /** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */

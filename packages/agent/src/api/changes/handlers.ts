@@ -1,0 +1,46 @@
+/** Validates change sets, and stores each of them in one transaction. */
+
+import type { ChangeSetOutcome } from "@arctic/client/schema";
+import type { PeerId, SignedRecord } from "@arctic/core";
+import { decisionsInBody } from "../access/decision.ts";
+import { checkLicense } from "../access/license-state.ts";
+import { throwIfRejected } from "../http/problem.ts";
+import { type Call, type Handlers, reply } from "../resources/context.ts";
+import type { Requested } from "./items.ts";
+import { announcementsFor, planChanges } from "./plan.ts";
+import { signedSetOf, type Unsigned, unsignedSetOf } from "./signed-set.ts";
+import { undoneBy } from "./undoes.ts";
+
+export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
+  checkChanges: async (call) => {
+    await announcementsFor(call, call.body.changes);
+    return reply(validated(call, call.body.joining, []).outcome);
+  },
+  applyChanges: async (call) => {
+    await announcementsFor(call, call.body.changes);
+    const attached = decisionsInBody(call.peer(), call.caller, call.body.records);
+    const { outcome, unsigned } = validated(call, [], attached ?? []);
+    if (outcome.changed > 0)
+      throwIfRejected(call.peer().feed({ type: "decide", records: signedSetOf(call, unsigned, attached) }));
+    return reply(outcome, { changed: outcome.changed });
+  },
+};
+
+/** Runs every check that does not depend on signatures. Throws Problem. */
+function validated(
+  call: Call<"applyChanges"> | Call<"checkChanges">,
+  joining: readonly PeerId[] | undefined,
+  signed: readonly SignedRecord[],
+): { outcome: ChangeSetOutcome; unsigned: Unsigned } {
+  const peer = call.peer();
+  const changes = call.body.changes.map((change): Requested => {
+    const { if_match, if_new } = change as { readonly if_match?: string; readonly if_new?: boolean };
+    return { ...change, conditions: { if_match, if_none_match: if_new === true ? "*" : undefined } };
+  });
+  const plan = planChanges(call, changes, { joining, signed: () => signed });
+  const changed = plan.planned.filter(({ facts }) => facts !== undefined);
+  if (changed.some(({ change }) => change.value !== null))
+    checkLicense(peer, { license: "needed", effect: "write" }, call.caller);
+  const outcome = { changed: changed.length, undoes: undoneBy(peer, plan.draft, call.context.clock.now()) };
+  return { outcome, unsigned: unsignedSetOf(peer, plan) };
+}

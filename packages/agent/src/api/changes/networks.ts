@@ -1,0 +1,95 @@
+/** Plans a change set's networks and rules. Both are signed under the networks' first names. */
+
+import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
+import type { SigningFacts } from "@arctic/client/signing";
+import {
+  capabilitiesOf,
+  firstNames,
+  firstNamesFor,
+  MOST,
+  type Network,
+  type Rule,
+  withNames,
+} from "@arctic/core/access";
+import { type Edit, itemsAfter, untouched } from "../../changes/draft.ts";
+import { needsWrite } from "../access/enact.ts";
+import { Problem } from "../http/problem.ts";
+import { type Requested, signedPartOf, withTargets } from "./items.ts";
+import { checkAddresses, type Planned, type Scene } from "./planned.ts";
+
+export function planNetworks(scene: Scene, changes: readonly Requested<"network">[]): (Planned & Edit<Network>)[] {
+  const { policy } = scene;
+  const targets = withTargets(policy, policy.networks, changes);
+  const names = new Set(untouched(policy.networks, targets).map(({ name }) => name));
+  const takenFirstNames = new Set(policy.networks.map(({ name, first_name = name }) => first_name));
+  const groups = new Set(
+    [...policy.networks, ...changes.map(({ value }) => value)].flatMap((one) => one?.groups ?? []),
+  );
+  return targets.map(({ change, before }) => {
+    const typed = before?.first_name === undefined ? {} : { [before.name]: before.first_name };
+    if (change.value === null) return { change, before, facts: { typed } };
+    const { name = change.name } = change.value;
+    if (names.has(name)) throw new Problem("ALREADY_EXISTS", `the network ${name} exists already: choose another name`);
+    names.add(name);
+    const isFree = (one: string) => !takenFirstNames.has(one) && (one === name || !groups.has(one));
+    const first = before === undefined ? firstNamesFor(name).find(isFree) : (before.first_name ?? before.name);
+    const naming = name === before?.name ? undefined : namingFor(scene, name, first);
+    takenFirstNames.add(first ?? name);
+    const value = valueOfNetwork(change.value);
+    const after = { ...value, name, first_name: first === name ? undefined : first };
+    checkGateways(scene, after, before);
+    const is_unchanged = !needsWrite({ policy }, `network:${first}`, before && signedPartOf(before), value);
+    const facts = is_unchanged && naming === undefined ? undefined : { typed, naming, is_unchanged };
+    return { change, before, after, facts };
+  });
+}
+
+/**
+ * Returns the network's names if they need a record, or else `undefined`. Throws Problem if the network cannot have
+ * this name.
+ */
+function namingFor({ peer, policy }: Scene, name: string, first_name: string | undefined): SigningFacts["naming"] {
+  const former = policy.namesOf(first_name ?? name);
+  if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
+    throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
+  if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
+  const outdated = peer.otherAgents().filter(({ peerId }) => !capabilitiesOf(peer.bodyOf(peerId)).knowsRenames);
+  if (outdated.length === 0) return { first_name, former: [...former] };
+  const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
+  throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
+}
+
+function checkGateways({ peer, invited, joining }: Scene, network: Network, before: Network | undefined): void {
+  for (const text of [network.cidr, network.as]) checkAddresses(text);
+  const stranger = network.peer_ids.find(
+    (id) => !peer.node.peers.isMember(id) && !joining.has(id) && !before?.peer_ids.includes(id) && !invited().has(id),
+  );
+  if (stranger !== undefined)
+    throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+  const follower = network.peer_ids.find((id) => peer.isFollower(id));
+  if (follower !== undefined)
+    throw new Problem(
+      "INVALID_REQUEST",
+      `body.peer_ids: ${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`,
+    );
+}
+
+/** @param networks the set's edits of networks. The rules use the names that the networks have afterwards. */
+export function planRules(
+  { policy }: Scene,
+  changes: readonly Requested<"rule">[],
+  networks: readonly Edit<Network>[],
+): (Planned & Edit<Rule>)[] {
+  const namesBefore = firstNames(policy.networks);
+  const namesAfter = firstNames(itemsAfter<Network>(policy.networks, networks));
+  return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
+    const { name } = change;
+    if (change.value === null) return { change, before, facts: {} };
+    const value = { ...valueOfRule(change.value), proxy: change.value.proxy === false ? false : undefined };
+    const signedBefore = before && signedPartOf(withNames(before, namesBefore));
+    const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
+    const selectors = new Set([...value.from, ...value.to]);
+    const typed = Object.fromEntries([...namesAfter].filter(([selector]) => selectors.has(selector)));
+    return { change, before, after: { ...value, name }, facts: isWritten ? { typed } : undefined };
+  });
+}

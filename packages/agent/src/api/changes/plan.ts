@@ -1,0 +1,115 @@
+/** Validates changes against the state that they would produce together. Every write of the policy's items starts here. */
+
+import { type PolicyChange, valueOfDefaults } from "@arctic/client/schema";
+import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
+import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
+import { inheritedRules } from "../../changes/address-reuse.ts";
+import { type Draft, type Edit, untouched } from "../../changes/draft.ts";
+import { mistakesIn } from "../../changes/mistakes.ts";
+import { needsWrite } from "../access/enact.ts";
+import { checkConditions } from "../http/conditions.ts";
+import { Problem } from "../http/problem.ts";
+import type { Call } from "../resources/context.ts";
+import { openTickets } from "../tickets/open-tickets.ts";
+import { emptyDraft, planDevices } from "./devices.ts";
+import { planFailovers } from "./failovers.ts";
+import { etagOfDefaults, type Requested } from "./items.ts";
+import { planNetworks, planRules } from "./networks.ts";
+import { checkAddresses, type Planned, type Scene } from "./planned.ts";
+
+type Request = Pick<Call<"applyChanges">, "peer" | "context">;
+
+interface Extras {
+  readonly joining?: readonly PeerId[] | undefined;
+  /** The records that the caller has signed for the request. */
+  readonly signed?: () => readonly SignedRecord[];
+}
+
+export interface ChangePlan {
+  /** In the order of the changes. */
+  readonly planned: readonly Planned[];
+  readonly draft: Draft;
+}
+
+/** Throws Problem for the first change that cannot be stored. */
+export function planChanges(call: Request, changes: readonly Requested[], extras: Extras = {}): ChangePlan {
+  const scene = sceneOf(call, extras);
+  const { peer, policy } = scene;
+  const ofType = <Type extends Requested["type"]>(type: Type) =>
+    changes.filter((change): change is Requested & Requested<Type> => change.type === type);
+  const networks = planNetworks(scene, ofType("network"));
+  const rules = planRules(scene, ofType("rule"), networks);
+  const [range] = onlyOne(ofType("device_range")).map((change) => planRange(policy, change));
+  const defaults = onlyOne(ofType("device_defaults")).map((change) => planDefaults(policy, change));
+  const withoutDevices = { ...emptyDraft(peer), networks, rules, range };
+  const hasDevices = changes.some(({ type }) => type === "device");
+  const devices = hasDevices ? planDevices(scene, ofType("device"), withoutDevices) : [];
+  const moved = devices.filter(({ before, after }) => before?.peer_id !== after?.peer_id);
+  const failovers = planFailovers(scene, ofType("failover"), untouched(policy.devices, moved));
+
+  const draft = { ...withoutDevices, devices };
+  const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
+  for (const mistakes of [mistakesIn(draft), inheritedRules(draft, versions)])
+    for (const { code, message } of mistakes) throw new Problem(code, message);
+  const all: Planned[] = [networks, rules, range ?? [], defaults, devices, failovers].flat();
+  const byChange = new Map(all.map((planned) => [planned.change, planned]));
+  return { planned: changes.map((change) => byChange.get(change) as Planned), draft };
+}
+
+function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = () => [] }: Extras): Scene {
+  const peer = getPeer();
+  let invited: ReadonlySet<string> | undefined;
+  return {
+    peer,
+    policy: peer.policy,
+    joining: new Set(joining),
+    invited: () => {
+      invited ??= new Set(openTickets(peer, context.tickets, context.clock.now()).tickets.map(({ id }) => id));
+      return invited;
+    },
+    signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
+  };
+}
+
+function onlyOne<T extends Requested>(changes: readonly T[]): readonly T[] {
+  if (changes.length <= 1) return changes;
+  throw new Problem("INVALID_REQUEST", `two changes have the type ${changes[0]?.type}: remove one`);
+}
+
+function planRange({ deviceRange: before }: Policy, change: Requested<"device_range">): Planned & Edit<string> {
+  const { cidr: after } = change.value;
+  checkAddresses(after);
+  return { change, before, after, facts: before === after ? undefined : {} };
+}
+
+function planDefaults(policy: Policy, change: Requested<"device_defaults">): Planned {
+  const { deviceDefaults: before } = policy;
+  // Empty defaults have an entity tag, but `If-None-Match` treats them as absent.
+  const isEmpty = Object.keys(before).length === 0;
+  const conditions = isEmpty ? { ...change.conditions, if_none_match: undefined } : change.conditions;
+  checkConditions(conditions, etagOfDefaults(policy), "the set of defaults for devices");
+  return {
+    change,
+    facts: needsWrite({ policy }, DEVICE_DEFAULTS, before, valueOfDefaults(change.value)) ? {} : undefined,
+  };
+}
+
+/** A gateway adds its data plane to its record some seconds after it has joined. */
+const ANNOUNCEMENT = { limitMs: 5_000, pollMs: 100 } as const;
+
+/** Waits, for a limited time, until the gateways of the changed devices and failovers have announced their data planes. */
+export async function announcementsFor(
+  { peer, context: { clock } }: Request,
+  changes: readonly PolicyChange[],
+): Promise<void> {
+  const gateways = new Set(
+    changes.flatMap((change) => {
+      if (change.type === "device") return change.value?.peer_id ?? [];
+      return change.type === "failover" ? (change.value?.peer_ids ?? []) : [];
+    }),
+  );
+  const endsAt = clock.elapsedMs() + ANNOUNCEMENT.limitMs;
+  const isAwaited = (id: PeerId) => peer().bodyOf(id) !== undefined && peer().bodyOf(id)?.pegasus === undefined;
+  while ([...gateways].some(isAwaited) && clock.elapsedMs() < endsAt)
+    await new Promise<void>((resolve) => void clock.after(ANNOUNCEMENT.pollMs, resolve));
+}

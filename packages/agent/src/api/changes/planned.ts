@@ -1,0 +1,41 @@
+/** The types that the planners of networks, devices, failovers and rules share. */
+
+import type { PolicyChange } from "@arctic/client/schema";
+import type { SigningFacts } from "@arctic/client/signing";
+import type { PeerId } from "@arctic/core";
+import type { Device, Policy } from "@arctic/core/access";
+import { parseCidr } from "@arctic/core/cidr";
+import { forbiddenKindOf } from "@arctic/dataplane";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { Problem } from "../http/problem.ts";
+
+/** Everything that a change set is validated against. */
+export interface Scene {
+  readonly peer: LocalPeer;
+  readonly policy: Policy;
+  /** The hosts that have an open ticket. */
+  readonly invited: () => ReadonlySet<string>;
+  /** The hosts that a dry run treats as members. */
+  readonly joining: ReadonlySet<PeerId>;
+  /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
+  readonly signedDevices: () => readonly Device[];
+}
+
+/** A valid change. */
+export interface Planned {
+  readonly change: PolicyChange;
+  /** Absent if the change needs no record. */
+  readonly facts: SigningFacts | undefined;
+  /** True if the device may have a key that was once revoked. */
+  readonly reinstates?: boolean;
+  /** The device that has this device's key until the set deletes it. */
+  readonly renames?: string | undefined;
+}
+
+/** Throws Problem if no exit would carry traffic to the CIDR. */
+export function checkAddresses(text: string | undefined): void {
+  const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
+  const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
+  if (kind !== undefined)
+    throw new Problem("INVALID_CIDR", `no exit carries traffic to ${text}, because its first address is ${kind}`);
+}

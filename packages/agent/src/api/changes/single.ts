@@ -1,0 +1,26 @@
+/** Stores the change of a single route, whose caller attaches its records as headers. */
+
+import type { PolicyChange } from "@arctic/client/schema";
+import { statementsOf } from "@arctic/client/signing";
+import { enactAll } from "../access/enact.ts";
+import type { Call } from "../resources/context.ts";
+import type { Requested } from "./items.ts";
+import { planChanges } from "./plan.ts";
+import type { Planned } from "./planned.ts";
+
+type Request = Pick<Call<"applyChanges">, "peer" | "context" | "conditions" | "attachedDecision" | "decide">;
+
+/** Validates and stores one change. Throws Problem if the change is refused, or if the caller must sign it first. */
+export function enactChange(call: Request, change: PolicyChange): void {
+  const requested: Requested = { ...change, conditions: call.conditions };
+  const signed = () => [call.attachedDecision("policy") ?? []].flat();
+  const [planned] = planChanges(call, [requested], { signed }).planned as [Planned];
+  if (planned.facts === undefined) return;
+  const { tickets } = call.context;
+  const gateways = change.type === "network" ? change.value?.peer_ids : undefined;
+  const invited = gateways && tickets.ofHosts.find(({ peer_id }) => gateways.every((id) => id === peer_id));
+  const facts = { ...planned.facts, ...(gateways && { ends_with_ticket: !!invited && !planned.facts.is_unchanged }) };
+  const statements = statementsOf(change, facts).map((one) => ({ ...one, reinstates: planned.reinstates === true }));
+  const endings = enactAll(call, statements, facts);
+  if (invited !== undefined) tickets.addEndings(invited.peer_id, endings);
+}

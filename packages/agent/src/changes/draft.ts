@@ -1,0 +1,84 @@
+/** The state that a change set would produce. Pure. */
+
+import { type Access, type Device, type Network, networksOfDevice, type Rule, usualRange } from "@arctic/core/access";
+import { type Cidr, parseCidr } from "@arctic/core/cidr";
+
+/** An edit creates an item if `before` is absent, and deletes it if `after` is absent. The two names differ in a rename. */
+export interface Edit<T> {
+  readonly before?: T | undefined;
+  readonly after?: T | undefined;
+}
+
+/** The state before a change set. */
+export interface Present {
+  readonly networks: readonly Network[];
+  readonly devices: readonly Device[];
+  readonly rules: readonly Rule[];
+  readonly deviceRange: string | undefined;
+  readonly access: Pick<Access, "networks">;
+}
+
+/** The present state, with the edits of a change set. */
+export interface Draft {
+  readonly present: Present;
+  readonly networks: readonly Edit<Network>[];
+  readonly devices: readonly Edit<Device>[];
+  readonly rules: readonly Edit<Rule>[];
+  /** Present if the set names the device range. */
+  readonly range?: Edit<string> | undefined;
+  /** The LANs that gateways report. The default device range avoids them. */
+  readonly reportedLans: readonly Cidr[];
+}
+
+/** Returns the items that no edit changes. */
+export function untouched<T>(all: readonly T[], edits: readonly Edit<T>[]): T[] {
+  const touched = new Set(edits.map(({ before }) => before));
+  return all.filter((item) => !touched.has(item));
+}
+
+export function written<T>(edits: readonly Edit<T>[]): T[] {
+  return edits.flatMap(({ after }) => after ?? []);
+}
+
+/** Returns all items after the edits. */
+export function itemsAfter<T>(all: readonly T[], edits: readonly Edit<T>[]): T[] {
+  return [...untouched(all, edits), ...written(edits)];
+}
+
+/**
+ * Returns the networks that must be in force afterwards, including those of devices. The edited networks come last, so
+ * that a conflict is blamed on them.
+ */
+export function networksToEnforce({ present, networks, devices }: Draft): Network[] {
+  const touchedNetworks = new Set(networks.map(({ before }) => before?.name));
+  const touchedDevices = new Set(devices.map(({ before }) => before?.name));
+  const kept = present.access.networks.filter(({ name, device }) =>
+    device === undefined ? !touchedNetworks.has(name) : !touchedDevices.has(device),
+  );
+  return [...kept, ...written(networks), ...written(devices).flatMap(networksOfDevice)];
+}
+
+/** Returns the LANs that a device range must not overlap, under both their real and their mapped addresses. */
+export function lansAmong(networks: readonly Network[]): { name: string; addresses: Cidr }[] {
+  return networks
+    .filter(({ name, device }) => device !== name)
+    .flatMap(({ name, cidr, as = cidr }) => [as, cidr].map((text) => ({ name, addresses: parseCidr(text) as Cidr })))
+    .filter(({ addresses }) => addresses.prefix > 0);
+}
+
+/** Returns the present devices that the set does not delete. */
+export function lastingDevices({ present, devices }: Draft): Device[] {
+  return untouched(
+    present.devices,
+    devices.filter(({ after }) => after === undefined),
+  );
+}
+
+/** Returns the range that new devices get their addresses from. The set's own devices do not affect the default. */
+export function deviceRangeOf(draft: Draft): string | undefined {
+  const chosen = draft.range?.after ?? draft.present.deviceRange;
+  if (chosen !== undefined) return chosen;
+  const devices = draft.devices.map(({ before }) => ({ before }));
+  const lans = lansAmong(networksToEnforce({ ...draft, devices })).map(({ addresses }) => addresses);
+  return usualRange(lastingDevices(draft), [...lans, ...draft.reportedLans]);
+}

@@ -1,0 +1,137 @@
+/** Validates the state that a change set would produce. Dry runs, real runs and compose files share this code. Pure. */
+
+import {
+  Access,
+  contains,
+  type Device,
+  isMappable,
+  lanNameOf,
+  networksOfDevice,
+  overlaps,
+  usualRange,
+} from "@arctic/core/access";
+import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import {
+  type Draft,
+  deviceRangeOf,
+  type Edit,
+  itemsAfter,
+  lansAmong,
+  lastingDevices,
+  networksToEnforce,
+  untouched,
+} from "./draft.ts";
+
+/** The reason why one edit cannot be stored. */
+export interface Mistake {
+  readonly edit: Edit<unknown>;
+  readonly code: "CONFLICT" | "INVALID_CIDR" | "INVALID_REQUEST";
+  readonly message: string;
+}
+
+/** Yields at most one mistake for each edit. Only edits are blamed: a conflict between two other items blocks nothing. */
+export function* mistakesIn(draft: Draft): Generator<Mistake> {
+  const access = new Access(networksToEnforce(draft), []);
+  yield* networkMistakes(draft, access);
+  yield* rangeMistakes(draft);
+  yield* deviceMistakes(draft, access);
+  yield* ruleMistakes(draft, access);
+}
+
+function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
+  const devices = itemsAfter(draft.present.devices, draft.devices);
+  const deviceNames = new Set(devices.flatMap(({ name }) => [name, lanNameOf(name)]));
+  const lasting = lastingDevices(draft);
+  const rangeInUse = draft.present.deviceRange ?? (lasting.length > 0 ? usualRange(lasting, []) : undefined);
+  const rangeText = draft.range?.after ?? rangeInUse;
+  const range = parseCidr(rangeText ?? "");
+  const conflictOf = ({ before, after }: Draft["networks"][number]): string | undefined => {
+    if (after === undefined) return before && usersOf(before.name, draft);
+    const seen = after.as ?? after.cidr;
+    const addresses = parseCidr(seen);
+    if (range && addresses?.prefix && overlaps(range, addresses) && (before?.as ?? before?.cidr) !== seen)
+      return `${seen} overlaps ${rangeText}, the device range: see arctic devices range`;
+    if (deviceNames.has(after.name)) return `the network ${after.name} has the name of a device: choose another name`;
+    const conflict = access.conflictOf(after.name);
+    return conflict && `the network ${after.name} ${conflict}`;
+  };
+  for (const edit of draft.networks) {
+    const { cidr = "", as } = edit.after ?? {};
+    if (as !== undefined && !isMappable(cidr, as)) {
+      const message = `${cidr} cannot be mapped one to one to ${as}: both must have the same address family and prefix length`;
+      yield { edit, code: "INVALID_CIDR", message };
+      continue;
+    }
+    const message = conflictOf(edit);
+    if (message !== undefined) yield { edit, code: "CONFLICT", message };
+  }
+}
+
+/** A network cannot be deleted while rules name it: a later network with this name would inherit their access. */
+function usersOf(network: string, { present, rules }: Draft): string | undefined {
+  const users = untouched(present.rules, rules).filter(
+    ({ from, to }) => from.includes(network) || to.includes(network),
+  );
+  if (users.length === 0) return undefined;
+  const names = users.map(({ name }) => name).join(", ");
+  return `rules still refer to the network ${network}: first change or delete ${names}`;
+}
+
+function* rangeMistakes(draft: Draft): Generator<Mistake> {
+  const { range: edit } = draft;
+  const range = parseCidr(edit?.after ?? "");
+  if (edit === undefined || range === undefined) return;
+  const other = lansAmong(networksToEnforce(draft)).find(({ addresses }) => overlaps(addresses, range));
+  if (range.prefix < 8 || range.prefix > 30)
+    yield { edit, code: "INVALID_CIDR", message: `${edit.after} needs a prefix length from 8 to 30` };
+  else if (other !== undefined)
+    yield { edit, code: "CONFLICT", message: `${edit.after} overlaps the network ${other.name}: choose another range` };
+}
+
+function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
+  if (draft.devices.length === 0) return;
+  const rangeText = deviceRangeOf(draft);
+  const range = parseCidr(rangeText ?? "");
+  const networks = itemsAfter(draft.present.networks, draft.networks);
+  const networkNames = new Set(networks.flatMap(({ name, first_name }) => [name, first_name]));
+  const others = untouched(draft.present.devices, draft.devices);
+  const byAddress = new Map(others.map((device) => [device.address, device]));
+  const byKey = new Map(others.map((device) => [device.public_key, device]));
+  const conflictOf = (device: Device): string | undefined => {
+    const twin = byAddress.get(device.address) ?? byKey.get(device.public_key);
+    if (twin !== undefined)
+      return `has the ${twin.address === device.address ? "address" : "key"} of ${twin.name}: each needs its own`;
+    const lan = parseCidr(device.network ?? "");
+    if (lan !== undefined && range !== undefined && overlaps(range, lan))
+      return `has a network that overlaps ${rangeText}, the device range`;
+    if (lan !== undefined && contains(lan, parseCidr(`${device.address}/32`) as Cidr))
+      return "has an address inside its own network: leave the address out";
+    const own = networksOfDevice(device);
+    if (own.some(({ name }) => networkNames.has(name))) return "has the name of a network: choose another one";
+    return own.map(({ name }) => access.conflictOf(name)).find(Boolean);
+  };
+  for (const edit of draft.devices) {
+    const { after } = edit;
+    if (after === undefined) continue;
+    const conflict = conflictOf(after);
+    if (conflict !== undefined) yield { edit, code: "CONFLICT", message: `the device ${after.name} ${conflict}` };
+    byAddress.set(after.address, after);
+    byKey.set(after.public_key, after);
+  }
+}
+
+function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
+  const { present } = draft;
+  let withExpired: Access | undefined;
+  for (const edit of draft.rules) {
+    const { after } = edit;
+    if (after === undefined || access.problemOfRule(after) === undefined) continue;
+    // A rule may name an expired device, which can be renewed.
+    withExpired ??= new Access(
+      [...access.networks, ...untouched(present.devices, draft.devices).flatMap(networksOfDevice)],
+      [],
+    );
+    const problem = withExpired.problemOfRule(after);
+    if (problem !== undefined) yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}` };
+  }
+}

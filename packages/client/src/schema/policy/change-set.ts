@@ -1,0 +1,109 @@
+/** Change sets: many changes to networks, devices and rules, which the agent stores together or not at all. */
+import * as z from "zod";
+import { networkInputSchema, ruleInputSchema } from "../access.ts";
+import { clientId, instant, peerId } from "../common/fields.ts";
+import type { Operation } from "../common/operation.ts";
+import { policyName, read, write } from "../common/policy.ts";
+import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOperations } from "../device.ts";
+
+/** The most changes in one set. */
+export const MAX_CHANGES = 10_000;
+
+/** A device can need a dozen records, and most changes need one or two. */
+const MAX_RECORDS = 6 * MAX_CHANGES;
+const MAX_CHANGE_CHARS = 32_768;
+const MAX_BODY_BYTES = 16 * 1024 * 1024;
+const MAX_JOINING = 1_000;
+
+const conditions = {
+  /** The change applies only if the item still has this entity tag. */
+  if_match: z.string().max(200).optional(),
+  /** The change applies only if it creates the item. Another change of the set may free the name. */
+  if_new: z.boolean().optional(),
+};
+
+/** Creates or replaces the item with this name. The value `null` deletes the item. */
+function changeOf<const Type extends string, Value extends z.ZodType>(type: Type, value: Value) {
+  return z.strictObject({ type: z.literal(type), name: policyName, value: value.nullable(), ...conditions });
+}
+
+export const policyChangeSchema = z.discriminatedUnion("type", [
+  changeOf("network", networkInputSchema),
+  changeOf("device", deviceInputSchema).extend({
+    /** Whether to accept a revoked key. Default: false. */
+    reinstate: z.boolean().optional(),
+  }),
+  changeOf("rule", ruleInputSchema),
+  changeOf("failover", failoverOperations.putFailover.body).extend({
+    /** Whether to proceed even if a gateway's existing devices would need new files. Default: false. */
+    force: z.boolean().optional(),
+  }),
+  z.strictObject({ type: z.literal("device_defaults"), value: deviceSettingsSchema, ...conditions }),
+  z.strictObject({ type: z.literal("device_range"), value: deviceOperations.putDeviceRange.body }),
+]);
+export type PolicyChange = z.infer<typeof policyChangeSchema>;
+
+/** Ends a list after its first invalid change, because describing every mistake in a large body would take minutes. */
+function untilFirstMistake(given: unknown, context: z.RefinementCtx): unknown {
+  if (!Array.isArray(given)) return given;
+  const refuse = (message: string, path: number[]) => {
+    context.addIssue({ code: "custom", message, path, continue: false });
+    return z.NEVER;
+  };
+  if (given.length > MAX_CHANGES) return refuse(`has more than ${MAX_CHANGES} changes: apply them in several sets`, []);
+  for (const [at, change] of given.entries()) {
+    if (JSON.stringify(change ?? null).length > MAX_CHANGE_CHARS) return refuse("is too large for one change", [at]);
+    if (!policyChangeSchema.safeParse(change).success) return given.slice(0, at + 1);
+  }
+  return given;
+}
+
+/** The order of the changes does not matter. */
+export const policyChangesSchema = z.preprocess(untilFirstMistake, z.array(policyChangeSchema).max(MAX_CHANGES));
+
+const undoneChangeSchema = z.object({
+  type: z.string(),
+  name: z.string(),
+  action: z.enum(["deleted", "restricted"]),
+  changed_at: instant,
+  changed_by: clientId,
+  changed_by_name: z.string().optional(),
+});
+/** A deletion or restriction that somebody made by hand, and that a change set undoes. */
+export type UndoneChange = z.infer<typeof undoneChangeSchema>;
+
+const outcomeSchema = z.object({
+  /** The number of changes that differ from the present state. */
+  changed: z.int(),
+  /** Covers the time since the last `arctic compose apply`, and at most the last 30 days. */
+  undoes: z.array(undoneChangeSchema),
+});
+export type ChangeSetOutcome = z.infer<typeof outcomeSchema>;
+
+/** A set that only deletes is allowed in every license state. */
+const shared = { method: "POST", license: "exempt", maxBodyBytes: MAX_BODY_BYTES, reply: outcomeSchema } as const;
+
+export const changeSetOperations = {
+  applyChanges: {
+    ...write,
+    ...shared,
+    path: "/v1/access/changes",
+    summary: "Changes many networks, devices and rules in one transaction",
+    body: z.strictObject({
+      changes: policyChangesSchema,
+      /** The caller's signed records. The agent's `SIGNATURE_NEEDED` has the facts for signing them. */
+      records: z.array(z.unknown()).max(MAX_RECORDS).optional(),
+    }),
+  },
+  checkChanges: {
+    ...read,
+    ...shared,
+    path: "/v1/access/changes/check",
+    summary: "Validates a change set, and changes nothing",
+    body: z.strictObject({
+      changes: policyChangesSchema,
+      /** The hosts that will have joined the cluster before the set is applied. */
+      joining: z.array(z.unknown()).max(MAX_JOINING).pipe(z.array(peerId)).optional(),
+    }),
+  },
+} as const satisfies Record<string, Operation>;

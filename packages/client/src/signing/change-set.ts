@@ -1,0 +1,96 @@
+/** Builds and signs the records of a change set. Like the statements of a single change, they follow from the request. */
+import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
+import { DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import * as z from "zod";
+import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
+import type { PolicyChange } from "../schema/policy/change-set.ts";
+import {
+  deviceStatements,
+  networkStatements,
+  ruleStatements,
+  type SigningFacts,
+  type Statement,
+  signingFactsSchema,
+  signStatement,
+  withKnowledge,
+} from "./statements.ts";
+
+/** The details of the `SIGNATURE_NEEDED` that answers an unsigned change set. */
+export const changeSetRequestSchema = z.object({
+  /** The records must have a later date. */
+  after: z.string(),
+  /** One item for each change. `null` if the change needs no record. */
+  facts_by_change: z.array(signingFactsSchema.nullable()),
+});
+
+/** Returns the statements of one change, without their basis and removals. */
+export function statementsOf(change: PolicyChange, facts: SigningFacts): Statement[] {
+  switch (change.type) {
+    case "network":
+      return networkStatements(change.name, change.value ?? undefined, facts);
+    case "device": {
+      const file = facts.issued_file && { subject: `issued:${change.name}` as const, value: facts.issued_file };
+      return deviceStatements(change.name, change.value ?? undefined, facts).concat(file ?? []);
+    }
+    case "rule":
+      return change.value === null
+        ? [{ subject: `rule:${change.name}`, value: undefined }]
+        : ruleStatements(change.name, change.value, facts);
+    case "failover": {
+      const value = change.value === null ? undefined : valueOfFailover(change.value, facts.public_key);
+      return [{ subject: `failover:${change.name}`, value }];
+    }
+    case "device_defaults":
+      return [{ subject: DEVICE_DEFAULTS, value: valueOfDefaults(change.value) }];
+    case "device_range":
+      return [{ subject: DEVICE_RANGE, value: change.value }];
+  }
+}
+
+/**
+ * Returns the complete statements of a set, grouped by change. A set has one record for each subject. Two changes share a
+ * subject if a name passes between a device and a network: a value then beats a deletion.
+ */
+export function statementsOfSet(
+  changes: readonly PolicyChange[],
+  factsByChange: readonly (SigningFacts | null)[],
+): Statement[][] {
+  const groups = changes.map((change, at) => {
+    const facts = factsByChange[at];
+    return facts ? withKnowledge(statementsOf(change, facts), facts.knowledge) : [];
+  });
+  const bySubject = new Map<Subject, Statement>();
+  for (const statement of groups.flat()) {
+    const other = bySubject.get(statement.subject);
+    if (other === undefined || rankOf(statement) > rankOf(other)) bySubject.set(statement.subject, statement);
+  }
+  return groups.map((group) => group.filter((statement) => bySubject.get(statement.subject) === statement));
+}
+
+/** A network's own record beats the record that describes a device as a network. */
+function rankOf({ value, notes = {} }: Statement): number {
+  return ("for_device" in notes ? 0 : 2) + (value === undefined ? 0 : 1);
+}
+
+/**
+ * Signs a set. Its records share one version and name their number, so that a peer can wait for all of them. A single
+ * change is signed as its own route signs it.
+ */
+export function signSet(by: Decider, groups: readonly (readonly Statement[])[]): SignedRecord[] {
+  const setSize = setSizeOf(groups);
+  let { now } = by;
+  return groups.flatMap((group) => {
+    const records: SignedRecord[] = [];
+    for (const statement of group) {
+      const record = signStatement({ ...by, now, setSize }, statement, records);
+      now = versionAt(record.version);
+      records.push(record);
+    }
+    return records;
+  });
+}
+
+/** Returns the `set_size` of a set's records, or `undefined` if the set has only one change. */
+export function setSizeOf(groups: readonly (readonly Statement[])[]): number | undefined {
+  return groups.filter((group) => group.length > 0).length > 1 ? groups.flat().length : undefined;
+}
