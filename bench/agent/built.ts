@@ -14,10 +14,14 @@ export interface Started {
 }
 
 /** Resolves when the peer has read its records and listens for gossip and API requests. */
-export async function started(stateDir: string, rootsPath: string): Promise<Started> {
+export async function started(
+  stateDir: string,
+  rootsPath: string,
+  settings: Record<string, string> = {},
+): Promise<Started> {
   // Use the same options as the unit file and the program's shebang line.
   const child = spawn(process.execPath, [...programOptions(), MAIN], {
-    env: { ...process.env, ...programEnvironment(), ...loopbackEnvironment(stateDir, rootsPath) },
+    env: { ...process.env, ...programEnvironment(), ...loopbackEnvironment(stateDir, rootsPath), ...settings },
     stdio: ["ignore", "ignore", "pipe"],
   });
   const { port, tls_fingerprint } = await listening(child);
