@@ -20,11 +20,18 @@ import {
   settingsOf,
   withoutAbsentDevices,
 } from "@arctic/agent/client/portable";
-import type { PeerId } from "@arctic/core";
-import { Access, type AccessDifference, accessDifference, endOfDevice, networksOfDevice } from "@arctic/core/access";
-import { putRule } from "../access/changes.ts";
+import {
+  Access,
+  type AccessDifference,
+  accessDifference,
+  endOfDevice,
+  networksOfDevice,
+  withNames,
+} from "@arctic/core/access";
+import { withRenames } from "../access/renames.ts";
 import { ruleText } from "../access/view.ts";
-import { applyFailoverStep, type FailoverStep, failoverStepText, planFailovers } from "../devices/compose-failovers.ts";
+import { takesChangeSets, takesRenames } from "../compat/single-changes.ts";
+import { type FailoverStep, failoverStepText, planFailovers } from "../devices/compose-failovers.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import {
   type ComposeDevice,
@@ -48,6 +55,8 @@ export interface ObservedAccess {
   /** Absent before 0.5. */
   readonly deviceDefaults?: DeviceDefaults | undefined;
   readonly requiresApproval: boolean;
+  readonly takesChangeSets?: boolean;
+  readonly takesRenames?: boolean;
 }
 
 /** A step that creates or updates a network, a device or a rule. */
@@ -57,6 +66,8 @@ interface Put {
   /** The fields that an update changes. */
   readonly differs: readonly string[];
   readonly isGranting: boolean;
+  /** Present if the step renames a network or a device. */
+  readonly formerName?: string | undefined;
 }
 
 export type AccessStep =
@@ -81,7 +92,7 @@ export type AccessStep =
 
 const REASON_TO_DELETE = {
   pruned: "it is not in the file",
-  /** A later step recreates the rule. */
+  /** Only without change sets. A later step recreates the rule. */
   replaced: "it refers to a network that is not in the file",
   revoked: "in the file, one of its sides has only devices whose keys are revoked",
 };
@@ -108,7 +119,16 @@ export async function observeAccess(client: Client): Promise<ObservedAccess | un
     const devices = await observeDevices(client);
     const revokedKeys = await client.allRevokedKeys();
     const failovers = await client.allFailovers();
-    return { networks, rules, ...devices, failovers, revokedKeys, requiresApproval: status.requires_approval };
+    const agent = { takesChangeSets: takesChangeSets(status), takesRenames: takesRenames(status) };
+    return {
+      networks,
+      rules,
+      ...devices,
+      failovers,
+      revokedKeys,
+      requiresApproval: status.requires_approval,
+      ...agent,
+    };
   } catch (error) {
     if (error instanceof ApiError && ["NOT_FOUND", "FORBIDDEN"].includes(error.code)) return undefined;
     throw error;
@@ -125,28 +145,21 @@ export async function observeDevices(
 }
 
 /**
- * Plans the changes to networks, devices and rules. Deletions come first, so that nothing new overlaps something that a
- * later step removes. A file without any access section changes none of them, and a file without `devices` does not
- * change the devices.
+ * Plans the changes to networks, devices and rules, deletions first. A file without any access section changes none of
+ * them, and a file without `devices` does not change the devices.
  */
 export function planAccess(
   compose: Pick<
     Compose,
     "peers" | "networks" | "access" | "failovers" | "devices" | "device_range" | "device_defaults"
   >,
-  {
-    networks,
-    rules,
-    failovers = [],
-    devices = [],
-    revokedKeys = [],
-    deviceRange,
-    deviceDefaults,
-  }: ObservedAccess = NOTHING,
+  observed: ObservedAccess = NOTHING,
   idOf: (peer: string) => string | undefined,
   isPruning: boolean,
 ): AccessPlan {
   if (!hasAccessSections(compose)) return { steps: [], unlisted: [], skipped: [], opens: [], closes: [] };
+  const { failovers = [], revokedKeys = [], deviceRange, deviceDefaults } = observed;
+  const { networks, devices, rules, formerNames, deviceNames } = withRenames(compose, observed, isPruning);
   const { networks: wantedNetworks = [], access: listedRules = [], device_range: range = deviceRange } = compose;
   const otherNetworks = unnamed(networks, wantedNetworks);
   const otherRules = unnamed(rules, listedRules);
@@ -154,9 +167,9 @@ export function planAccess(
   const allowed = allowedDevices(compose.devices ?? [], devices, revokedKeys);
   const ofDevices = planDevices(compose.devices && allowed.devices, devices, idOf, isPruning);
   const goneNames = new Set(gone.map(({ name }) => name));
-  const deleted = isPruning
-    ? rules.filter((rule) => otherRules.includes(rule) || [...rule.from, ...rule.to].some((one) => goneNames.has(one)))
-    : [];
+  const namesGone = ({ from, to }: Rule) => [...from, ...to].some((one) => goneNames.has(one));
+  const pruned = new Set(isPruning ? otherRules : []);
+  const deleted = rules.filter((rule) => pruned.has(rule) || (observed.takesChangeSets !== true && namesGone(rule)));
   const resolved = wantedNetworks.map((network) => networkOf(network, idOf));
   const allRules = [...(isPruning ? [] : otherRules), ...listedRules];
   const after = new Access([...(isPruning ? [] : otherNetworks), ...ofDevices.networks, ...resolved], allRules);
@@ -171,9 +184,13 @@ export function planAccess(
   const putOf: PutOf = (type, current, wanted) => {
     const before = current && settingsOf(type, current);
     const settings = settingsOf(type, wanted);
+    const differs = before === undefined ? [] : differencesOf(before, settings, (id) => peerNames.get(id) ?? id);
+    // The same word in the file stands for a group or a device now.
+    const isRebound = differs.length === 0 && type === "rule" && current !== undefined && namesGone(current as Rule);
     return {
       etag: current?.etag,
-      differs: before === undefined ? [] : differencesOf(before, settings, (id) => peerNames.get(id) ?? id),
+      differs: isRebound ? ["it referred to a deleted network"] : differs,
+      formerName: formerNames.get(`${type} ${current?.name}`),
       isGranting: grantsAccess(type, before, settings, after),
     };
   };
@@ -183,7 +200,7 @@ export function planAccess(
   const ofFailovers = planFailovers(compose, failovers, idOf, isPruning);
   const steps: AccessStep[] = [
     ...deleted.map((rule): AccessStep => {
-      const why = otherRules.includes(rule) ? "pruned" : "replaced";
+      const why = pruned.has(rule) ? "pruned" : "replaced";
       return { type: "delete_rule", name: rule.name, etag: rule.etag, why };
     }),
     ...ofDevices.deletions,
@@ -216,14 +233,21 @@ export function planAccess(
         ],
     ...(steps.length === 0
       ? { opens: [], closes: [] }
-      : accessDifference(accessOf(networks, rules, devices), inForce())),
+      : accessDifference(
+          accessOf(
+            networks,
+            rules.map((rule) => withNames(rule, deviceNames)),
+            devices,
+          ),
+          inForce(),
+        )),
   };
 }
 
 type PutOf = (type: "network" | "device" | "rule", current: Network | Device | Rule | undefined, wanted: object) => Put;
 
-function isNeeded({ etag, differs }: Put): boolean {
-  return etag === undefined || differs.length > 0;
+function isNeeded({ etag, differs, formerName }: Put): boolean {
+  return etag === undefined || differs.length > 0 || formerName !== undefined;
 }
 
 /** @param narrow removes the devices that stay deleted from a rule */
@@ -234,9 +258,10 @@ function planRules(
   putOf: PutOf,
 ): Pick<AccessPlan, "steps" | "skipped"> {
   const skipped: Skipped[] = [];
+  const byName = new Map(present.map((rule) => [rule.name, rule]));
   const steps = listed.flatMap((given): AccessStep[] => {
     const { name } = given;
-    const current = present.find((rule) => rule.name === name);
+    const current = byName.get(name);
     if (!isNeeded(putOf("rule", current, given))) return [];
     const rule = narrow(given);
     if (rule !== given)
@@ -268,8 +293,9 @@ function planDevices(
   const others = unnamed(present, wanted ?? []);
   const [gone, kept] = isPruning && wanted !== undefined ? [others, []] : [[], others];
   const releasedKeys = new Set(gone.map(({ public_key }) => public_key));
+  const byName = new Map(present.map((device) => [device.name, device]));
   const pairs = (wanted ?? []).map((given) => {
-    const current = present.find(({ name }) => name === given.name);
+    const current = byName.get(given.name);
     const isKeyMoved = releasedKeys.has(given.public_key);
     if (current !== undefined && current.public_key !== given.public_key) releasedKeys.add(current.public_key);
     return { current, isKeyMoved, device: { ...given, address: given.address ?? current?.address } };
@@ -302,38 +328,9 @@ export function subjectOf(step: AccessStep): string {
   return step.type === "put_range" ? "range" : `${step.type.slice("delete_".length)} ${step.name}`;
 }
 
-export async function applyAccessStep(client: Client, step: AccessStep, idOf: (peer: string) => PeerId): Promise<void> {
-  const writer = step.etag === undefined ? client.ifNew() : client.ifMatch(step.etag);
-  switch (step.type) {
-    case "put_network": {
-      const { name, peers, ...network } = step.network;
-      return void (await writer.putNetwork(name, { ...network, peer_ids: peers.map(idOf) }));
-    }
-    case "put_rule": {
-      const { name, ...rule } = step.rule;
-      return void (await putRule(writer, name, rule));
-    }
-    case "put_device": {
-      const { name, peer, ...device } = step.device;
-      return void (await writer.putDevice(name, { ...device, peer_id: idOf(peer) }, { reinstate: step.isKeyMoved }));
-    }
-    case "put_defaults":
-      return void (await client.ifMatch(step.etag).putDeviceDefaults(step.defaults));
-    case "put_range":
-      return client.putDeviceRange(step.cidr);
-    case "put_failover":
-    case "delete_failover":
-      return applyFailoverStep(writer, step, idOf);
-    case "delete_device":
-      return writer.deleteDevice(step.name);
-    case "delete_network":
-      return writer.deleteNetwork(step.name);
-    case "delete_rule":
-      return writer.deleteRule(step.name);
-  }
-}
-
 export function accessStepText(step: AccessStep): string {
+  const former = "formerName" in step ? step.formerName : undefined;
+  if (former !== undefined) return `rename ${subjectOf(step).replace(" ", ` ${former} to `)}`;
   const verb = step.etag === undefined ? "create" : "update";
   switch (step.type) {
     case "put_network": {

@@ -6,8 +6,18 @@ import {
   readBy,
   ruleInputSchema,
 } from "@arctic/agent/client";
+import { mistakesIn } from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
-import { Access, isMappable, lanNameOf, MOST, type Network, networksOfDevice, readName } from "@arctic/core/access";
+import {
+  Access,
+  type Device,
+  isMappable,
+  lanNameOf,
+  MOST,
+  type Network,
+  networksOfDevice,
+  readName,
+} from "@arctic/core/access";
 import * as z from "zod";
 import { proxyUnlessDefault } from "../compat/old-agents.ts";
 import type { Issue } from "../config/yaml-issue.ts";
@@ -68,21 +78,20 @@ export type ComposeDevice = z.infer<typeof deviceSchema>;
 
 export const failoverSchema = z.strictObject({ name, peers: peers.transform((list) => [...new Set(list)]) });
 
-/**
- * Returns the networks of the devices. A device without an address gets a placeholder from a reserved range (RFC 1112)
- * that no network uses.
- */
 export function networksOfDevices(
   devices: readonly ComposeDevice[],
   idOf: (peer: string) => string | undefined,
 ): Network[] {
-  return devices.flatMap(({ peer, address, ...device }, at) =>
-    networksOfDevice({
-      ...device,
-      peer_id: (idOf(peer) ?? peer) as PeerId,
-      address: address ?? `240.0.${at >> 8}.${at & 255}`,
-    }),
-  );
+  return devices.flatMap((device, at) => networksOfDevice(deviceOf(device, at, idOf)));
+}
+
+/** A device without an address gets a placeholder from a reserved range (RFC 1112) that no network uses. */
+function deviceOf(
+  { peer, address, ...device }: ComposeDevice,
+  at: number,
+  idOf: (peer: string) => string | undefined,
+): Device {
+  return { ...device, peer_id: (idOf(peer) ?? peer) as PeerId, address: address ?? `240.0.${at >> 8}.${at & 255}` };
 }
 
 export const ruleSchema = ruleInputSchema.extend({
@@ -112,6 +121,7 @@ export function accessIssues(
   networks: readonly ComposeNetwork[] = [],
   rules: readonly ComposeRule[] = [],
   devices: readonly ComposeDevice[] = [],
+  range?: string,
 ): Issue[] {
   const access = new Access(
     [...networks.map((network) => networkOf(network, () => undefined)), ...networksOfDevices(devices, () => undefined)],
@@ -126,5 +136,36 @@ export function accessIssues(
     }),
   );
   if (conflicts.length > 0) return conflicts;
-  return rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
+  const flaws = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
+  return flaws.length > 0 ? flaws : agentIssues(networks, devices, range);
+}
+
+/** Runs the agent's validation on the file alone, which is all that a new cluster will have. */
+function agentIssues(
+  networks: readonly ComposeNetwork[],
+  devices: readonly ComposeDevice[],
+  range: string | undefined,
+): Issue[] {
+  const edits = {
+    networks: networks.map((network) => ({ after: networkOf(network, () => undefined) })),
+    devices: devices.map((device, at) => ({ after: deviceOf(device, at, () => undefined) })),
+  };
+  const pathByEdit = new Map<object, PropertyKey[]>(
+    Object.entries(edits).flatMap(([section, items]) =>
+      items.map((edit, at) => [edit, [section, at]] as const),
+    ) as never,
+  );
+  // Unless the file sets the device range, only the cluster knows it.
+  const present = { networks: [], devices: [], rules: [], deviceRange: "240.0.0.0/16", access: { networks: [] } };
+  const draft = {
+    present,
+    ...edits,
+    rules: [],
+    reportedLans: [],
+    range: range === undefined ? undefined : { after: range },
+  };
+  return [...mistakesIn(draft)].map(({ edit, message }) => ({
+    path: pathByEdit.get(edit) ?? ["device_range"],
+    message,
+  }));
 }

@@ -1,14 +1,16 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
+import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
+import { waitUntil } from "../session/wait-until.ts";
 import { say, showProgress } from "../view/output.ts";
-import { applyAccessStep, isAccessStep, observeAccess, planAccess, subjectOf } from "./access-plan.ts";
+import { changesOf } from "./access-changes.ts";
+import { type AccessStep, isAccessStep, observeAccess, planAccess, subjectOf } from "./access-plan.ts";
 import { closesApi, composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { stepText } from "./step-text.ts";
@@ -27,8 +29,6 @@ export interface Applied {
   /** The items skipped because of a revoked key or `isIgnoringUnreachable`. */
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
 }
-
-const CONVERGE_TIMEOUT_MS = 60_000;
 
 /** Applies the plan. The next run resumes an interrupted plan. A thrown Failure lists the completed steps. */
 export async function applyPlan(prepared: Prepared, options: ApplyOptions): Promise<Applied> {
@@ -80,34 +80,47 @@ class PlanRunner {
     // Save the cluster first, so that the next run finds it if this run is interrupted.
     if (joins.length > 0 && store.canSave && this.#hub?.cluster !== undefined)
       store.save(this.#hub.cluster, "make_current");
-    for (const step of joins) await this.#attempt(step);
+    for (const step of joins) await this.#attempt([step], () => this.#do(step));
     if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#missingPeers());
-    for (const step of rest) await this.#attempt(step);
+    await this.#applyAccess(rest.filter(isAccessStep));
+    for (const step of rest) if (!isAccessStep(step)) await this.#attempt([step], () => this.#do(step));
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#savePeers();
     // Close the APIs last, and the hub's at the very end: an internal peer refuses requests, and the hub relays them.
     const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
-    for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b))) await this.#attempt(step);
+    for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b)))
+      await this.#attempt([step], () => this.#do(step));
     return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed };
   }
 
-  async #attempt(step: Step): Promise<void> {
+  async #applyAccess(steps: readonly AccessStep[]): Promise<void> {
+    if (steps.length === 0) return;
+    const withChanges = steps.map((step) => ({ step, changes: changesOf(step, (name) => this.#idOf(name)) }));
+    await applyTogether(this.#requireHub().client, withChanges, (group, send) =>
+      this.#attempt(
+        group.map(({ step }) => step),
+        send,
+      ),
+    );
+  }
+
+  /** Sends the request for one step, or for the steps of a change set. */
+  async #attempt(steps: readonly Step[], send: () => Promise<unknown>): Promise<void> {
     const startedAt = Date.now();
-    const text = stepText(step);
-    showProgress(text);
+    const texts = steps.map(stepText);
+    const report = (mark: string, more = "") => say(texts.map((text) => `  ${mark}  ${text}`).join("\n") + more);
+    showProgress(texts.length === 1 ? `${texts[0]}` : `${texts.length} changes to networks, devices and rules`);
     try {
-      await this.#do(step);
+      await send();
     } catch (error) {
-      if (!this.#options.isIgnoringUnreachable || !isUnreachable(error)) {
-        say(`  ✗  ${text}`);
-        throw error;
-      }
-      this.#failed.push({ text, reason: error.message });
-      say(`  ✗  ${text}: ${error.message}`);
+      const isSkipped = this.#options.isIgnoringUnreachable && isUnreachable(error);
+      report("✗", isSkipped ? `: ${error.message}` : "");
+      if (!isSkipped) throw error;
+      this.#failed.push(...texts.map((text) => ({ text, reason: error.message })));
       return;
     }
-    this.done.push(step);
-    say(`  ✓  ${text} (${secondsText(Date.now() - startedAt)})`);
+    this.done.push(...steps);
+    report("✓", ` (${secondsText(Date.now() - startedAt)})`);
   }
 
   async #do(step: Step): Promise<void> {
@@ -140,8 +153,6 @@ class PlanRunner {
       }
       case "approve_service":
         return this.#requireHub().client.approveService(step.current);
-      default:
-        return applyAccessStep(this.#requireHub().client, step, (name) => this.#idOf(name));
     }
   }
 
@@ -365,31 +376,4 @@ function isUnreachable(error: unknown): error is ConnectionError | ApiError {
 
 function secondsText(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-/** Polls until `missing` returns nothing. Throws a Failure after the time limit. */
-async function waitUntil(
-  what: string,
-
-  missing: () => Promise<readonly string[]>,
-): Promise<void> {
-  const endAt = Date.now() + CONVERGE_TIMEOUT_MS;
-  let pauseMs = 100;
-  while (true) {
-    const left = await missing();
-    if (left.length === 0) return;
-    if (Date.now() >= endAt) {
-      throw new Failure(
-        EXIT.general,
-        "NOT_SETTLED",
-        `${what} took longer than ${CONVERGE_TIMEOUT_MS / 1000} s: ${left.join("; ")}.`,
-        {
-          next: "Run the same command again to continue from here.",
-          details: { missing: left },
-        },
-      );
-    }
-    await sleep(pauseMs);
-    pauseMs = Math.min(pauseMs * 2, 2000);
-  }
 }

@@ -1,4 +1,12 @@
-import type { CreateService, Peer, RouteInput, Service, UpdatePeer, UpdateService } from "@arctic/agent/client";
+import type {
+  CreateService,
+  Peer,
+  RouteInput,
+  Service,
+  UndoneChange,
+  UpdatePeer,
+  UpdateService,
+} from "@arctic/agent/client";
 import { peerGrants, serviceGrants } from "@arctic/agent/client/portable";
 import { hostPortReader } from "@arctic/core/readers";
 import { noInterfaceParent } from "../compat/old-agents.ts";
@@ -64,6 +72,8 @@ export interface Plan {
   readonly unlisted: readonly { readonly name: string; readonly id: Service["id"] }[];
   /** How the steps change the access between networks. */
   readonly access: Omit<AccessPlan, "steps">;
+  /** The deletions and restrictions since the last apply that the steps undo. */
+  readonly undoes?: readonly UndoneChange[];
 }
 
 /** Plans the ordered steps that make the cluster match the file. */

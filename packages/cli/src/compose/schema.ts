@@ -122,7 +122,7 @@ export function checkCompose(value: unknown): { compose: Compose } | { issues: r
   const issues = [
     ...referenceIssues(compose),
     ...limitIssues(compose),
-    ...accessIssues(compose.networks, compose.access, compose.devices),
+    ...accessIssues(compose.networks, compose.access, compose.devices, compose.device_range),
   ];
   return issues.length === 0 ? { compose } : { issues };
 }

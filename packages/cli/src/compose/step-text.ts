@@ -1,4 +1,5 @@
 import { type StepDetails, withGrantMark } from "@arctic/agent/client/portable";
+import { oneLine } from "../view/table.ts";
 import { accessStepText, isAccessStep } from "./access-plan.ts";
 import type { Plan, Step } from "./plan.ts";
 
@@ -68,10 +69,20 @@ export function planText(plan: Plan): string {
     ...steps,
     ...accessLines("opens", opens),
     ...accessLines("closes", closes),
+    ...undoneLines(plan).map((line) => `  !  ${line}`),
     ...skipped,
     ...staying,
     ...away,
   ].join("\n");
+}
+
+/** Names each manual change that the plan undoes, and its author. */
+export function undoneLines({ undoes = [] }: Plan): string[] {
+  return undoes.map(({ type, name, action, changed_at, changed_by, changed_by_name = changed_by }) =>
+    oneLine(
+      `this undoes a manual change: ${changed_by_name} ${action} the ${type} ${name} at ${changed_at.replace(/\.\d+Z$/, "Z")}`,
+    ),
+  );
 }
 
 const ACCESS_LINES_SHOWN = 50;
@@ -95,5 +106,6 @@ export function planValue(plan: Plan) {
     unreachable: plan.unreachable,
     unlisted_services: plan.unlisted,
     access: plan.access,
+    ...(plan.undoes?.length ? { undoes: plan.undoes } : {}),
   };
 }

@@ -1,6 +1,5 @@
 /** The steps that make a cluster's failovers match the section `failovers` of a compose file. */
-import { type Client, differencesOf, type Failover } from "@arctic/agent/client";
-import type { PeerId } from "@arctic/core";
+import { differencesOf, type Failover } from "@arctic/agent/client";
 
 /**
  * A failover in a compose file. The file holds no key: a new failover uses its first gateway's key, and an existing
@@ -54,16 +53,6 @@ export function planFailovers(
   if (!isPruning) return { steps: puts, unlisted: others.map(({ name }) => `failover ${name}`) };
   const deletions = others.map(({ name, etag }): FailoverStep => ({ type: "delete_failover", name, etag }));
   return { steps: [...deletions, ...puts], unlisted: [] };
-}
-
-/** @param writer a client that already carries the step's precondition */
-export async function applyFailoverStep(
-  writer: Client,
-  step: FailoverStep,
-  idOf: (peer: string) => PeerId,
-): Promise<void> {
-  if (step.type === "delete_failover") await writer.deleteFailover(step.name);
-  else await writer.putFailover(step.name, { peer_ids: step.peers.map(idOf) });
 }
 
 export function failoverStepText(step: FailoverStep): string {

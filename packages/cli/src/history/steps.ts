@@ -4,17 +4,13 @@ import {
   ApiError,
   type Client,
   type CreateService,
-  type DeviceInput,
-  type FailoverInput,
-  type NetworkInput,
   type Peer,
-  type RuleInput,
   type Service,
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/agent/client";
-import { requestOf, type Step, stepText } from "@arctic/agent/client/portable";
-import { putRule } from "../access/changes.ts";
+import { changeOfStep, isPolicyStep, requestOf, type Step, stepText } from "@arctic/agent/client/portable";
+import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { say } from "../view/output.ts";
@@ -27,8 +23,8 @@ export interface Outcome {
 }
 
 /**
- * Runs the steps. A step fails if its subject has changed since it was read. Throws a Failure that lists the completed
- * steps.
+ * Runs the steps: those about networks, devices and rules as one change set, and then the others. A step fails if its
+ * subject has changed since it was read. Throws a Failure that lists the completed steps.
  * @param again the command that continues after a failure
  */
 export async function carryOut(
@@ -39,23 +35,23 @@ export async function carryOut(
 ): Promise<Outcome> {
   const done: string[] = [];
   const skipped: string[] = [];
-  for (const step of steps) {
-    const text = oneLine(stepText(step, peers));
+  const textOf = (step: Step) => oneLine(stepText(step, peers));
+  const attempt = async (group: readonly { readonly text: string }[], request: () => Promise<unknown>) => {
+    const texts = group.map(({ text }) => text);
     try {
-      await send(client.ifMatch(step.present?.etag), step);
-      done.push(text);
-      say(`  ✓  ${text}`);
+      await request();
     } catch (error) {
-      say(`  ✗  ${text}`);
-      if (error instanceof ApiError && error.code === "PEER_UNREACHABLE") skipped.push(text);
-      else
-        throw failureAfter(
-          error,
-          done,
-          `${done.length} of ${steps.length} steps were completed. To continue: ${again}`,
-        );
+      say(texts.map((text) => `  ✗  ${text}`).join("\n"));
+      if (error instanceof ApiError && error.code === "PEER_UNREACHABLE") return void skipped.push(...texts);
+      throw failureAfter(error, done, `${done.length} of ${steps.length} steps were completed. To continue: ${again}`);
     }
-  }
+    done.push(...texts);
+    say(texts.map((text) => `  ✓  ${text}`).join("\n"));
+  };
+  const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step), changes: [changeOfStep(step)] }));
+  await applyTogether(client, ofPolicy, attempt);
+  for (const step of steps.filter((one) => !isPolicyStep(one)))
+    await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step));
   if (skipped.length > 0) {
     say(`The steps marked ✗ need a peer that cannot be reached. When it is back, run: ${again}`);
     process.exitCode = EXIT.partial;
@@ -70,18 +66,11 @@ function failureAfter(error: unknown, done: readonly string[], next: string): un
 }
 
 function send(client: Client, step: Step): Promise<unknown> {
-  const { type, present, reinstates: reinstate = false } = step;
+  const { type, present } = step;
   const { id, body } = requestOf(step);
-  const writer = present === undefined ? client.ifNew() : client;
   if (type === "peer") return client.updatePeer(id as Peer["id"], body as UpdatePeer);
-  if (type === "network") return body ? writer.putNetwork(id, body as NetworkInput) : client.deleteNetwork(id);
-  if (type === "device")
-    return body ? writer.putDevice(id, body as DeviceInput, { reinstate }) : client.deleteDevice(id);
-  if (type === "defaults") return writer.putDeviceDefaults(body ?? {});
-  if (type === "failover") return body ? writer.putFailover(id, body as FailoverInput) : client.deleteFailover(id);
-  if (type === "rule") return body ? putRule(writer, id, body as RuleInput) : client.deleteRule(id);
   if (body === undefined) return client.deleteService(id as Service["id"]);
   return present === undefined
-    ? writer.createService(body as CreateService)
+    ? client.ifNew().createService(body as CreateService)
     : client.updateService(id as Service["id"], body as UpdateService);
 }

@@ -1,28 +1,22 @@
 import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/agent/client";
 import {
+  changeOfStep,
   changesSince,
   configurationOf,
   createBatch,
   detailsOf,
   findGap,
   type HistoryEntry,
+  isPolicyStep,
   requestOf,
   rollbackPlan,
   type Step,
   withGrantMark,
+  withReplacementsJoined,
 } from "@arctic/agent/client/portable";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { readCurrentState } from "../state/live.ts";
-
-const PATHS: Readonly<Record<Step["type"], string>> = {
-  peer: "/v1/peers",
-  service: "/v1/services",
-  network: "/v1/networks",
-  device: "/v1/devices",
-  failover: "/v1/failovers",
-  rule: "/v1/access/rules",
-};
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
 export async function rollbackTo(entry: HistoryEntry, history: History): Promise<Question> {
@@ -45,7 +39,10 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");
-    for (const step of steps) await send(step, batch);
+    const set = withReplacementsJoined(steps.filter(isPolicyStep).map(changeOfStep));
+    if (set.length > 0)
+      await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body: { changes: set } });
+    for (const step of steps.filter((one) => !isPolicyStep(one))) await send(step, batch);
   };
   return {
     title: steps.length === 0 ? "There is nothing to undo" : "Undo this change and all later ones?",
@@ -63,20 +60,12 @@ function historyOf({ id }: Peer): Promise<History | undefined> {
   return request<History>("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
 }
 
+/** Sends a step about a service or a peer. */
 function send(step: Step, batch: string): Promise<unknown> {
   const { id, body } = requestOf(step);
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };
-  // The defaults always exist, so the agent does not accept `if-none-match` for them.
-  if (step.type === "defaults") {
-    const headers = { ...unchangedSince(step.present?.etag ?? "*"), "x-arctic-batch": batch };
-    return request("PUT", "/v1/access/device-defaults", { headers, body: body ?? {} });
-  }
   if (step.type === "service" && step.present === undefined) return request("POST", "/v1/services", options);
-  const query = step.type === "device" && body !== undefined ? `?reinstate=${step.reinstates === true}` : "";
-  return request(
-    body === undefined ? "DELETE" : "PUT",
-    `${PATHS[step.type]}/${encodeURIComponent(id)}${query}`,
-    options,
-  );
+  const path = step.type === "peer" ? "/v1/peers" : "/v1/services";
+  return request(body === undefined ? "DELETE" : "PUT", `${path}/${encodeURIComponent(id)}`, options);
 }

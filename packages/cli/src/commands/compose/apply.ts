@@ -2,13 +2,14 @@ import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { warnOfOutdated, warnOfProblems } from "../../access/view.ts";
+import { checkedPlan } from "../../compose/access-changes.ts";
 import { isAccessStep } from "../../compose/access-plan.ts";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import type { Compose } from "../../compose/schema.ts";
-import { isEqual, planText, planValue, stepValue } from "../../compose/step-text.ts";
+import { isEqual, planText, planValue, stepValue, undoneLines } from "../../compose/step-text.ts";
 import {
   composeAt,
   composePath,
@@ -19,7 +20,7 @@ import {
   sayWarnings,
 } from "../../flags/compose-flags.ts";
 import { unlessUnavailable } from "../../history/configuration.ts";
-import { EXIT, usageFailure } from "../../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -29,7 +30,7 @@ import { say } from "../../view/output.ts";
 export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
   static override description = [
-    "Bootstraps new hosts, adds them to the cluster, creates and updates networks, rules and services, and waits until all peers have the new",
+    "Bootstraps new hosts, adds them to the cluster, changes networks, devices and rules in one transaction, changes services, and waits until all peers have the new",
     "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes other objects only",
     "with --prune, or if a peer has two services with the same name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
     `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key, or if --ignore-unreachable skipped something.`,
@@ -53,6 +54,10 @@ export default class ComposeApply extends ClusterCommand {
       summary: "Delete services, networks and rules that are not in the file, after a confirmation.",
     }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
+    "fail-on-undo": Flags.boolean({
+      summary:
+        "Change nothing if the file would undo a deletion or restriction that was made by hand since the last apply.",
+    }),
     ...readingFlags,
     "skip-validate": Flags.boolean({ summary: "Skip the warnings and the check of the license's limits." }),
   };
@@ -69,7 +74,8 @@ export default class ComposeApply extends ClusterCommand {
     });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const prepared = await prepare(compose, access, options);
-    const { plan } = prepared;
+    const plan = await checkedPlan(prepared);
+    if (flags["fail-on-undo"]) requireNoUndo(plan);
     if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
     if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
 
@@ -89,6 +95,7 @@ export default class ComposeApply extends ClusterCommand {
       step.type === "delete_rule" ? step.why !== "revoked" : ["delete_network", "delete_device"].includes(step.type),
     ).length;
     if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
+    if (plan.undoes?.length) await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
     const applied = await applyPlan(prepared, { access, license, ...options });
@@ -96,9 +103,18 @@ export default class ComposeApply extends ClusterCommand {
       await warnOfOutdated(prepared.hub.client);
       warnOfProblems((await unlessUnavailable(prepared.hub.client.allRules())) ?? []);
     }
-    this.print(flags, appliedValue(applied), () => appliedText(applied, flags.prune ? [] : plan.unlisted));
+    this.print(flags, appliedValue(applied), () => appliedText(applied, plan, flags.prune));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
+}
+
+function requireNoUndo(plan: Plan): void {
+  const lines = undoneLines(plan);
+  if (lines.length === 0) return;
+  throw new Failure(EXIT.general, "UNDOES_CHANGES", `${lines.join("\n")}.`, {
+    next: "Nothing was changed. Make the same change in the file, or apply the file without --fail-on-undo.",
+    details: plan.undoes,
+  });
 }
 
 /** Checks the file against the license of the existing cluster, or against the given license if the cluster is new. */
@@ -128,15 +144,20 @@ function appliedValue(applied: Applied) {
   };
 }
 
-function appliedText({ done, failed }: Applied, unlisted: Plan["unlisted"]): string {
+function appliedText({ done, failed }: Applied, { unlisted, access }: Plan, isPruning: boolean): string {
   if (failed.length > 0) {
     const lines = failed.map(({ text, reason }) => `\n  ${text}: ${reason}`);
     return `Done: ${countText(done.length, "step")}. Skipped:${lines.join("")}`;
+  }
+  if (access.unlisted.length > 0) {
+    const made = done.length === 0 ? "Nothing to do." : `Done: ${countText(done.length, "step")}.`;
+    const more = access.unlisted.length > 3 ? ` and ${access.unlisted.length - 3} more` : "";
+    return `${made} Still in force, although not in the file: ${access.unlisted.slice(0, 3).join(", ")}${more}. Add --prune to delete what the file does not list.`;
   }
   const result =
     done.length === 0
       ? "Nothing to do: the cluster matches the file."
       : `Done: ${countText(done.length, "step")}. The cluster matches the file.`;
-  if (unlisted.length === 0) return result;
+  if (isPruning || unlisted.length === 0) return result;
   return `${result} It also has ${countText(unlisted.length, "service")} that the file does not list.`;
 }

@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { checkedPlan } from "../../compose/access-changes.ts";
 import { fileWarnings } from "../../compose/checks.ts";
 import { accessFrom, prepare } from "../../compose/prepare.ts";
 import { isEqual, planText, planValue } from "../../compose/step-text.ts";
@@ -11,7 +12,9 @@ import {
   readingFlags,
   sayWarnings,
 } from "../../flags/compose-flags.ts";
+import { Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { say } from "../../view/output.ts";
 
 const DIFFERENT = 2;
 
@@ -36,7 +39,12 @@ export default class ComposeDiff extends ClusterCommand {
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
-    const { plan } = await prepare(compose, access, options);
+    const prepared = await prepare(compose, access, options);
+    const plan = await checkedPlan(prepared).catch((error: unknown) => {
+      if (!(error instanceof Failure)) throw error;
+      say(`Warning: arctic compose apply would fail: ${error.message}`);
+      return prepared.plan;
+    });
     this.print(flags, planValue(plan), () => planText(plan));
     if (!isEqual(plan)) process.exitCode = DIFFERENT;
   }

@@ -39,6 +39,7 @@ export {
   topNotes,
   topRowsToAsk,
 } from "@arctic/client/portable";
+export { mistakesIn } from "../../../changes/mistakes.ts";
 export { reasonForReplacing } from "../../../compat/old-revocations.ts";
 export { isUnknownField } from "../../../compat/refusals.ts";
 export { type Losses, lossesWithout } from "../../../devices/losses.ts";
@@ -64,6 +65,7 @@ export {
   withoutAbsentDevices,
 } from "../../../history/revoked-keys.ts";
 export { rollbackPlan } from "../../../history/rollback-plan.ts";
+export { changeOfStep, isPolicyStep, withReplacementsJoined } from "../../../history/step-changes.ts";
 export {
   detailsOf,
   inOrder,

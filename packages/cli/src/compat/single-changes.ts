@@ -1,0 +1,38 @@
+/** Serves agents of 0.3 to 0.5, which take one change in each request. The order of the changes matters to them. */
+import type { AccessStatus, Client, PolicyChange } from "@arctic/agent/client";
+import { explainNoBypass } from "./old-agents.ts";
+
+export function takesChangeSets({ peers_without_change_sets }: AccessStatus): boolean {
+  return peers_without_change_sets !== undefined;
+}
+
+/** Whether a compose file can rename a network. A 0.3 peer would keep the old name, and the API does not tell it from 0.4. */
+export function takesRenames(status: AccessStatus): boolean {
+  return takesChangeSets(status) && status.peers_without_revocations?.length === 0;
+}
+
+export async function sendAlone(client: Client, changes: readonly PolicyChange[]): Promise<void> {
+  for (const change of changes) await send(client, change);
+}
+
+function send(client: Client, change: PolicyChange): Promise<unknown> {
+  if (change.type === "device_range") return client.putDeviceRange(change.value.cidr);
+  const writer = change.if_new === true ? client.ifNew() : client.ifMatch(change.if_match);
+  switch (change.type) {
+    case "device_defaults":
+      return writer.putDeviceDefaults(change.value);
+    case "network":
+      return change.value ? writer.putNetwork(change.name, change.value) : writer.deleteNetwork(change.name);
+    case "failover":
+      return change.value ? writer.putFailover(change.name, change.value) : writer.deleteFailover(change.name);
+    case "device": {
+      const { name, value, reinstate = false } = change;
+      return value ? writer.putDevice(name, value, { reinstate }) : writer.deleteDevice(name);
+    }
+    case "rule": {
+      const { name, value } = change;
+      if (value === null) return writer.deleteRule(name);
+      return writer.putRule(name, value).catch((error: unknown) => explainNoBypass(error, value));
+    }
+  }
+}
