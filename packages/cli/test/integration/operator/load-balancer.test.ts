@@ -1,4 +1,5 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -71,6 +72,18 @@ describeUnlessMissing(hasPrograms ? undefined : "no haproxy or no openssl", "a p
   afterAll(async () => {
     haproxy?.kill("SIGKILL");
     await office?.remove();
+  });
+
+  test.each([1, 2, 3])("adds, changes and deletes a network, a device and a rule (round %i)", async (round) => {
+    await ok(`networks add 10.2.${round}.0/24 --name site-${round} --peer peer-1`);
+    await ok(`devices add laptop-${round} --peer peer-0 --public-key ${randomBytes(32).toString("base64")}`);
+    await ok(`access allow --name web-${round} --from laptop-${round} --to site-${round} --ports tcp/80`);
+    await ok(`access update web-${round} --ports tcp/443`);
+    expect(await office.client.allRules()).toMatchObject([{ ports: ["tcp/443"] }]);
+    await ok(`access delete web-${round} --yes`);
+    await ok(`devices delete laptop-${round} --yes`);
+    await ok(`networks delete site-${round} --yes`);
+    expect([await office.client.allRules(), await office.client.allDevices()]).toEqual([[], []]);
   });
 
   test("exports, compares and applies a compose file", async () => {
