@@ -4,6 +4,7 @@ export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
 export * from "./portable/local-moment.ts";
+export { withExplicitRemovals } from "./portable/restrictions.ts";
 export * from "./portable/ticket.ts";
 export * from "./portable/traffic/gateway-poll.ts";
 export * from "./portable/traffic/merge-flows.ts";

@@ -90,7 +90,7 @@ export {
   signPolicy,
 } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
-export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
+export { ALL, type Approval, endOfRule, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";

@@ -20,6 +20,7 @@ import { usesDhcp } from "./planning/macvlan.ts";
 import { BandwidthAllocator, bandwidthLimits } from "./qos/bandwidth-allocator.ts";
 import { BulkYield } from "./qos/bulk-yield.ts";
 import { KernelGuard } from "./reconcile/kernel-guard.ts";
+import { ExpiryTimer, hasExpired, withoutExpired } from "./reconcile/match-expiry.ts";
 import { observeKernel } from "./reconcile/observed.ts";
 import { type KernelReport, Reconciler } from "./reconcile/reconciler.ts";
 import { EMPTY_PLAN, PEGASUS_FOLDER } from "./reconcile/state-files.ts";
@@ -69,6 +70,7 @@ export class Dataplane {
     askPeer: (peerId) => this.#tunnels.tempest.ask(peerId),
   });
   readonly #queue = new OperationQueue();
+  readonly #expiry = new ExpiryTimer(() => void (this.#queue.isClosed || this.#tick()));
   #timer: NodeJS.Timeout | undefined;
   #agentSeenAt = performance.now();
   /**
@@ -241,7 +243,7 @@ export class Dataplane {
   async devices(privateKey: string | undefined): Promise<DeviceReport> {
     const isNew = privateKey !== undefined && (await this.#tunnels.devices.setKey(privateKey));
     if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
-    return { ...(await this.#tunnels.devices.report()), can_share: true, knows_metered: true };
+    return { ...(await this.#tunnels.devices.report()), can_share: true, knows_metered: true, expires_matches: true };
   }
 
   agentSeen(): void {
@@ -270,7 +272,9 @@ export class Dataplane {
   }
 
   /** @param startPegasus given only at startup. It runs as soon as the host has its safeguards. */
-  async #makeCurrent(plan: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
+  async #makeCurrent(wanted: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
+    const plan = withoutExpired(wanted);
+    this.#expiry.follow(plan);
     this.#activity.follow(plan);
     this.#checks.keepOnly((peerId) => this.#activity.of(peerId) !== undefined);
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
@@ -350,7 +354,7 @@ export class Dataplane {
     const isSilent = silentMs > agentSilenceLimitMs;
     try {
       if (isSilent && !this.#isSilenced) log.warn({ silent_hours: Math.round(silentMs / 3_600_000) }, "agent_silent");
-      if (isSilent !== this.#isSilenced) await this.#queue.add(() => this.#silence(isSilent));
+      if (isSilent !== this.#isSilenced || hasExpired(this.#plan)) await this.#queue.add(() => this.#renew(isSilent));
       else await this.#queue.add(() => this.#repair());
       await this.#tunnels.rotation.beginIfOld(Date.now());
       this.#tunnels.schedulePoll();
@@ -369,7 +373,7 @@ export class Dataplane {
     this.#options.log.warn({ reason, count: restored.length, first: restored.slice(0, 3) }, "kernel_restored");
   }
 
-  async #silence(isSilent: boolean): Promise<void> {
+  async #renew(isSilent: boolean): Promise<void> {
     const stored = this.#stored.plan;
     if (stored === undefined) return;
     await this.#makeCurrent(isSilent ? refusingAll(stored, faultText(fault("agent_silent"))) : stored);

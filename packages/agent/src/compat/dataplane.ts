@@ -23,6 +23,8 @@ export interface DataplaneCapabilities {
   readonly knowsMetered: boolean;
   /** Since 0.5. The data plane keeps a history of its devices' handshakes. */
   readonly remembersHandshakes: boolean;
+  /** Since 0.6. A match may have `expires_at`. With an earlier data plane, only the running agent ends a rule. */
+  readonly expiresMatches: boolean;
 }
 
 /** The data plane's answers so far. */
@@ -42,6 +44,7 @@ export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers):
     canShareKey: devices?.can_share === true,
     knowsMetered: devices?.knows_metered === true,
     remembersHandshakes: devices?.history !== undefined,
+    expiresMatches: devices?.expires_matches === true,
   };
 }
 
@@ -69,10 +72,17 @@ export function maskedLossOf(repair: PathRepair | undefined): number | undefined
 /** Returns the plan without the fields that the data plane would refuse. */
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;
+  if (!capabilities.expiresMatches) plan = withoutMatchExpiry(plan);
   if (!capabilities.knowsMetered) plan = withoutMetered(plan);
   if (!capabilities.hasDevicePath) plan = withoutDevicePath(plan);
   if (!capabilities.reportsSite) plan = withBasicAccess(plan);
   return plan;
+}
+
+function withoutMatchExpiry(plan: NetworkPlan): NetworkPlan {
+  if (plan.access === undefined) return plan;
+  const matches = plan.access.matches.map(({ expires_at: _, ...match }) => match);
+  return { ...plan, access: { ...plan.access, matches } };
 }
 
 function withoutMetered({ is_metered: _, ...plan }: NetworkPlan): NetworkPlan {

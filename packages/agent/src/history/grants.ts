@@ -6,6 +6,7 @@ import {
   type Access,
   contains,
   endOfDevice,
+  endOfRule,
   joinPorts,
   type Network,
   parsePorts,
@@ -93,7 +94,12 @@ function ruleGrants(before: Rule, after: Rule, access: Access): boolean {
   };
   const portsOf = (...rules: Rule[]) =>
     JSON.stringify(joinPorts(rules.map(({ ports }) => ports?.flatMap((text) => parsePorts(text) ?? []))));
-  return isWider("from") || isWider("to") || portsOf(before, after) !== portsOf(before);
+  return (
+    endOfRule(after) > endOfRule(before) ||
+    isWider("from") ||
+    isWider("to") ||
+    portsOf(before, after) !== portsOf(before)
+  );
 }
 
 /** Whether one CIDR contains another. `undefined` stands for all addresses. */

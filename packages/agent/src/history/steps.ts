@@ -1,6 +1,6 @@
 /** The steps by which a rollback, or the replacement of a host, changes the configuration. Pure. */
 
-import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
+import { differencesOf, type Settings, settingsText, withExplicitRemovals } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
 import { Access, type Device, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import type { Configuration, Subject } from "./configuration.ts";
@@ -134,7 +134,7 @@ export function requestOf({ type, present, wanted }: Step): {
   const hasId = type === "peer" || type === "service";
   const id = String((hasId ? present?.id : present?.settings.name) ?? name);
   if (wanted === undefined) return { id, body: undefined };
-  if (!hasId) return { id, body: name === id ? rest : wanted };
+  if (!hasId) return { id, body: withExplicitRemovals(type, present?.settings, name === id ? rest : wanted) };
   if (present === undefined) return { id, body: wanted };
   const { role, ...changed } = changedFields(present.settings, wanted);
   return { id, body: role === undefined ? changed : { ...changed, entry: { role } } };

@@ -121,11 +121,12 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
     services: servicesFor(access, pairsOf(matches, own), self, gateways),
     access: {
       address_sets: selections.map(({ addresses }) => addresses.map(formatCidr)),
-      matches: matches.map(({ from, to, ports, proxy }) => ({
+      matches: matches.map(({ from, to, ports, proxy, expires_at }) => ({
         sources: indexOf.get(from) ?? 0,
         destinations: indexOf.get(to) ?? 0,
         ...(ports === undefined ? {} : { ports: ports.map(formatPorts) }),
         ...(proxy === false && { proxy }),
+        ...(expires_at && { expires_at: new Date(expires_at).toISOString() }),
       })),
       captured: [
         ...foreign.map(({ addresses }) => ({ dest_cidr: formatCidr(addresses) })),

@@ -12,7 +12,7 @@ const cachedByNode = new WeakMap<ClusterNode, Cached>();
 
 /**
  * Returns the node's current policy. It is cached, because each plan and many requests need it: the object stays the
- * same until a decision changes, or a device expires or changes its gateway.
+ * same until a decision changes, a rule or a device expires, or a device changes its gateway.
  */
 export function policyOf(node: ClusterNode, now = 0): Policy {
   const hash = node.registry.hashes.others;

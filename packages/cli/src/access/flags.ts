@@ -1,5 +1,6 @@
 /** The flags that describe networks and rules. */
 import { type NetworkInput, networkInputSchema, type Peer, type RuleInput } from "@arctic/agent/client";
+import { localMomentReader } from "@arctic/agent/client/portable";
 import { readName, readPortList, readSelector } from "@arctic/core/access";
 import { listReader, type Reader, readNetwork } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
@@ -65,6 +66,10 @@ export const ruleFlags = (required: boolean) => ({
     summary:
       "With --no-proxy, its TCP passes through the tunnel unchanged, even if other rules also allow it. Slower, but preserves TCP urgent data.",
   }),
+  expires: Flags.string({
+    helpValue: "TIME",
+    summary: "When it ends: after a duration such as 8h, after a day such as 2027-03-31, at a local time, or never.",
+  }),
   description: descriptionFlag,
 });
 
@@ -91,25 +96,41 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
 
 /**
  * Returns the rule fields that the flags set. `--ports all` sets `ports` to `undefined`, and `--proxy` sets `proxy` to
- * `undefined`.
+ * `undefined`. `--expires never` sets `expires_at` to `undefined`.
  */
 export function ruleFieldsFrom(
   flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> &
-    Pick<RuleInput, "proxy" | "description">,
+    Pick<RuleInput, "proxy" | "description"> & { readonly expires?: string | undefined },
 ): Partial<RuleInput> {
   const filled = (name: string, texts: readonly string[]): string[] => {
     const values = listFrom(`--${name}`, texts, readSelector);
     if (values.length > 0) return values;
     throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
   };
-  const { from, to, ports, proxy } = flags;
+  const { from, to, ports, proxy, expires } = flags;
   return {
     ...(from === undefined ? {} : { from: filled("from", from) }),
     ...(to === undefined ? {} : { to: filled("to", to) }),
     ...(ports === undefined ? {} : { ports: valueFrom("--ports", ports.join(), readPortList) }),
     ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
+    ...(expires === undefined ? {} : { expires_at: ruleExpiryFrom(expires.trim()) }),
     ...descriptionFrom(flags.description),
   };
+}
+
+function ruleExpiryFrom(text: string): string | undefined {
+  return /^(never)?$/i.test(text) ? undefined : futureTime(text, "end the rule with arctic access delete");
+}
+
+/**
+ * Parses an expiry, and rejects a time in the past as a typing mistake. The agent accepts a past expiry, because a
+ * rollback or a compose file may restore it.
+ * @param alternative completes "Give a later time, or …"
+ */
+export function futureTime(text: string, alternative: string): string {
+  const time = valueFrom("--expires", text, localMomentReader("expiry"));
+  if (Date.parse(time) > Date.now()) return time;
+  throw usageFailure(`--expires ${text} has passed.`, `Give a later time, or ${alternative}.`);
 }
 
 function listFrom(flag: string, texts: readonly string[], reader: Reader<string>): string[] {

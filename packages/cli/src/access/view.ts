@@ -48,6 +48,7 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
       ...(rules.some(({ proxy }) => proxy === false)
         ? [{ head: "proxy", cell: ({ proxy }: Rule) => (proxy === false ? "no" : "yes") }]
         : []),
+      { head: "expires", cell: expiryCell },
       { head: "description", cell: ({ description = "" }) => description },
       { head: "problem", cell: ({ problem = "" }) => problem },
     ],
@@ -67,8 +68,18 @@ export function networkText(network: Network, peers: readonly Peer[]): string {
 }
 
 /** Describes a rule, for example `branches → hq on tcp/443`. */
-export function ruleText({ from, to, ports, proxy }: Pick<Rule, "from" | "to" | "ports" | "proxy">): string {
-  return `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}${proxy === false ? ", without the proxy" : ""}`;
+export function ruleText(rule: Pick<Rule, "from" | "to" | "ports" | "proxy" | "expires_at">): string {
+  const { from, to, ports, proxy, expires_at } = rule;
+  return [
+    `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}`,
+    ...(proxy === false ? ["without the proxy"] : []),
+    ...(expires_at === undefined ? [] : [`until ${expiryCell({ expires_at })}`]),
+  ].join(", ");
+}
+
+/** The expiry of a rule or a device in a table. */
+export function expiryCell({ is_expired, expires_at = "" }: Pick<Rule, "is_expired" | "expires_at">): string {
+  return is_expired ? "expired" : expires_at.replace(/\.\d+Z$/, "Z");
 }
 
 export function gatewaysText({ peer_ids }: Network, peers: readonly Peer[]): string {

@@ -99,6 +99,7 @@ export const ruleSchema = ruleInputSchema.extend({
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
   proxy: ruleInputSchema.shape.proxy.transform(proxyUnlessDefault).optional(),
+  expires_at: ruleInputSchema.shape.expires_at.transform((time) => (time === "never" ? undefined : time)).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;
 

@@ -1,10 +1,9 @@
 /** The flags that describe a device. */
 import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } from "@arctic/agent/client";
-import { localMomentReader } from "@arctic/agent/client/portable";
 import { readDomain } from "@arctic/core/access";
 import * as Flags from "@oclif/core/flags";
-import { descriptionFlag, networkFieldsFrom } from "../access/flags.ts";
-import { usageFailure, valueFrom } from "../host/failure.ts";
+import { descriptionFlag, futureTime, networkFieldsFrom } from "../access/flags.ts";
+import { usageFailure } from "../host/failure.ts";
 import { pickGateways } from "./failover.ts";
 
 /** Flags for the settings in a WireGuard file. They apply to the cluster's defaults and to single devices. */
@@ -72,7 +71,9 @@ export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Pa
     ...networkFieldsFrom({ group: flags.group, description: flags.description }, []),
     ...fieldFrom(flags, "peer_id", "peer", (text) => pickGateways(peers, text)[0]),
     ...fieldFrom(flags, "network", "network"),
-    ...fieldFrom(flags, "expires_at", "expires", futureTime),
+    ...fieldFrom(flags, "expires_at", "expires", (text) =>
+      futureTime(text, "lock the device out with arctic devices delete"),
+    ),
     ...fieldFrom(flags, "public_key", "public-key"),
     ...fieldFrom(flags, "address", "address"),
     ...settingsFrom(flags),
@@ -122,17 +123,4 @@ function itemsOf(text: string): string[] {
 /** Returns a parser for a list, where `word` stands for the empty list. */
 function listUnless(word: string): (text: string) => string[] {
   return (text) => (text.toLowerCase() === word ? [] : itemsOf(text));
-}
-
-/**
- * Parses an expiry, and rejects a time in the past as a typing mistake. The agent accepts a past expiry, because a
- * rollback or a compose file may restore it.
- */
-function futureTime(text: string): string {
-  const time = valueFrom("--expires", text, localMomentReader("expiry"));
-  if (Date.parse(time) > Date.now()) return time;
-  throw usageFailure(
-    `--expires ${text} has passed.`,
-    "Give a later time, or lock the device out with arctic devices delete.",
-  );
 }

@@ -1,4 +1,5 @@
 import type { Client, Device, DeviceState, Peer } from "@arctic/agent/client";
+import { expiryCell } from "../access/view.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import { agoText, bytesText } from "../view/format.ts";
@@ -69,10 +70,7 @@ export function devicesTable(devices: readonly ListedDevice[], peers: readonly P
       { head: "handshake", cell: (device) => handshakeText(device, now) },
       { head: "sent", cell: counted("bytes_in"), align: "right" },
       { head: "received", cell: counted("bytes_out"), align: "right" },
-      {
-        head: "expires",
-        cell: ({ is_expired, expires_at = "" }) => (is_expired ? "expired" : expires_at.replace(/\.\d+Z$/, "Z")),
-      },
+      { head: "expires", cell: expiryCell },
       { head: "file", cell: ({ file_status }) => file_status?.state ?? "" },
       { head: "description", cell: ({ description = "" }) => description },
       { head: "problem", cell: ({ problem = "" }) => problem },

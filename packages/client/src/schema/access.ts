@@ -1,7 +1,7 @@
 import { fieldsOf, MOST, POLICY_FIELDS, readPortList, readPorts, readSelector } from "@arctic/core/access";
-import { interfaceAddressReader } from "@arctic/core/readers";
+import { foldedWord, interfaceAddressReader, momentReader, type Reading } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
+import { cidr, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
 import {
   changed,
@@ -75,6 +75,10 @@ export function inputOfNetwork(network: Network): NetworkInput & Pick<Network, "
 
 const selectors = z.array(readBy(readSelector, z.string())).min(1).max(MOST.selectors);
 
+function readRuleExpiry(given: unknown): Reading<string> {
+  return foldedWord(given) === "never" ? { ok: true, value: "never" } : momentReader("expiry", {})(given);
+}
+
 export const ruleInputSchema = z.strictObject({
   /** Networks, groups, CIDRs inside networks, or `all`. */
   from: selectors,
@@ -83,15 +87,21 @@ export const ruleInputSchema = z.strictObject({
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
+  /**
+   * A time with its offset, a date (meaning the end of that day in UTC), or `never`. A request that replaces a rule with
+   * an expiry must have this field.
+   */
+  expires_at: readBy(readRuleExpiry, z.union([z.iso.datetime(), z.literal("never")])).optional(),
   description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule>);
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
 /** Returns the rule that a request describes, without its name. */
 export function valueOfRule(input: RuleInput) {
-  const { from, to, ports, proxy, ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
+  const { from, to, ports, proxy, expires_at = "never", ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
   const bypass = proxy === false ? { proxy } : {};
-  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...bypass };
+  const expiry = expires_at === "never" ? {} : { expires_at: new Date(expires_at).toISOString() };
+  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...bypass, ...expiry };
 }
 
 const ruleSchema = z.object({
@@ -101,6 +111,9 @@ const ruleSchema = z.object({
   ports: z.array(z.string()).optional(),
   /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),
+  expires_at: instant.optional(),
+  /** Present if the rule has an expiry. An expired rule allows nothing. */
+  is_expired: z.boolean().optional(),
   description: z.string().optional(),
   ...changed,
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule> & z.ZodRawShape);

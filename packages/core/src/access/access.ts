@@ -41,6 +41,8 @@ export interface ResolvedRule {
   readonly ports: Match["ports"];
   /** False if the rule's TCP bypasses the proxy and travels through the tunnel. */
   readonly proxy?: false;
+  /** Present if the rule expires. `Access` has no clock, so its caller leaves out the rules that have expired. */
+  readonly expires_at?: string;
 }
 
 /** Clients in one network, or in a part of it, may connect to servers in another. */
@@ -105,13 +107,14 @@ export class Access {
   }
 
   /** Resolves the rule's names. Drops sources on the internet, because Arctic carries no connections from there. */
-  resolve({ name, from, to, ports, proxy }: Rule): ResolvedRule {
+  resolve({ name, from, to, ports, proxy, expires_at }: Rule): ResolvedRule {
     return {
       name,
       from: from.map((selector) => this.select(selector)).filter(({ networks }) => !networks[0]?.isInternet),
       to: to.map((selector) => this.select(selector)),
       ports: joinPorts([ports?.flatMap((text) => parsePorts(text) ?? [])]),
       ...(proxy === false && { proxy }),
+      ...(expires_at !== undefined && { expires_at }),
     };
   }
 

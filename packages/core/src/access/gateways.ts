@@ -22,6 +22,8 @@ export interface Gateway {
   readonly needsProxy: boolean;
   /** True if all devices of a gateway share one service from or to this peer. Otherwise each device has its own. */
   readonly knowsDevices?: boolean;
+  /** True if the gateway ignores every rule that has an expiry. */
+  readonly ignoresExpiringRules?: boolean;
   /** The addresses of each of the gateway's interfaces, with their prefix lengths. */
   readonly links: readonly { readonly addresses: readonly string[] }[];
   /**
@@ -75,8 +77,15 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const { name } = body;
   if (isFollower(body)) return { ...absent, name, ...unusable({ cause: "gateway_without_agent", gateway: name }) };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
-  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices } = capabilitiesOf(body);
-  const gateway = { name, needsProxy: !acceptsTunnelledTcp, knowsDevices, links, faults };
+  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices, knowsRuleExpiry } = capabilitiesOf(body);
+  const gateway = {
+    name,
+    needsProxy: !acceptsTunnelledTcp,
+    knowsDevices,
+    ignoresExpiringRules: !knowsRuleExpiry,
+    links,
+    faults,
+  };
   return knowsNetworks ? gateway : { ...gateway, ...unusable({ cause: "gateway_outdated", gateway: name }) };
 }
 

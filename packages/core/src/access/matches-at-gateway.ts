@@ -10,21 +10,25 @@ export interface SelectedMatch {
   readonly to: Selection;
   readonly ports: Match["ports"];
   readonly proxy: false | undefined;
+  readonly expires_at?: string | undefined;
 }
 
 /**
  * Returns the parts of the rules that have a side at this host. Merges parts that have the same two sides and the same
- * `proxy` setting.
+ * `proxy` setting and expiry.
  */
 export function matchesAt(rules: readonly ResolvedRule[], own: ReadonlySet<Site>): SelectedMatch[] {
   const selections = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
   const here = new Set([...selections].filter(({ networks }) => networks.some((network) => own.has(network))));
-  const parts = rules.flatMap(({ from: sources, to: destinations, ports, proxy }) =>
+  const parts = rules.flatMap(({ from: sources, to: destinations, ports, proxy, expires_at }) =>
     sources.flatMap((from) =>
-      destinations.filter((to) => here.has(from) || here.has(to)).map((to) => ({ from, to, ports, proxy })),
+      destinations.filter((to) => here.has(from) || here.has(to)).map((to) => ({ from, to, ports, proxy, expires_at })),
     ),
   );
-  const bySides = groupBy(parts, ({ from, to, proxy }) => `${from.selector} ${to.selector} ${proxy}`);
+  const bySides = groupBy(
+    parts,
+    ({ from, to, proxy, expires_at }) => `${from.selector} ${to.selector} ${proxy} ${expires_at}`,
+  );
   return [...bySides.values()].flatMap(([first, ...others]) =>
     first === undefined || first.from.networks.length === 0 || first.to.networks.length === 0
       ? []

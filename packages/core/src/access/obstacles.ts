@@ -25,6 +25,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   if (clients.length === 0) return [fault("rule_matches_nothing", { cause: "one_gateway" })];
   const faults = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
+    ...(rule.expires_at === undefined ? [] : ignoredExpiry([...clients, ...servers], gateways)),
     ...hiddenTargets(rule, clients, access),
     ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
     ...ipv6Bypasses(rule, clients, access, gateways),
@@ -92,6 +93,16 @@ function namesakesIn(access: Access): Namesakes[] {
     });
   namesakesByAccess.set(access, found);
   return found;
+}
+
+/** Reports the gateways that ignore the rule because it expires. */
+function ignoredExpiry(networks: readonly Site[], gateways: Gateways): Fault[] {
+  return networks.flatMap(({ name: network, peer_ids }) =>
+    peer_ids
+      .map(gateways)
+      .filter(({ ignoresExpiringRules }) => ignoresExpiringRules)
+      .map(({ name }) => fault("rule_network_unusable", { cause: "gateway_without_expiry", network, gateway: name })),
+  );
 }
 
 function keptProxy(networks: readonly Site[], gateways: Gateways): Fault[] {

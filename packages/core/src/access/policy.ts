@@ -29,6 +29,7 @@ import { namesShape, presentNames, withNames } from "./names.ts";
 import {
   type Approval,
   approvalShape,
+  endOfRule,
   failoverShape,
   isName,
   type Network,
@@ -83,9 +84,9 @@ export class Policy {
   readonly failovers: readonly (Failover & Authored)[];
   /** The gateways' claims on devices. `access` assigns each device to the gateway that has its session. */
   readonly sessions: SessionClaims;
-  /** When the next device expires. This object is outdated from then on. */
+  /** When the next device or rule expires. This object is outdated from then on. */
   readonly validUntil: Millis;
-  /** Sorted by name. */
+  /** Sorted by name. Includes expired rules, which `access` leaves out. */
   readonly rules: readonly (Rule & Authored)[];
   /**
    * Whether services need an approval. Unless `foundClosedCluster` founded the cluster, they need none until an
@@ -101,7 +102,7 @@ export class Policy {
   #conflicts: readonly Conflict[] | undefined;
   #revokedKeys: ReadonlyMap<string, RevokedKey> | undefined;
 
-  /** @param now the time against which devices expire. If omitted, no device counts as expired. */
+  /** @param now the time against which devices and rules expire. If omitted, nothing counts as expired. */
   constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
     this.#now = now;
     const records = withoutDeviceNetworks(registry.live("policy"));
@@ -130,7 +131,8 @@ export class Policy {
     this.deviceDefaults = deviceSettingsFrom(this.#versions.inForce(DEVICE_DEFAULTS)?.record.body.value);
     this.failovers = withoutOverlaps(this.#valuesOf("failover:", failoverShape));
     this.sessions = new SessionClaims(this.failovers, this.failovers.length > 0 ? registry.live(SESSION_CLAIMS) : []);
-    this.validUntil = Math.min(...this.devices.map(endOfDevice).filter((end) => end > now));
+    const ends = [...this.devices.map(endOfDevice), ...this.rules.map(endOfRule)];
+    this.validUntil = Math.min(...ends.filter((end) => end > now));
     const range: unknown = this.#versions.inForce(DEVICE_RANGE)?.record.body.value;
     this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
     const founder = founderOf(cluster.id);
@@ -141,7 +143,7 @@ export class Policy {
   get access(): Access {
     this.#access ??= accessFrom(
       this.networks,
-      this.rules,
+      this.rules.filter((rule) => endOfRule(rule) > this.#now),
       this.devices
         .filter((one) => endOfDevice(one) > this.#now)
         .map((one) => ({ ...one, peer_id: this.sessions.gatewayOf(one) })),

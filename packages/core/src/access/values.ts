@@ -1,7 +1,8 @@
 /** The values of policy records. A value with an unknown field has no effect, because the field might restrict it. */
+import { msFromRfc3339 } from "../base/time.ts";
 import { parseCidr } from "../encoding/cidr.ts";
 import { and, boolean, integer, listOf, matching, optional, type Shaped, text } from "../encoding/shape.ts";
-import { idOf, key32 } from "../identity/fields.ts";
+import { idOf, instant, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { cidr, interfaceAddress } from "../kinds/fields.ts";
 import { descriptive, exactly, type FieldTable, restricting, SEPARATE, valueShapeOf } from "./fields/table.ts";
@@ -39,8 +40,15 @@ export interface Rule {
    * traffic.
    */
   readonly proxy?: boolean | undefined;
+  /** From this instant on, the rule allows nothing. */
+  readonly expires_at?: string | undefined;
   /** Free text for people. It has no effect on traffic. */
   readonly description?: string | undefined;
+}
+
+/** Returns the instant at which the rule expires, or `Infinity` if it does not. */
+export function endOfRule({ expires_at = "" }: Pick<Rule, "expires_at">): number {
+  return msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
 }
 
 /** The selector for every network except the internet and devices. */
@@ -103,6 +111,7 @@ export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
   to: restricting(selectors),
   ports: restricting(optional(listOf(ports, MOST.ports, 1))),
   proxy: SEPARATE,
+  expires_at: restricting(optional(instant)),
   description: descriptionField,
 };
 

@@ -127,7 +127,11 @@ export const POLICY_FAULTS = {
       "it has both sides at one gateway, which routes and filters that traffic by itself: use a network at another site",
   },
   rule_network_unusable: framed(
-    NOT_CARRIED,
+    {
+      ...NOT_CARRIED,
+      gateway_without_expiry: ({ gateway }: Gateway) =>
+        `the gateway ${gateway} ignores rules that expire: upgrade Arctic there, or remove the expiry with --expires never`,
+    },
     ({ network }: Facts<"network">, why) => `it has no effect for ${network}, because ${why}`,
   ),
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>

@@ -2,12 +2,12 @@
  * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
-import { localMomentReader } from "@arctic/agent/client/portable";
 import { DEFAULTS_FIELDS, fieldsOf, MOST, POLICY_FIELDS } from "@arctic/core/access";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
-import { RequestError, request, unchangedSince } from "../api/request.ts";
+import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { ExpiryField, expiryIn } from "../edit/expiry-field.tsx";
 import { GatewayField } from "../edit/gateway-field.tsx";
 import { type TypedForm, typedForm } from "../edit/typed-form.ts";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
@@ -30,7 +30,6 @@ type Setting = (typeof SETTINGS)[number];
 
 export function DeviceForm({ state, device }: { readonly state: State; readonly device: Device }) {
   const old = useRef(device).current;
-  const oldExpiry = old.expires_at === undefined ? "" : localTime(old.expires_at);
   const read = (form: TypedForm): object => ({
     ...fieldsOf(POLICY_FIELDS.device, old),
     ...settingsIn(form),
@@ -38,8 +37,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
     groups: wordsIn(form.text("groups")),
     network: form.text("network") || undefined,
     description: form.text("Description") || undefined,
-    // Keep the old value if the field is untouched. The field omits seconds, so parsing it would shift the time.
-    expires_at: form.text("Expires") === oldExpiry ? old.expires_at : expiryIn(form),
+    expires_at: expiryIn(form, "device", old.expires_at),
   });
   const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
   return (
@@ -52,9 +50,7 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
               <Field label="Groups" problem={refusal?.problemOf("groups")}>
                 <input name="groups" defaultValue={old.groups.join(", ")} />
               </Field>
-              <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Empty for never">
-                <input name="Expires" defaultValue={oldExpiry} />
-              </Field>
+              <ExpiryField current={old.expires_at} />
               <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
                 <input name="network" defaultValue={old.network} />
               </Field>
@@ -179,24 +175,3 @@ function settingsIn(form: TypedForm): object {
 }
 
 const wordsIn = (text: string): string[] => text.match(/[^,\s]+/g) ?? [];
-
-/** An instant in local time, such as `2027-03-31 14:00`. */
-function localTime(instant: string): string {
-  const date = new Date(instant);
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16).replace("T", " ");
-}
-
-/**
- * Reads the expiry, and rejects a time in the past as a typing mistake. The agent accepts a past expiry, because a
- * rollback may restore it.
- */
-function expiryIn(form: TypedForm): string | undefined {
-  if (/^(never)?$/i.test(form.text("Expires"))) return undefined;
-  const time = form.one("Expires", localMomentReader("expiry"));
-  if (Date.parse(time) > Date.now()) return time;
-  throw new RequestError(
-    0,
-    "INVALID_REQUEST",
-    "Expires: this time has passed. Choose a later one, or delete the device.",
-  );
-}

@@ -1,6 +1,6 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, Rule } from "@arctic/agent/client";
-import { previewOf } from "@arctic/agent/client/portable";
+import { previewOf, withExplicitRemovals } from "@arctic/agent/client/portable";
 import { fieldsOf, MOST, POLICY_FIELDS, readName, readPortList, readSelector } from "@arctic/core/access";
 import { readNetwork } from "@arctic/core/readers";
 import type { ComponentChildren } from "preact";
@@ -11,6 +11,7 @@ import { Confirm, Lines } from "../parts/confirm.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { change } from "../state/live.ts";
 import type { State } from "../state/store.ts";
+import { ExpiryField, expiryIn } from "./expiry-field.tsx";
 import { GatewayField } from "./gateway-field.tsx";
 import { type TypedForm, typedForm } from "./typed-form.ts";
 
@@ -106,15 +107,18 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const from = form.list("From", readSelector);
     const to = form.list("To", readSelector);
-    const body = {
+    const value = {
       ...(old && fieldsOf(POLICY_FIELDS.rule, old)),
       from,
       to,
       ports,
+      expires_at: expiryIn(form, "rule", old?.expires_at),
       description: form.text("Description") || undefined,
     };
-    const rule = { ...body, name: form.one("Name", readName) };
-    return { edit: { replacedRule: old?.name, rule }, path: pathOf("rule", rule.name), body };
+    const rule = { ...value, name: form.one("Name", readName) };
+    const staysExpired = old?.is_expired === true && value.expires_at === old.expires_at;
+    const edit = { replacedRule: old?.name, rule: staysExpired ? undefined : rule };
+    return { edit, path: pathOf("rule", rule.name), body: withExplicitRemovals("rule", old, value) };
   };
   return (
     <PolicyForm state={state} title={old ? `Edit the rule ${old.name}` : "New rule"} etag={old?.etag} read={read}>
@@ -130,6 +134,7 @@ export function RuleForm({ state, name }: { readonly state: State; readonly name
       <Field label="Ports" hint="Empty for every protocol">
         <input name="Ports" placeholder="tcp/80,443, ssh, ping" defaultValue={old?.ports?.join(", ")} />
       </Field>
+      <ExpiryField current={old?.expires_at} />
       <Field label="Description">
         <input name="Description" maxLength={MOST.description} defaultValue={old?.description} />
       </Field>

@@ -2,6 +2,7 @@ import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { PolicyButtons } from "../edit/policy.tsx";
+import { timeText } from "../parts/format.ts";
 import { Card, type Column, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
@@ -119,10 +120,15 @@ function Rules({ rules, buttons }: { readonly rules: readonly Rule[]; readonly b
           head: "Ports",
           cell: ({ ports, proxy }) => `${ports?.join(", ") ?? "all"}${proxy === false ? " (no proxy)" : ""}`,
         },
+        ...(rules.some(({ expires_at }) => expires_at !== undefined) ? [{ head: "Expires", cell: expiryText }] : []),
         ...buttons,
       ]}
     />
   );
+}
+
+function expiryText({ is_expired, expires_at }: Rule): string | undefined {
+  return is_expired ? "expired" : expires_at && timeText(expires_at);
 }
 
 function Named({ item: { name, description, problem } }: { readonly item: Network | Rule }) {

@@ -122,6 +122,8 @@ const planAccess = z.strictObject({
         .optional(),
       /** If present, the matching TCP passes through the tunnel unchanged. */
       proxy: z.literal(false).optional(),
+      /** From this instant on, the data plane leaves the match out, even if no agent runs. */
+      expires_at: z.iso.datetime().optional(),
     }),
   ),
   /** Traffic that the host hands to the data plane, which refuses it unless a service matches. */
@@ -235,6 +237,8 @@ export const deviceReportSchema = z.object({
   can_share: z.boolean().optional(),
   /** Whether the plan and its peers may have `is_metered`. Absent before 0.5. */
   knows_metered: z.boolean().optional(),
+  /** Whether the plan's matches may have `expires_at`. Absent before 0.6. */
+  expires_matches: z.boolean().optional(),
   /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),
 });

@@ -5,6 +5,7 @@
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { type PeerId, parseAddress } from "@arctic/core";
 import {
+  Access,
   capabilitiesOf,
   type Followed,
   followConnection,
@@ -15,7 +16,7 @@ import {
 } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
-import { withoutFailovers } from "../../compat/api/old-peers.ts";
+import { policySeenBy } from "../../compat/api/old-peers.ts";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -32,9 +33,27 @@ export const checkHandlers: Pick<Handlers, "checkAccess"> = {
     const destination = endOf(peer, call.query.destination);
     const traffic = trafficFrom({ ...call.query, source: source.address, destination: destination.address });
     const devices = await statesAtEnds(call.context, peer, source, destination);
-    return reply(withDevices(checkTraffic(peer, traffic), devices));
+    return reply(withDevices(withExpiries(checkTraffic(peer, traffic), peer, traffic), devices));
   },
 };
+
+/** Adds to the reason when the allowing rules expire, or which expired rules have allowed a refused connection. */
+function withExpiries(verdict: Followed, { policy }: LocalPeer, traffic: Traffic): Followed {
+  const expiring = policy.rules.filter(({ expires_at }) => expires_at !== undefined);
+  if (expiring.length === 0) return verdict;
+  const inForce = new Set(policy.access.rules.map(({ name }) => name));
+  const expired = expiring.filter(({ name }) => !inForce.has(name));
+  const names = verdict.is_allowed ? verdict.rules : new Access(policy.access.networks, expired).check(traffic).rules;
+  const notes = expiring
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, expires_at = "" }) => {
+      const time = expires_at.replace(/\.\d+Z$/, "Z");
+      return verdict.is_allowed
+        ? `the rule ${name} expires at ${time}`
+        : `the rule ${name} expired at ${time}. To renew it: arctic access update ${name} --expires 30d`;
+    });
+  return { ...verdict, reason: [verdict.reason, ...notes].join("; ") };
+}
 
 /**
  * Adds the devices' states to a verdict. A locked-out device overrides the rules. An absent device does not, but the
@@ -99,7 +118,7 @@ function hopAt(peer: LocalPeer, id: PeerId): Hop {
   // A gateway that needs the proxy reads no reports, so it does not know the addresses of other gateways.
   const reportOf = needsProxy ? () => ({ links: [], faults: [] }) : own.reportOf;
   const isMember = peerView(id)?.standing === "member";
-  const policy = capabilitiesOf(peer.bodyOf(id)).followsFailovers ? own.policy : withoutFailovers(peer);
+  const policy = policySeenBy(peer, capabilitiesOf(peer.bodyOf(id)));
   const plan = planFromRegistry({
     ...own,
     self: id,

@@ -1,6 +1,6 @@
-/** Serves peers of 0.3 and 0.4: the sentences that a 0.3 peer reads, and the policy that a 0.4 peer follows. */
+/** Serves peers of 0.3 to 0.5: the sentences that a 0.3 peer reads, and the policy that a 0.4 or 0.5 peer follows. */
 
-import { accessFrom } from "@arctic/core/access";
+import { accessFrom, type Capabilities } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import type { PlanSource } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -19,15 +19,24 @@ export function ownProblems(peer: LocalPeer): string[] {
   return [status.type === "connected" ? status.refusal : lost, ...lines].filter((text) => text !== undefined);
 }
 
-/** The policy as a 0.4 peer sees it: each device is at the gateway that it names, wherever its session is. */
-export function withoutFailovers({ policy }: LocalPeer): PlanSource["policy"] {
-  if (policy.failovers.length === 0) return policy;
-  const { networks, rules, devices, deviceRange, requiresApproval } = policy;
+/**
+ * The policy as a peer with these capabilities sees it. Up to 0.5, a peer ignores the rules that expire. For a 0.4 peer,
+ * each device is at the gateway that it names, wherever its session is.
+ */
+export function policySeenBy({ policy }: LocalPeer, capabilities: Capabilities): PlanSource["policy"] {
+  const { followsFailovers, knowsRuleExpiry } = capabilities;
+  const rules = policy.rules.filter(({ expires_at }) => expires_at === undefined);
+  const seesSessions = followsFailovers || policy.failovers.length === 0;
+  if (knowsRuleExpiry || (seesSessions && rules.length === policy.rules.length)) return policy;
+  const { networks, devices, deviceRange, requiresApproval } = policy;
   const inForce = new Set(policy.access.networks.map(({ device }) => device));
   const access = accessFrom(
     networks,
     rules,
-    devices.filter(({ name }) => inForce.has(name)),
+    devices
+      .filter(({ name }) => inForce.has(name))
+      .map((device) => (followsFailovers ? { ...device, peer_id: policy.sessions.gatewayOf(device) } : device)),
   );
-  return { access, devices, deviceRange, requiresApproval, approvalOf: (id) => policy.approvalOf(id) };
+  const seen = { access, devices, deviceRange, requiresApproval, approvalOf: (id: string) => policy.approvalOf(id) };
+  return followsFailovers ? { ...seen, issuedFileOf: (device) => policy.issuedFileOf(device) } : seen;
 }

@@ -13,6 +13,7 @@ export default class AccessAllow extends ClusterCommand {
     "arctic access allow --name web --from branches --to hq --ports tcp/80,443,dns,ping",
     "arctic access allow --name mesh --from all --to all",
     "arctic access allow --name telnet --from branches --to hq --ports tcp/23 --no-proxy",
+    "arctic access allow --name repair --from vendor --to hq --ports ssh --expires 8h",
   ];
   static override flags = {
     name: nameFlag({ helpValue: "NAME", summary: "Name of the rule. Default: its two sides, such as branches-to-hq." }),

@@ -1,4 +1,5 @@
 import { inputOfRule } from "@arctic/agent/client";
+import { withExplicitRemovals } from "@arctic/agent/client/portable";
 import * as Args from "@oclif/core/args";
 import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
@@ -20,13 +21,14 @@ export default class AccessUpdate extends ClusterCommand {
     if (Object.keys(fields).length === 0)
       throw usageFailure(
         "there is nothing to change.",
-        "Add --from, --to, --ports, --proxy, --no-proxy or --description.",
+        "Add --from, --to, --ports, --proxy, --no-proxy, --expires or --description.",
       );
     const { client } = await this.connect(flags);
     const before = pickNamed("rule", await client.allRules(), args.rule);
     const { name, etag } = before;
     await this.watchDeviceFiles(client);
-    const rule = await putRule(client.ifMatch(etag), name, { ...inputOfRule(before), ...fields });
+    const input = withExplicitRemovals("rule", before, { ...inputOfRule(before), ...fields });
+    const rule = await putRule(client.ifMatch(etag), name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);

@@ -45,6 +45,7 @@ const populated = (gateway: PeerId) => ({
     to: ["shop"],
     ports: ["tcp/443"],
     proxy: false,
+    expires_at: "2098-01-01T00:00:00.000Z",
     description: "<b>Tills</b>\n\u001b[31m#4711",
   },
   defaults: {
@@ -152,4 +153,33 @@ test("a description is a note of its record, stays one line of text, and can be 
     await founder.ok(`${item} --description=`);
   const { network, device, rule } = await read();
   expect([network, device, rule].map(({ description }) => description)).toEqual([undefined, undefined, undefined]);
+});
+
+test("only an explicit never removes a rule's expiry, and the removal grants access", async () => {
+  const { founder, client } = office;
+  const { expires_at, ...unaware } = full.rule;
+  const expiry = async () => (await read()).rule.expires_at;
+  await expect(client.putRule("till", unaware)).rejects.toMatchObject({ status: 409, code: "CONFLICT" });
+  await founder.ok("access update till --expires never");
+  expect(await expiry()).toBeUndefined();
+  const file = office.at("unlimited.yaml");
+  await founder.ok(`compose export --out ${file}`);
+  await founder.ok("access update till --expires 8h");
+  const { stdout, stderr } = await founder.run("rollback --yes");
+  expect(stdout + stderr).toContain("grants access");
+  expect(await expiry()).toBeUndefined();
+  await client.putRule("till", full.rule);
+  await founder.ok(`compose apply ${file} --yes`);
+  expect(await expiry()).toBeUndefined();
+});
+
+test("a rule allows nothing once it has expired, and the check and the list say so", async () => {
+  const { founder, client } = office;
+  const check = async () => (await founder.run("access check router 10.1.0.5 tcp/22")).stdout;
+  await founder.ok("access allow --name repair --from router --to hq --ports ssh --expires 2097-01-01T00:00:00Z");
+  expect(await check()).toContain("the rule repair expires at 2097-01-01T00:00:00Z");
+  const soon = new Date(Date.now() + 1_500).toISOString();
+  await client.putRule("repair", { from: ["router"], to: ["hq"], ports: ["tcp/22"], expires_at: soon });
+  await expect.poll(check, { timeout: 30_000 }).toMatch(/^not allowed: .*the rule repair expired at/);
+  expect(await founder.ok("access list")).toMatch(/repair .* expired/);
 });

@@ -81,6 +81,15 @@ describeUnlessMissing(await missingForWorld(), "a device and its gateway's own s
     await Promise.all(flows.map((flow) => flow.ended));
   });
 
+  test("a match ends at its expiry, with its open flows, although no agent sends another plan", async () => {
+    await site.apply({ cidr: LAN, ports: ["tcp/7001"], allowedUntil: new Date(Date.now() + 15_000).toISOString() });
+    const flows = PROTOCOLS.map((protocol) => site.hold("laptop", `${protocol} 10.71.3.10 7000`));
+    await Promise.all(flows.map((flow) => flow.waitFor(/open/)));
+    await Promise.all(flows.map((flow) => flow.ended));
+    await expectAnswer("laptop", "tcp 10.71.3.10 7000", REFUSED);
+    await expectAnswer("laptop", "tcp 10.71.3.10 7001", LAPTOP);
+  });
+
   test("IPv6 is refused at once, to the internet, the LAN and the gateway", async () => {
     await site.apply({ cidr: LAN });
     for (const address of ["2001:db8::10", "fd71:3::10", "fd71:3::1"]) {

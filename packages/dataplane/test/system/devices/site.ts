@@ -30,6 +30,8 @@ export interface Configuration {
   readonly ports?: string[];
   readonly isMasqueraded?: boolean;
   readonly seesMapped?: boolean;
+  /** If present, another rule allows the laptop TCP and UDP port 7000 until this instant. */
+  readonly allowedUntil?: string;
 }
 
 export interface Site {
@@ -113,13 +115,16 @@ async function siteIn(world: World<Place>): Promise<Site> {
 }
 
 function accessOf(configuration: Configuration, public_key: string): PlanAccess {
-  const { cidr, as, ports = ["tcp/7000", "udp/7000"], isMasqueraded, seesMapped } = configuration;
+  const { cidr, as, ports = ["tcp/7000", "udp/7000"], isMasqueraded, seesMapped, allowedUntil } = configuration;
   const laptop = `${LAPTOP}/32`;
   return {
     address_sets: [[laptop], [as ?? cidr]],
     matches: [
       { sources: 0, destinations: 1, ports },
       { sources: 1, destinations: 0, ports },
+      ...(allowedUntil
+        ? [{ sources: 0, destinations: 1, ports: ["tcp/7000", "udp/7000"], expires_at: allowedUntil }]
+        : []),
     ],
     captured: [],
     networks: [{ cidr, as }, { cidr: laptop }],

@@ -38,6 +38,7 @@ export {
   ticketText,
   topNotes,
   topRowsToAsk,
+  withExplicitRemovals,
 } from "@arctic/client/portable";
 export { mistakesIn } from "../../../changes/mistakes.ts";
 export { reasonForReplacing } from "../../../compat/old-revocations.ts";

@@ -28,13 +28,15 @@ export const atSessionGateway = (device: Device): Device => ({
   peer_id: device.session_peer_id ?? device.peer_id,
 });
 
+const isInForce = ({ is_expired }: Pick<Rule, "is_expired">): boolean => is_expired !== true;
+
 /** Builds the access policy in force from the API's lists. */
 export function accessOf(
   networks: readonly Network[],
-  rules: readonly RuleValue[],
+  rules: readonly (RuleValue & Pick<Rule, "is_expired">)[],
   devices: readonly Device[] = [],
 ): Access {
-  return accessFrom(networks, rules, devices.filter(({ is_expired }) => !is_expired).map(atSessionGateway));
+  return accessFrom(networks, rules.filter(isInForce), devices.filter(isInForce).map(atSessionGateway));
 }
 
 export interface AccessLists {
@@ -55,7 +57,10 @@ export function previewOf(now: AccessLists, edit: Edit): Preview {
   const kept = rules.filter(({ name }) => name !== replacedRule);
   const before = accessOf(renamed, rules, now.devices);
   const others = before.networks.filter(({ name }) => name !== (network?.name ?? replacedNetwork));
-  const after = new Access([...others, ...(network ? [network] : [])], [...kept, ...(rule ? [rule] : [])]);
+  const after = new Access(
+    [...others, ...(network ? [network] : [])],
+    [...kept.filter(isInForce), ...(rule ? [rule] : [])],
+  );
   const broken = kept.flatMap((one) => {
     const [flaw] = (before.flawOfRule(one) === undefined && after.flawOfRule(one)) || [];
     return flaw === undefined ? [] : `the rule ${one.name} then ${flaw}`;

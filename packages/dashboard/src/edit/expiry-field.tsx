@@ -1,0 +1,34 @@
+/** The form field for the expiry of a device or a rule. */
+import { localMomentReader } from "@arctic/agent/client/portable";
+import { RequestError } from "../api/request.ts";
+import { Field } from "../parts/parts.tsx";
+import type { TypedForm } from "./typed-form.ts";
+
+export function ExpiryField({ current }: { readonly current: string | undefined }) {
+  return (
+    <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Empty for never">
+      <input name="Expires" defaultValue={localTime(current)} />
+    </Field>
+  );
+}
+
+/**
+ * Reads the expiry, and rejects a new time in the past as a typing mistake. The agent accepts a past expiry, because a
+ * rollback may restore it.
+ */
+export function expiryIn(form: TypedForm, what: "device" | "rule", current: string | undefined): string | undefined {
+  // Keep the old value if the field is untouched. The field omits seconds, so parsing it would shift the time.
+  if (form.text("Expires") === localTime(current)) return current;
+  if (/^(never)?$/i.test(form.text("Expires"))) return undefined;
+  const time = form.one("Expires", localMomentReader("expiry"));
+  if (Date.parse(time) > Date.now()) return time;
+  const message = `Expires: this time has passed. Choose a later one, or delete the ${what}.`;
+  throw new RequestError(0, "INVALID_REQUEST", message);
+}
+
+/** An instant in local time, such as `2027-03-31 14:00`. */
+function localTime(instant: string | undefined): string {
+  if (instant === undefined) return "";
+  const date = new Date(instant);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16).replace("T", " ");
+}
