@@ -73,7 +73,7 @@ export function ruleText(rule: Pick<Rule, "from" | "to" | "ports" | "proxy" | "e
   return [
     `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}`,
     ...(proxy === false ? ["without the proxy"] : []),
-    ...(expires_at === undefined ? [] : [`until ${expiryCell({ expires_at })}`]),
+    ...(expires_at === undefined || expires_at === "never" ? [] : [`until ${expiryCell({ expires_at })}`]),
   ].join(", ");
 }
 

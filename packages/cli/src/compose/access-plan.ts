@@ -18,6 +18,7 @@ import {
   narrowedRuleText,
   selectsAny,
   settingsOf,
+  withExplicitRemovals,
   withoutAbsentDevices,
 } from "@arctic/agent/client/portable";
 import {
@@ -25,6 +26,7 @@ import {
   type AccessDifference,
   accessDifference,
   endOfDevice,
+  endOfRule,
   networksOfDevice,
   withNames,
 } from "@arctic/core/access";
@@ -177,7 +179,7 @@ export function planAccess(
   const inForce = () =>
     new Access(
       after.networks.filter(({ device = "" }) => !expired.has(device)),
-      allRules,
+      allRules.filter((rule) => endOfRule(rule) > Date.now()),
     );
   const [conflict] = [...resolved, ...allowed.devices].flatMap(({ name }) => conflictText(name, after));
   const peerNames = new Map(compose.peers.map(({ name }) => [idOf(name), name]));
@@ -269,7 +271,7 @@ function planRules(
     // If nothing remains of the rule, delete the existing rule, which may allow traffic that the file no longer allows.
     if (rule === undefined) return current ? [{ type: "delete_rule", name, etag: current.etag, why: "revoked" }] : [];
     const put = putOf("rule", current, rule);
-    return isNeeded(put) ? [{ type: "put_rule", rule, ...put }] : [];
+    return isNeeded(put) ? [{ type: "put_rule", rule: withExplicitRemovals("rule", current, rule), ...put }] : [];
   });
   return { steps, skipped };
 }

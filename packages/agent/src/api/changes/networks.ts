@@ -1,6 +1,6 @@
 /** Plans a change set's networks and rules. Both are signed under the networks' first names. */
 
-import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
+import { droppedRestriction, valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import {
   capabilitiesOf,
@@ -85,6 +85,12 @@ export function planRules(
   return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
     const { name } = change;
     if (change.value === null) return { change, before, facts: {} };
+    const dropped = droppedRestriction("rule", before, change.value);
+    if (dropped !== undefined)
+      throw new Problem(
+        "CONFLICT",
+        `the rule ${name} has the field ${dropped}, which this request omits: upgrade the program that sent it, repeat the field, or set it to "never"`,
+      );
     const value = { ...valueOfRule(change.value), proxy: change.value.proxy === false ? false : undefined };
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
     const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));

@@ -2,6 +2,7 @@ import type { Network, Rule } from "@arctic/client/schema";
 import type { PeerId, ServiceId } from "@arctic/core";
 import {
   type Authored,
+  endOfRule,
   faultsOf,
   faultsOfRule,
   type Gateways,
@@ -143,14 +144,15 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
 
 export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & Authored): Rule {
   const { access } = peer.policy;
-  const found = faultsOfRule(rule, access, gateways);
+  const is_expired = rule.expires_at === undefined ? undefined : endOfRule(rule) <= peer.clock.now();
+  const found = is_expired ? [] : faultsOfRule(rule, access, gateways);
   const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
   const faults = found
     .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
     .slice(0, MAX_FAULTS)
     .map(withDetail);
   const problem = found.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
-  return { ...(rule as Rule), etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
+  return { ...(rule as Rule), is_expired, etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
 }
 
 /** A list of rules has to fit into a relayed response. */
