@@ -182,6 +182,7 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
     ...current,
     ...plain,
     addresses: announced.length === 0 ? peer.defaultAddresses() : announced,
+    ...(addresses !== undefined && { fixed_addresses: addresses }),
     ...(entry === undefined ? {} : { entry: { role: entry.role, claimed_at: claimedAt } }),
   };
   const { rejection } = peer.write("peer", peer.identity.peerId, jsonFromBody(next), authorOf(call));
@@ -258,6 +259,7 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
     description: body?.description ?? "",
     ...(address === undefined ? {} : { address }),
     addresses,
+    ...(body?.fixed_addresses !== undefined && { fixed_addresses: [...body.fixed_addresses] }),
     api_access: body?.api_access ?? ("full" as const),
     ...(body?.entry === undefined ? {} : { entry: { role: body.entry.role, claimed_at: body.entry.claimed_at } }),
     ...(body === undefined
