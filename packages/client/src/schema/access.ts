@@ -96,12 +96,11 @@ export const ruleInputSchema = z.strictObject({
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule>);
 export type RuleInput = z.infer<typeof ruleInputSchema>;
 
-/** Returns the rule that a request describes, without its name. */
+/** Returns the rule that a request describes, without its name and without `proxy`, which has a record of its own. */
 export function valueOfRule(input: RuleInput) {
-  const { from, to, ports, proxy, expires_at = "never", ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
-  const bypass = proxy === false ? { proxy } : {};
+  const { from, to, ports, proxy: _, expires_at = "never", ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
   const expiry = expires_at === "never" ? {} : { expires_at: new Date(expires_at).toISOString() };
-  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...bypass, ...expiry };
+  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...expiry };
 }
 
 const ruleSchema = z.object({

@@ -14,7 +14,7 @@ export type Shape<T> = ((value: unknown) => Complaint | undefined) & { readonly 
 export type Shaped<S> = S extends Shape<infer T> ? T : never;
 
 /** A field that may be absent; null is not absent. */
-interface Optional<T> {
+export interface Optional<T> {
   readonly optional: Shape<T>;
 }
 type Fields = Readonly<Record<string, Shape<unknown> | Optional<unknown>>>;
