@@ -196,7 +196,8 @@ async function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, acce
 async function hubAtUrl(compose: Compose, access: Access): Promise<Hub | undefined> {
   const { url, store, timeoutMs, acceptTimeoutMs } = access;
   if (url === undefined) return undefined;
-  const seen = access.trust === undefined ? await probe(url, timeoutMs, access) : undefined;
+  const hasCertificate = !url.startsWith("http://");
+  const seen = access.trust === undefined && hasCertificate ? await probe(url, timeoutMs, access) : undefined;
   if (seen?.type === "not_bootstrapped") return undefined;
   const options = { endpoints: [url], timeoutMs, acceptTimeoutMs };
   const clusters = store.clusters();

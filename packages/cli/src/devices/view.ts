@@ -12,7 +12,9 @@ export async function withStatus(
   devices: readonly Device[],
   peers: readonly Peer[],
 ): Promise<Device[]> {
-  const gateways = peers.filter(({ id, is_local }) => !is_local && devices.some((device) => gatewayOf(device) === id));
+  // Behind a load balancer, the two lists may come from different agents, so `is_local` says nothing.
+  const unknown = devices.filter(({ status }) => status === undefined);
+  const gateways = peers.filter(({ id }) => unknown.some((device) => gatewayOf(device) === id));
   const up = gateways.filter(({ is_down }) => is_down !== true);
   const answers = await askMembers(client, up, (gateway) => gateway.allDevices());
   const seen = answers.flatMap((answer) =>
