@@ -9,6 +9,7 @@ import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
 import { issuedFileOf } from "./portable/issued-file.ts";
 import type { Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
+import { type PolicyChange, policyChangesSchema } from "./schema/change-set.ts";
 import {
   type Device,
   type DeviceInput,
@@ -20,9 +21,8 @@ import {
   valueOfFailover,
 } from "./schema/device.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
-import { type PolicyChange, policyChangesSchema } from "./schema/policy/change-set.ts";
+import type { Conflict, RevokedKey } from "./schema/policy/revocation.ts";
 import type { DeviceState } from "./schema/report.ts";
-import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Service } from "./schema/service.ts";
 import { changeSetRequestSchema, signSet, statementsOfSet } from "./signing/change-set.ts";
 import { grantOf, grantOfWhole, withApproval } from "./signing/service-grant.ts";

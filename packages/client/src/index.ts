@@ -26,6 +26,12 @@ export {
   ruleInputSchema,
 } from "./schema/access.ts";
 export type { Bootstrap, Bootstrapped } from "./schema/bootstrap.ts";
+export {
+  type ChangeSetOutcome,
+  MAX_CHANGES,
+  type PolicyChange,
+  type UndoneChange,
+} from "./schema/change-set.ts";
 export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "./schema/cluster.ts";
 export { readBy } from "./schema/common/fields.ts";
 export { PROBLEM_CODES, type ProblemCode } from "./schema/common/problem.ts";
@@ -67,14 +73,8 @@ export type { AccessMatrix } from "./schema/monitoring/matrix.ts";
 export type { Overview } from "./schema/monitoring/overview.ts";
 export type { Machine, Top } from "./schema/monitoring/top.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
-export {
-  type ChangeSetOutcome,
-  MAX_CHANGES,
-  type PolicyChange,
-  type UndoneChange,
-} from "./schema/policy/change-set.ts";
+export type { Conflict, RevokedKey } from "./schema/policy/revocation.ts";
 export type { DeviceState, Hop, Report, Trace, TraceRequest } from "./schema/report.ts";
-export type { Conflict, RevokedKey } from "./schema/revocation.ts";
 export {
   type CreateService,
   createServiceSchema,

@@ -42,7 +42,6 @@ export { type AccessDifference, accessDifference } from "./access/difference.ts"
 export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
 export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
-export { POLICY_FIELDS, type PolicyType } from "./access/fields/resources.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export {
   type Followed,
@@ -82,8 +81,10 @@ export {
   DEVICE_RANGE,
   foundClosedCluster,
   noProxyValue,
+  POLICY_FIELDS,
   Policy,
   type PolicySource,
+  type PolicyType,
   policyBody,
   type Subject,
   signNoProxy,

@@ -5,9 +5,10 @@
 import type { LicenseReply } from "@arctic/agent/client";
 import { isUnknownQuery } from "@arctic/agent/client/portable";
 import type { License } from "@arctic/core";
-import { warn } from "../devices/warnings.ts";
 import { usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
+import { say } from "../view/output.ts";
+import { oneLine } from "../view/table.ts";
 
 /** Returns a warning if some peers cannot keep removals. */
 export function undoneRemovalsWarnings(peers: readonly string[]): string[] {
@@ -52,9 +53,10 @@ export async function checkAtOldAgent(
 }
 
 async function confirmUnlisted(flags: { readonly yes: boolean }): Promise<void> {
-  warn([
+  const warnings = [
     ...undoneRemovalsWarnings(["the answering peer"]),
     "the credentials, peers, networks and rules that the credential removed after that time will return. arctic history lists them.",
-  ]);
+  ];
+  for (const warning of warnings) say(oneLine(`Warning: ${warning}`));
   await confirm("Restore this access?", flags);
 }

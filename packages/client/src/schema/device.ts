@@ -16,7 +16,7 @@ import {
   withoutReply,
   write,
 } from "./common/policy.ts";
-import { revokedKeySchema } from "./revocation.ts";
+import { revokedKeySchema } from "./policy/revocation.ts";
 
 const resolver = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
 const endpoint = readBy(hostPortReader(), z.string().max(260));

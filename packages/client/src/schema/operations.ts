@@ -1,5 +1,6 @@
 import type * as z from "zod";
 import { accessOperations } from "./access.ts";
+import { changeSetOperations } from "./change-set.ts";
 import { clusterOperations } from "./cluster.ts";
 import type { Operation } from "./common/operation.ts";
 import { credentialOperations } from "./credential.ts";
@@ -10,9 +11,8 @@ import { matrixOperations } from "./monitoring/matrix.ts";
 import { monitoringOperations } from "./monitoring/operations.ts";
 import { overviewOperations } from "./monitoring/overview.ts";
 import { peerOperations } from "./peer.ts";
-import { changeSetOperations } from "./policy/change-set.ts";
+import { revocationOperations } from "./policy/revocation.ts";
 import { reportOperations } from "./report.ts";
-import { revocationOperations } from "./revocation.ts";
 import { serviceOperations } from "./service.ts";
 
 /** The API as one table. The server, the client and the OpenAPI document are derived from it. */

@@ -2,8 +2,8 @@
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import { DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import * as z from "zod";
+import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
-import type { PolicyChange } from "../schema/policy/change-set.ts";
 import {
   deviceStatements,
   networkStatements,

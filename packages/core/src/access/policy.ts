@@ -12,6 +12,7 @@ import type { Client, Clients } from "../trust/clients.ts";
 import { admitPeer, createClient, type Decider } from "../trust/sign-decision.ts";
 import { Access } from "./access.ts";
 import {
+  DEVICE_FIELDS,
   type Device,
   type DeviceSettings,
   deviceRangeShape,
@@ -24,7 +25,7 @@ import {
 } from "./devices.ts";
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
-import { aboutIn } from "./fields/resources.ts";
+import { descriptiveFieldsIn } from "./fields/table.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
 import {
   type Approval,
@@ -32,8 +33,10 @@ import {
   endOfRule,
   failoverShape,
   isName,
+  NETWORK_FIELDS,
   type Network,
   networkShape,
+  RULE_FIELDS,
   type Rule,
   ruleShape,
 } from "./values.ts";
@@ -57,6 +60,12 @@ export const DEVICE_RANGE = "setting:device-range";
 
 /** The default settings of devices' WireGuard files. A device can override them. */
 export const DEVICE_DEFAULTS = "setting:device-defaults";
+
+/** The fields that an operator sets on each type of resource, except its name. */
+export const POLICY_FIELDS = { network: NETWORK_FIELDS, device: DEVICE_FIELDS, rule: RULE_FIELDS } as const;
+
+/** A type of resource that has a field table. */
+export type PolicyType = keyof typeof POLICY_FIELDS;
 
 /** The author and the time of the last change. */
 export interface Authored {
@@ -340,6 +349,13 @@ export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: Clus
 /** The settings that a device's record has beside its value. */
 function overridesIn(edit: Edit | undefined): DeviceSettings {
   return edit?.subject.startsWith("device:") ? deviceSettingsFrom(edit.record.body.file) : {};
+}
+
+/** Returns the descriptive fields in the record of a network, a device or a rule. Other subjects have none. */
+function aboutIn(subject: string, body: Readonly<Record<string, unknown>>): object {
+  if (body.about === undefined) return {};
+  const [type = ""] = subject.split(":");
+  return Object.hasOwn(POLICY_FIELDS, type) ? descriptiveFieldsIn(POLICY_FIELDS[type as PolicyType], body.about) : {};
 }
 
 function publicKeyIn(value: object | undefined): string | undefined {

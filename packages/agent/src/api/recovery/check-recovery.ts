@@ -1,7 +1,7 @@
 /** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
 import { type Crypto, type License, operatorsOf } from "@arctic/core";
 import { lostByRenewal, type TrustChange } from "@arctic/core/access";
-import { agentsThatUndoRemovals, whyMisread } from "../../compat/old-recovery.ts";
+import { agentsThatUndoRemovals, whyMisread } from "../../compat/api/old-recovery.ts";
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";

@@ -17,8 +17,8 @@ import {
   scopeName,
 } from "@arctic/core";
 import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
+import { agentsThatUndoRemovals } from "../../compat/api/old-recovery.ts";
 import { clientsWithShownIds } from "../../compat/old-clients.ts";
-import { agentsThatUndoRemovals } from "../../compat/old-recovery.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";

@@ -4,7 +4,7 @@
  */
 import { type Crypto, isOperatorKeyId, type License, type PeerId } from "@arctic/core";
 import { authorityAfter, capabilitiesOf } from "@arctic/core/access";
-import type { LocalPeer } from "../peer/local-peer.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** Returns the names of the agents among `members` that cannot keep the removals of a revoked client. */
 export function agentsThatUndoRemovals(

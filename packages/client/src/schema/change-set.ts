@@ -1,10 +1,10 @@
 /** Change sets: many changes to networks, devices and rules, which the agent stores together or not at all. */
 import * as z from "zod";
-import { networkInputSchema, ruleInputSchema } from "../access.ts";
-import { clientId, instant, peerId } from "../common/fields.ts";
-import type { Operation } from "../common/operation.ts";
-import { policyName, read, write } from "../common/policy.ts";
-import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOperations } from "../device.ts";
+import { networkInputSchema, ruleInputSchema } from "./access.ts";
+import { clientId, instant, peerId } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { policyName, read, write } from "./common/policy.ts";
+import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOperations } from "./device.ts";
 
 /** The most changes in one set. */
 export const MAX_CHANGES = 10_000;
