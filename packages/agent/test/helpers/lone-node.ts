@@ -32,6 +32,7 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
     otherAgents: () => [],
     peerRecord: () => undefined,
     initialSync: async () => undefined,
+    subscribe: () => () => undefined,
   } as unknown as LocalPeer;
   return { peer, node, founder, customerId: license.customer_id };
 }

@@ -14,7 +14,10 @@ peers:
 describe("a compose file", () => {
   test("with 150,000 mistakes is refused with the first of them", () => {
     const text = `${HEAD}access: [${"1,".repeat(150_000)}]`;
-    expect(() => parseCompose(text, "f")).toThrow(/^more than \d+ mistakes:\n.*access\[0\] must be of type object/);
+    // Whether all of them can be counted depends on the size of the stack.
+    expect(() => parseCompose(text, "f")).toThrow(
+      /^(150000|more than \d+) mistakes:\n.*access\[0\] must be of type object/,
+    );
   });
 
   test("is filled with defaults", () => {
