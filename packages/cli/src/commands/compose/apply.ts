@@ -95,7 +95,9 @@ export default class ComposeApply extends ClusterCommand {
       step.type === "delete_rule" ? step.why !== "revoked" : ["delete_network", "delete_device"].includes(step.type),
     ).length;
     if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
-    if (plan.undoes?.length) await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
+    // A pipeline that ran without --yes before keeps running. It refuses with --fail-on-undo.
+    if (plan.undoes?.length && process.stdin.isTTY)
+      await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
     const applied = await applyPlan(prepared, { access, license, ...options });

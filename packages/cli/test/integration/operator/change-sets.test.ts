@@ -147,7 +147,7 @@ test("a renamed device keeps its address and its file, and a renamed network kee
   expect((await office.client.allRevokedKeys()).map(({ public_key }) => public_key)).not.toContain(anna.public_key);
 });
 
-test("a file that undoes a manual deletion or restriction names its author, and needs consent", async () => {
+test("a file that undoes a manual deletion or restriction names its author, and --fail-on-undo refuses it", async () => {
   const oncall = await office.colleague("oncall");
   const file = written(base);
   for (const [command, undone] of [
@@ -158,11 +158,9 @@ test("a file that undoes a manual deletion or restriction names its author, and 
     await oncall.ok(command);
     const rules = await office.client.allRules();
     const refused = await office.founder.run(`compose apply ${file} --yes --fail-on-undo`);
-    const unconfirmed = await office.founder.run(`compose apply ${file}`);
-    for (const { code, stderr } of [refused, unconfirmed]) {
-      expect(code).not.toBe(0);
-      expect(stderr).toContain(undone);
-    }
+    expect(refused.code).toBe(1);
+    expect(refused.stderr).toContain(undone);
+    expect(await office.founder.ok(`compose apply ${file} --dry-run`)).toContain(undone);
     expect(await office.client.allRules()).toEqual(rules);
   }
   await office.founder.ok(`compose apply ${file} --yes`);
