@@ -36,7 +36,10 @@ describeInBrowser("the dashboard, if its lists arrive late", () => {
   /** Presses a button that sends a change, and expects the agent to accept the change. */
   async function expectAccepted(click: () => Promise<void>): Promise<void> {
     const [response] = await Promise.all([
-      page.waitForResponse((response) => ["PUT", "DELETE"].includes(response.request().method())),
+      page.waitForResponse(
+        (response) =>
+          ["PUT", "DELETE"].includes(response.request().method()) || response.url().endsWith("/v1/access/changes"),
+      ),
       click(),
     ]);
     expect(response.ok(), `${response.url()} answered ${response.status()}`).toBe(true);
