@@ -55,16 +55,16 @@ const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsW
 
 /** The fields that an operator sets on a device. The separate fields, and an empty `dns`, are in the note `file`. */
 export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
-  peer_id: restricting(idOf("peer")),
+  peer_id: restricting(idOf("peer"), "none"),
   public_key: restricting(key32),
   address: restricting(matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address")),
-  network: restricting(optional(ipv4Network)),
+  network: restricting(optional(ipv4Network), "adds"),
   groups: restricting(groupsShape),
   expires_at: restricting(optional(instant)),
   routes: SEPARATE,
-  dns: restricting(optional(listOf(text(1, 45), MOST.resolvers, 1))),
+  dns: restricting(optional(listOf(text(1, 45), MOST.resolvers, 1)), "none"),
   search_domains: SEPARATE,
-  endpoint: restricting(optional(text(1, 260))),
+  endpoint: restricting(optional(text(1, 260)), "none"),
   mtu: SEPARATE,
   description: descriptionField,
 };

@@ -90,10 +90,10 @@ type NetworkFields = Omit<Network, "name" | "first_name" | "device">;
 /** The fields that an operator sets on a network. */
 export const NETWORK_FIELDS: FieldTable<NetworkFields> = {
   cidr: restricting(cidr),
-  as: restricting(optional(cidr)),
-  peer_ids: restricting(listOf(idOf("peer"), MOST.gateways, 1)),
+  as: restricting(optional(cidr), "adds"),
+  peer_ids: restricting(listOf(idOf("peer"), MOST.gateways, 1), "none"),
   groups: restricting(groupsShape),
-  masquerade: restricting(boolean),
+  masquerade: restricting(boolean, "none"),
   description: descriptionField,
 };
 

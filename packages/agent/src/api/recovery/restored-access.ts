@@ -1,6 +1,6 @@
 /** Compares a cluster before and after a revocation or a new license, and lists the access that would return. */
 import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
-import { authorityAfter, endOfDevice, Policy, type TrustChange } from "@arctic/core/access";
+import { authorityAfter, endOfDevice, POLICY_FIELDS, Policy, type TrustChange } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 
@@ -9,9 +9,6 @@ interface RestoredAccess {
   readonly type: "credential" | "peer" | "network" | "device" | "rule" | "service" | "setting" | "decisions of";
   readonly name: string;
 }
-
-/** The fields that say what a network, device or rule grants. A list grants each of its items. */
-const GRANTING_FIELDS = ["cidr", "as", "groups", "public_key", "address", "network", "from", "to", "ports"];
 
 /** Returns the access that the cluster would have after the change, and does not have now. */
 export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustChange, now: Millis): RestoredAccess[] {
@@ -33,15 +30,17 @@ export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustCha
   const namesByType: [RestoredAccess["type"], string[]][] = [
     ["credential", clients.map(({ clientId }) => names.get(clientId) ?? clientId)],
     ["peer", peers.map((id) => peer.bodyOf(id)?.name ?? id)],
-    ["network", widened(before.networks, after.networks)],
-    ["device", widened(before.devices, devices)],
-    ["rule", widened(before.rules, after.rules)],
+    ["network", widened("network", before.networks, after.networks)],
+    ["device", widened("device", before.devices, devices)],
+    ["rule", widened("rule", before.rules, after.rules)],
     ["service", services.map(({ id, body }) => String(body.name ?? id))],
     ["setting", before.requiresApproval && !after.requiresApproval ? ["services without approval"] : []],
     ["decisions of", laterEnds(cluster.license, change.license).map((id) => names.get(id) ?? id)],
   ];
   return namesByType.flatMap(([type, list]) => list.map((name) => ({ type, name })));
 }
+
+type Field = (typeof POLICY_FIELDS.rule)["from"];
 
 interface Named {
   readonly name: string;
@@ -50,23 +49,28 @@ interface Named {
 }
 
 /** Returns the names of the items that are new in `after`, last longer, or grant something that they did not. */
-function widened(before: readonly Named[], after: readonly Named[]): string[] {
+function widened(type: keyof typeof POLICY_FIELDS, before: readonly Named[], after: readonly Named[]): string[] {
   const idOf = ({ name, first_name = name }: Named): string => first_name;
   const endOf = ({ expires_at = "" }: Named): Millis => msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
   const presentById = new Map(before.map((item) => [idOf(item), item]));
   const isWider = (item: Named): boolean => {
     const present = presentById.get(idOf(item));
-    if (present === undefined || endOf(item) > endOf(present)) return true;
-    return GRANTING_FIELDS.some((field) => grantsMore(field, Reflect.get(present, field), Reflect.get(item, field)));
+    if (present === undefined) return true;
+    return Object.entries(POLICY_FIELDS[type]).some(([name, field]) =>
+      name === "expires_at"
+        ? endOf(item) > endOf(present)
+        : grantsMore(field, Reflect.get(present, name), Reflect.get(item, name)),
+    );
   };
   return after.filter(isWider).map(({ name }) => name);
 }
 
-function grantsMore(field: string, present: unknown, next: unknown): boolean {
-  // A rule without ports allows all ports.
-  if (field === "ports" && (present === undefined || next === undefined)) return present !== undefined;
+function grantsMore(field: Field, present: unknown, next: unknown): boolean {
+  if (field.kind !== "restricting" || field.effect === "none") return false;
+  if (next === undefined) return field.effect === "limits" && present !== undefined;
+  if (present === undefined) return field.effect === "adds";
   const granted = [present].flat();
-  return next !== undefined && [next].flat().some((item) => !granted.includes(item));
+  return [next].flat().some((item) => !granted.includes(item));
 }
 
 /**

@@ -12,8 +12,17 @@ import { and, hasShape, object, type Shape, type Shaped } from "../../encoding/s
  * - `separate`: in a note or a record of its own, which the resource's own code writes and reads.
  */
 export type Field<T = unknown> =
-  | { readonly kind: "restricting" | "descriptive"; readonly shape: FieldShape<T> }
+  | { readonly kind: "restricting" | "descriptive"; readonly shape: FieldShape<T>; readonly effect?: Effect }
   | { readonly kind: "separate" };
+
+/**
+ * What a restricting field does to the access that its resource grants. A list allows each of its items.
+ *
+ * - `limits`: the value is what is allowed. Without the field, everything is allowed. This is the default.
+ * - `adds`: the value is what is allowed. Without the field, nothing more is allowed.
+ * - `none`: the value only says how the traffic is carried.
+ */
+type Effect = "limits" | "adds" | "none";
 
 type FieldShape<T> = Shape<T> | { readonly optional: Shape<T> };
 
@@ -22,7 +31,11 @@ export type FieldTable<T> = { readonly [K in keyof Required<T>]: Field<T[K]> };
 
 type AnyTable = Readonly<Record<string, Field>>;
 
-export const restricting = <T>(shape: FieldShape<T>): Field<T> => ({ kind: "restricting", shape });
+export const restricting = <T>(shape: FieldShape<T>, effect: Effect = "limits"): Field<T> => ({
+  kind: "restricting",
+  shape,
+  effect,
+});
 export const descriptive = <T>(shape: FieldShape<T>): Field<T> => ({ kind: "descriptive", shape });
 export const SEPARATE = { kind: "separate" } as const;
 
