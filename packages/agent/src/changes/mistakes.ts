@@ -93,7 +93,8 @@ function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
   const rangeText = deviceRangeOf(draft);
   const range = parseCidr(rangeText ?? "");
   const networks = itemsAfter(draft.present.networks, draft.networks);
-  const networkNames = new Set(networks.flatMap(({ name, first_name }) => [name, first_name]));
+  const networkNames = new Set(networks.map(({ name }) => name));
+  const renamed = new Map(networks.map(({ name, first_name }) => [first_name, name]));
   const others = untouched(draft.present.devices, draft.devices);
   const byAddress = new Map(others.map((device) => [device.address, device]));
   const byKey = new Map(others.map((device) => [device.public_key, device]));
@@ -108,6 +109,9 @@ function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
       return "has an address inside its own network: leave the address out";
     const own = networksOfDevice(device);
     if (own.some(({ name }) => networkNames.has(name))) return "has the name of a network: choose another one";
+    const holder = own.map(({ name }) => renamed.get(name)).find(Boolean);
+    if (holder !== undefined)
+      return `has the original name of the network ${holder}, which stays reserved: choose another name, or first delete ${holder}`;
     return own.map(({ name }) => access.conflictOf(name)).find(Boolean);
   };
   for (const edit of draft.devices) {

@@ -247,8 +247,9 @@ function siteOf(network: Network): Site | undefined {
 function conflictOf(site: Site, others: readonly Site[]): ConflictFacts | undefined {
   if (site.name === ALL || site.groups.includes(ALL)) return { cause: "name_reserved" };
   if (site.isInternet && site.groups.length > 0) return { cause: "internet_in_group" };
-  if (site.groups.some((group) => group === site.name || group === site.first_name))
-    return { cause: "group_is_own_name" };
+  if (site.groups.includes(site.name)) return { cause: "group_is_own_name" };
+  if (site.first_name !== undefined && site.groups.includes(site.first_name))
+    return { cause: "group_is_first_name", group: site.first_name, other: site.name };
   for (const other of others) {
     if (other.name === site.name) return { cause: other.device ? "name_of_device" : "name_of_network" };
     if (other.groups.includes(site.name)) return { cause: "name_of_group", other: other.name };

@@ -24,7 +24,7 @@ const NOT_IN_FORCE = {
   name_of_group: ({ other }: Facts<"other">) => `has the name of a group of ${other}: choose another name`,
   group_is_network: ({ group }: Facts<"group">) => `is in the group ${group}, but that is the name of a network`,
   group_is_first_name: ({ group, other }: Facts<"group" | "other">) =>
-    `is in the group ${group}, but that was the original name of ${other}: choose another group`,
+    `is in the group ${group}, but that was the original name of the network ${other}, and stays reserved: choose another group, or first delete ${other}`,
   network_overlaps: overlapping(() => "give it other addresses with --as, or with the field as"),
   device_overlaps: overlapping(() => "give it other addresses"),
   internet_overlaps: overlapping((other) => `add its peer to ${other} as a second gateway`),

@@ -147,6 +147,23 @@ test("a renamed device keeps its address and its file, and a renamed network kee
   expect((await office.client.allRevokedKeys()).map(({ public_key }) => public_key)).not.toContain(anna.public_key);
 });
 
+test("a file that gives a renamed network's first name to a group or a device is told why it cannot", async () => {
+  const lab = { name: "lab", cidr: "10.7.0.0/24", peer: "peer-0" };
+  const renamed = { ...lab, name: "works" };
+  for (const network of [lab, renamed])
+    await office.founder.ok(`compose apply ${written({ networks: [network] })} --prune --yes`);
+  const name = (await office.founder.json("networks get works")).first_name;
+  for (const sections of [
+    { networks: [renamed], devices: [{ ...anna, name }] },
+    { networks: [renamed], devices: [{ ...anna, groups: [name] }] },
+    { networks: [renamed, { ...hq, groups: [name] }] },
+    { networks: [{ ...renamed, groups: [name] }] },
+  ]) {
+    const { stderr } = await office.founder.run(`compose apply ${written(sections)} --prune --dry-run`);
+    expect(stderr).toMatch(/original name of the network works, \w+ stays reserved: choose another .* delete works/);
+  }
+});
+
 test("a file that undoes a manual deletion or restriction names its author, and --fail-on-undo refuses it", async () => {
   const oncall = await office.colleague("oncall");
   const file = written(base);
