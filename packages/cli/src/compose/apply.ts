@@ -26,8 +26,10 @@ export interface ApplyOptions {
 export interface Applied {
   readonly clusterId: string | undefined;
   readonly done: readonly Step[];
-  /** The items skipped because of a revoked key or `isIgnoringUnreachable`. */
+  /** The items skipped because of a revoked key or an unreachable peer. */
   readonly failed: readonly { readonly text: string; readonly reason: string }[];
+  /** The names of the members that are down, and therefore do not have the changes yet. */
+  readonly down: readonly string[];
 }
 
 /** Applies the plan. The next run resumes an interrupted plan. A thrown Failure lists the completed steps. */
@@ -56,12 +58,14 @@ class PlanRunner {
   readonly #clientByName = new Map<string, Client>();
   readonly done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
+  readonly #down: Set<string>;
   #hub: Hub | undefined;
 
   constructor(prepared: Prepared, options: ApplyOptions) {
     this.#prepared = prepared;
     this.#options = options;
     this.#hub = prepared.hub;
+    this.#down = new Set(prepared.plan.down);
     for (const [name, peer] of prepared.observed.peerByName) {
       if (peer.type === "member") this.#idByName.set(name, peer.peer.id);
     }
@@ -90,7 +94,7 @@ class PlanRunner {
     const isHub = (step: Step) => Number("peer" in step && step.peer === this.#hub?.name);
     for (const step of steps.filter(closesApi).sort((a, b) => isHub(a) - isHub(b)))
       await this.#attempt([step], () => this.#do(step));
-    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed };
+    return { clusterId: this.#hub?.cluster?.cluster_id, done: this.done, failed: this.#failed, down: [...this.#down] };
   }
 
   async #applyAccess(steps: readonly AccessStep[]): Promise<void> {
@@ -110,14 +114,20 @@ class PlanRunner {
     const texts = steps.map(stepText);
     const report = (mark: string, more = "") => say(texts.map((text) => `  ${mark}  ${text}`).join("\n") + more);
     showProgress(texts.length === 1 ? `${texts[0]}` : `${texts.length} changes to networks, devices and rules`);
+    const skip = (reason: string): void => {
+      report("✗", `: ${reason}`);
+      this.#failed.push(...texts.map((text) => ({ text, reason })));
+    };
+    const [down] = steps.flatMap((step) => this.#prepared.plan.blocked.get(step) ?? []);
+    if (down !== undefined) return skip(`${down} is down`);
     try {
       await send();
     } catch (error) {
-      const isSkipped = this.#options.isIgnoringUnreachable && isUnreachable(error);
-      report("✗", isSkipped ? `: ${error.message}` : "");
-      if (!isSkipped) throw error;
-      this.#failed.push(...texts.map((text) => ({ text, reason: error.message })));
-      return;
+      // No later step depends on a peer's own step. After a ConnectionError, the hub itself may be down.
+      const isOwnStep = error instanceof ApiError && steps.every(isPeerStep);
+      if (isUnreachable(error) && (isOwnStep || this.#options.isIgnoringUnreachable)) return skip(error.message);
+      report("✗");
+      throw error;
     }
     this.done.push(...steps);
     report("✓", ` (${secondsText(Date.now() - startedAt)})`);
@@ -252,6 +262,8 @@ class PlanRunner {
       // Skip internal peers, which accept relayed changes but do not answer queries.
       if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
       if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
+      if (peer.state === "unreachable" && this.#prepared.probes.get(name)?.type === "silent") this.#down.add(name);
+      if (this.#down.has(name)) return [];
       try {
         return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);
       } catch (error) {
@@ -306,7 +318,8 @@ class PlanRunner {
     const startedAt = Date.now();
     showProgress(`waiting until ${what}`);
     await waitUntil(`the wait until ${what}`, missing);
-    say(`  ✓  ${what} (${secondsText(Date.now() - startedAt)})`);
+    const except = this.#down.size === 0 ? "" : `, except ${[...this.#down].join(", ")}`;
+    say(`  ✓  ${what}${except} (${secondsText(Date.now() - startedAt)})`);
   }
 
   /** Saves the endpoints and certificates of all peers. */
@@ -368,6 +381,10 @@ class PlanRunner {
 
 function isServiceStep(step: Step): boolean {
   return step.type === "create_service" || step.type === "update_service" || step.type === "delete_service";
+}
+
+function isPeerStep(step: Step): boolean {
+  return step.type === "update_peer" || isServiceStep(step);
 }
 
 function isUnreachable(error: unknown): error is ConnectionError | ApiError {

@@ -19,9 +19,9 @@ export type ObservedPeer =
   | { readonly type: "not_bootstrapped" }
   /** The host is a peer of another cluster. */
   | { readonly type: "stranger"; readonly peerId: string }
-  /** The host is a member of the cluster. */
-  | { readonly type: "member"; readonly peer: Peer }
-  /** Neither this machine nor the cluster can reach the host. */
+  /** The host is a member of the cluster. `isDown` is true if neither this machine nor the cluster can reach it. */
+  | { readonly type: "member"; readonly peer: Peer; readonly isDown?: boolean }
+  /** The host cannot take part, and the plan skips everything that names it. */
   | { readonly type: "unreachable"; readonly reason: string };
 
 export interface Observed {
@@ -68,6 +68,10 @@ export interface Plan {
   readonly steps: readonly Step[];
   /** Peers that cannot be reached. The plan skips them. */
   readonly unreachable: readonly { readonly peer: string; readonly reason: string }[];
+  /** The names of the members that are down. */
+  readonly down: readonly string[];
+  /** The steps that need a member that is down, each with that member's name. */
+  readonly blocked: ReadonlyMap<Step, string>;
   /** Services that are not in the file. They stay unless pruned. */
   readonly unlisted: readonly { readonly name: string; readonly id: Service["id"] }[];
   /** How the steps change the access between networks. */
@@ -111,28 +115,54 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
   const bootstraps = compose.peers
     .filter(({ name }) => stateOf(name).type === "not_bootstrapped")
     .sort((a, b) => Number(b.name === founder) - Number(a.name === founder));
+  const steps: Step[] = [
+    ...bootstraps.map(
+      (peer): Step => ({
+        type: "bootstrap",
+        peer: peer.name,
+        address: peer.address,
+        role: peer.name === founder ? "founder" : "joiner",
+      }),
+    ),
+    ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: peer.address })),
+    ...peerUpdates.filter((step) => !closesApi(step)),
+    ...accessSteps.filter(isPossible),
+    ...services,
+    ...(isPruning ? pruned : []),
+    // These steps come last, because a peer whose `api_access` is `internal` refuses further requests from the CLI.
+    ...peerUpdates.filter(closesApi),
+  ];
+  const down = [...observed.peerByName].flatMap(([name, peer]) => (peer.type === "member" && peer.isDown ? name : []));
   return {
-    steps: [
-      ...bootstraps.map(
-        (peer): Step => ({
-          type: "bootstrap",
-          peer: peer.name,
-          address: peer.address,
-          role: peer.name === founder ? "founder" : "joiner",
-        }),
-      ),
-      ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: peer.address })),
-      ...peerUpdates.filter((step) => !closesApi(step)),
-      ...accessSteps.filter(isPossible),
-      ...services,
-      ...(isPruning ? pruned : []),
-      // These steps come last, because a peer whose `api_access` is `internal` refuses further requests from the CLI.
-      ...peerUpdates.filter(closesApi),
-    ],
+    steps,
+    down,
+    blocked: blockedSteps(steps, down, observed),
     unreachable,
     access,
     unlisted: unlisted.map(({ name, id }) => ({ name, id })),
   };
+}
+
+/** Finds the steps that change the settings or the services of a member that is down. */
+function blockedSteps(steps: readonly Step[], down: readonly string[], observed: Observed): Map<Step, string> {
+  const sourceOf = (id: string) =>
+    nameOf(observed.services.find((one) => one.id === id)?.source_peer_id ?? "", observed);
+  // A service moves only if both source peers are up. Otherwise it would be lost, or exist twice.
+  const sourcesOf = (name: string) =>
+    steps.flatMap((step) => {
+      if (step.type === "create_service" && step.service.name === name) return step.service.source_peer;
+      return step.type === "delete_service" && step.why === "moved" && step.name === name ? sourceOf(step.id) : [];
+    });
+  const neededBy = (step: Step): string[] => {
+    if (step.type === "update_peer") return [step.peer];
+    if (step.type === "update_service") return [step.service.source_peer];
+    if (step.type === "create_service") return sourcesOf(step.service.name);
+    if (step.type === "delete_service") return step.why === "moved" ? sourcesOf(step.name) : [sourceOf(step.id)];
+    return [];
+  };
+  return new Map(
+    down.flatMap((peer) => steps.filter((step) => neededBy(step).includes(peer)).map((step) => [step, peer])),
+  );
 }
 
 /** The order in which peers are tried as the hub: the server, the fallback, then the order in the file. */

@@ -54,11 +54,12 @@ export async function prepare(
 ): Promise<Prepared> {
   const probes = await probePeers(compose, access);
   const named = await hubAtUrl(compose, access);
-  const { hub, observed } = await observeByFirst(
+  const { hub, observed: seen } = await observeByFirst(
     compose,
     probes,
     named ? [named] : await hubsOf(compose, probes, access),
   );
+  const observed = options.isIgnoringUnreachable ? withDownSkipped(seen, probes) : seen;
   const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
@@ -71,6 +72,16 @@ export async function prepare(
   // A recovery token or an access token cannot be relayed, so its caller still dials the members that answer.
   const isRelayed = named?.auth.type === "credentials";
   return { compose, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
+}
+
+/** Marks the members that are down as unreachable, so that the plan also skips their networks and devices. */
+function withDownSkipped(observed: Observed, probes: Prepared["probes"]): Observed {
+  const peers = [...observed.peerByName].map(([name, peer]): [string, ObservedPeer] => {
+    const seen = probes.get(name);
+    const isSkipped = peer.type === "member" && peer.isDown === true && seen?.type === "silent";
+    return [name, isSkipped ? { type: "unreachable", reason: seen.reason } : peer];
+  });
+  return { ...observed, peerByName: new Map(peers) };
 }
 
 /** Lists what the configured clusters lose whose hosts the plan adds. */
@@ -313,8 +324,8 @@ function observedPeer(name: string, address: string, seen: Probe | undefined, me
       const named = live.filter((peer) => peer.name === name);
       const found = named.length === 1 ? named : live.filter((peer) => hasAddress(peer, address));
       const [member] = found;
-      if (member !== undefined && found.length === 1 && member.state !== "unreachable")
-        return { type: "member", peer: member };
+      if (member !== undefined && found.length === 1)
+        return { type: "member", peer: member, isDown: member.state === "unreachable" };
       return { type: "unreachable", reason: seen?.reason ?? "no answer" };
     }
   }

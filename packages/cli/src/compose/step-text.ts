@@ -60,6 +60,9 @@ export function planText(plan: Plan): string {
     ? ["Nothing to do: the cluster matches the file."]
     : plan.steps.map((step, index) => `${String(index + 1).padStart(3)}. ${planLine(step)}`);
   const away = plan.unreachable.map(({ peer, reason }) => `  !  ${peer} cannot be reached: ${reason}`);
+  const failing = plan.steps.flatMap((step, index) =>
+    plan.blocked.has(step) ? `  !  step ${index + 1} will fail: ${plan.blocked.get(step)} is down` : [],
+  );
   const { opens, closes, unlisted } = plan.access;
   const staying = unlisted.map(
     (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
@@ -73,6 +76,7 @@ export function planText(plan: Plan): string {
     ...skipped,
     ...staying,
     ...away,
+    ...failing,
   ].join("\n");
 }
 
@@ -104,6 +108,7 @@ export function planValue(plan: Plan) {
     equal: isEqual(plan) && plan.unreachable.length === 0,
     steps: plan.steps.map(stepValue),
     unreachable: plan.unreachable,
+    ...(plan.down.length > 0 ? { down: plan.down } : {}),
     unlisted_services: plan.unlisted,
     access: plan.access,
     ...(plan.undoes?.length ? { undoes: plan.undoes } : {}),

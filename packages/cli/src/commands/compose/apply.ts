@@ -33,7 +33,7 @@ export default class ComposeApply extends ClusterCommand {
     "Bootstraps new hosts, adds them to the cluster, changes networks, devices and rules in one transaction, changes services, and waits until all peers have the new",
     "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes other objects only",
     "with --prune, or if a peer has two services with the same name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
-    `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key, or if --ignore-unreachable skipped something.`,
+    `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key or a step that needs a peer that is down, or if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
     "arctic compose apply cluster.yaml --save-config",
@@ -77,7 +77,10 @@ export default class ComposeApply extends ClusterCommand {
     const plan = await checkedPlan(prepared);
     if (flags["fail-on-undo"]) requireNoUndo(plan);
     if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
-    if (flags["dry-run"]) return this.print(flags, planValue(plan), () => planText(plan));
+    if (flags["dry-run"]) {
+      if (plan.blocked.size > 0) process.exitCode = EXIT.partial;
+      return this.print(flags, planValue(plan), () => planText(plan));
+    }
 
     const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
     if (isBootstrapping && !access.store.canSave) {
@@ -105,7 +108,7 @@ export default class ComposeApply extends ClusterCommand {
       await warnOfOutdated(prepared.hub.client);
       warnOfProblems((await unlessUnavailable(prepared.hub.client.allRules())) ?? []);
     }
-    this.print(flags, appliedValue(applied), () => appliedText(applied, plan, flags.prune));
+    this.print(flags, appliedValue(applied), () => appliedText(applied, plan, flags.prune) + downText(applied));
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }
@@ -143,7 +146,15 @@ function appliedValue(applied: Applied) {
     changed: applied.done.length > 0,
     done: applied.done.map(stepValue),
     failed: applied.failed,
+    ...(applied.down.length > 0 ? { down: applied.down } : {}),
   };
+}
+
+function downText({ down, failed }: Applied): string {
+  const lines = down.map(
+    (peer) => `\n${peer} is down. It gets the cluster's networks, devices and rules when it is back.`,
+  );
+  return lines.join("") + (down.length > 0 && failed.length > 0 ? " Then apply the file again." : "");
 }
 
 function appliedText({ done, failed }: Applied, { unlisted, access }: Plan, isPruning: boolean): string {

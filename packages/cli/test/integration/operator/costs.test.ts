@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { rmSync, writeFileSync } from "node:fs";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { backUp } from "../../../../agent/src/state/backup.ts";
+import { restore } from "../../../../agent/src/state/restore.ts";
 import { readConfig, writeConfig } from "../../../src/config/config-file.ts";
 import { type Office, startOffice } from "../../support/office.ts";
 
@@ -48,4 +50,84 @@ test("compose reaches a member that the configuration does not list through the 
   );
   await office.founder.ok(`compose apply ${office.at("site.yaml")}`);
   expect((await office.client.allNetworks()).map(({ name }) => name)).toContain("lab");
+});
+
+function fileOf(sections: object): string {
+  const peers = office.cluster.members.map(({ agent }, at) => ({ name: `peer-${at}`, address: agent.address() }));
+  writeFileSync(office.at("cluster.yaml"), JSON.stringify({ version: "v1", peers, ...sections }));
+  return office.at("cluster.yaml");
+}
+
+describe("a cluster with one peer", () => {
+  const LOSSES = "loses the following, and nothing is carried over:\n  networks: hq\n  devices: eva\n  rules: of-eva\n";
+  let lone: Office;
+  beforeAll(async () => {
+    lone = await startOffice(1);
+    await lone.founder.ok(`devices add eva --peer peer-0 --public-key ${newKey()}`);
+    await lone.founder.ok("access allow --name of-eva --from eva --to hq");
+  });
+  afterAll(() => lone?.remove());
+
+  test("cluster init --force lists what the cluster loses before it asks", async () => {
+    const { code, stderr } = await lone.founder.run("cluster init --force");
+    expect(code).toBe(2);
+    expect(stderr).toContain(`when this peer gets a new cluster, its present cluster ${LOSSES}`);
+    expect(await lone.client.allRules()).toHaveLength(1);
+  });
+
+  test("compose apply lists what the cluster loses if the file adds its peer to another cluster", async () => {
+    const config = readConfig(office.at("founder.yaml"));
+    const clusters = { ...config.clusters, ...readConfig(lone.at("founder.yaml")).clusters };
+    writeConfig(office.at("both.yaml"), { ...config, clusters });
+    const peers = [office, lone].map(({ agent }, at) => ({ name: ["peer-0", "lone"][at], address: agent.address() }));
+    const line = `compose apply ${fileOf({ peers })} --dry-run --config ${office.at("both.yaml")}`;
+    expect((await office.founder.run(line)).stderr).toContain(`when lone is added, its present cluster ${LOSSES}`);
+  });
+
+  test("status reports the removals that a restore has lost, until they are dismissed", async () => {
+    const { stateDir } = lone.agent.config;
+    backUp(stateDir, lone.at("backup"), Date.now());
+    await lone.agent.restart(() => {
+      rmSync(stateDir, { recursive: true });
+      restore(lone.at("backup"), stateDir);
+    });
+    const status = async () => (await lone.founder.run("status")).stdout;
+    await expect.poll(status, { timeout: 30_000 }).toContain("arctic conflicts dismiss lost-removals");
+    expect(await lone.founder.ok("conflicts dismiss lost-removals")).toContain("Dismissed the warning");
+    expect(await status()).not.toContain("lost-removals");
+    expect((await lone.founder.run("conflicts dismiss lost-removals")).stderr).toContain("has no conflict");
+  });
+});
+
+test("a member that is down fails only its own steps", async () => {
+  const service = (name: string, from: number) => ({
+    name,
+    source_peer: `peer-${from}`,
+    target_peer: `peer-${1 - from}`,
+    routes: [{ dest_cidr: `10.8.${from}.0/24` }],
+  });
+  await office.founder.ok(`compose apply ${fileOf({ services: [service("moving", 0)] })}`);
+  await office.cluster.at(1).agent.agent.stop();
+
+  // The cluster may not have noticed yet that the peer is down.
+  const networks = [{ name: "south", cidr: "10.4.0.0/24", peer: "peer-1" }];
+  const first = await office.founder.run(`compose apply ${fileOf({ networks, services: [service("back", 1)] })}`);
+  expect(first.code).toBe(6);
+  expect(first.stdout).toMatch(/Done: 1 step\. Skipped:\n {2}create service back.*\npeer-1 is down\./);
+  await office.founder.ok("networks get south");
+
+  const file = fileOf({
+    services: [service("moving", 1), { ...service("out", 0), routes: [{ dest_cidr: "10.8.9.0/24" }] }],
+  });
+  const planned = await office.founder.run(`compose apply ${file} --dry-run`);
+  expect(planned).toMatchObject({ code: 6, stdout: expect.stringContaining("step 2 will fail: peer-1 is down") });
+  const { code, stdout } = await office.founder.run(`compose apply ${file} --json`);
+  const failure = { reason: "peer-1 is down" };
+  expect([code, JSON.parse(stdout)]).toMatchObject([6, { failed: [failure, failure], down: ["peer-1"] }]);
+  expect((await office.client.allServices()).map(({ name }) => name).sort()).toEqual(["moving", "out"]);
+
+  const other = fileOf({ networks: [{ name: "west", cidr: "10.5.0.0/24", peer: "peer-1" }] });
+  const skipping = await office.founder.run(`compose apply ${other} --ignore-unreachable --json`);
+  expect([skipping.code, JSON.parse(skipping.stdout).done]).toEqual([6, []]);
+  expect(await office.founder.ok(`compose apply ${other}`)).toMatch(/Done: 1 step\..*\npeer-1 is down\./);
 });
