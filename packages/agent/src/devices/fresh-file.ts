@@ -77,7 +77,11 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
     { id: JSON.stringify(["to", selectorsOf(to), ports]), devices: devicesIn(from), otherSide: to },
     { id: JSON.stringify(["from", selectorsOf(from)]), devices: devicesIn(to), otherSide: from },
   ]);
-  const directionsOf = ({ name }: Device) => directions.filter(({ devices }) => devices.has(name));
+  const directionsByDevice = Map.groupBy(
+    directions.flatMap((direction) => [...direction.devices].map((name) => ({ name, direction }))),
+    ({ name }) => name,
+  );
+  const directionsOf = ({ name }: Device) => directionsByDevice.get(name)?.map(({ direction }) => direction) ?? [];
   return memoized(
     (device: Device) =>
       freshFile(

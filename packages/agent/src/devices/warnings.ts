@@ -2,7 +2,15 @@
 import type { FILE_WARNING_CODES, FileFinding } from "@arctic/client/schema";
 import { contains, type Device, PROTOCOLS, type Traffic } from "@arctic/core/access";
 import { type Cidr, type IpAddress, parseAddress } from "@arctic/core/cidr";
-import { endpointOf, type FileSource, type FreshFile, hostOf, hostRoutes, isPrivateHost } from "./fresh-file.ts";
+import {
+  type DeviceGateway,
+  endpointOf,
+  type FileSource,
+  type FreshFile,
+  hostOf,
+  hostRoutes,
+  isPrivateHost,
+} from "./fresh-file.ts";
 import { cidrsFrom, cidrsText, isPublic, publicPartOf, subtract, yieldsTo } from "./routes.ts";
 
 /** Whether the gateways carry a connection that the rules allow. */
@@ -55,13 +63,7 @@ function endpointWarnings(source: FileSource, { endpoint, gateway, isEndpointAnn
         `the endpoint ${endpoint} is the one that ${gateway.name} announces, so the device may not fail over. Give the address that the gateways share with --endpoint.`,
       ),
     );
-  const rival = source.devices
-    .flatMap((device) => {
-      const other = source.gatewayOf(device.peer_id);
-      const hasOtherKey = other !== undefined && other.publicKey !== gateway.publicKey;
-      return hasOtherKey && endpointOf(device, source.defaults, other) === endpoint ? other : [];
-    })
-    .at(0);
+  const rival = gatewaysAt(source, endpoint).find(({ publicKey }) => publicKey !== gateway.publicKey);
   if (rival !== undefined)
     warnings.push(
       warning(
@@ -71,6 +73,26 @@ function endpointWarnings(source: FileSource, { endpoint, gateway, isEndpointAnn
       ),
     );
   return warnings;
+}
+
+const gatewaysByEndpointBySource = new WeakMap<FileSource, Map<string, Set<DeviceGateway>>>();
+
+/** Returns the gateways whose devices use the endpoint. */
+function gatewaysAt(source: FileSource, endpoint: string): DeviceGateway[] {
+  const byEndpoint = gatewaysByEndpointBySource.get(source) ?? gatewaysByEndpoint(source);
+  gatewaysByEndpointBySource.set(source, byEndpoint);
+  return [...(byEndpoint.get(endpoint) ?? [])];
+}
+
+function gatewaysByEndpoint({ devices, defaults, gatewayOf }: FileSource): Map<string, Set<DeviceGateway>> {
+  const byEndpoint = new Map<string, Set<DeviceGateway>>();
+  for (const device of devices) {
+    const gateway = gatewayOf(device.peer_id);
+    if (gateway === undefined) continue;
+    const endpoint = endpointOf(device, defaults, gateway);
+    byEndpoint.set(endpoint, (byEndpoint.get(endpoint) ?? new Set()).add(gateway));
+  }
+  return byEndpoint;
 }
 
 function routeWarnings({

@@ -102,7 +102,8 @@ export function networkEntries(services: readonly PlanService[]): PlanService[] 
 }
 
 function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
-  const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(self));
+  const isOwn = ({ peer_ids }: Site) => peer_ids.includes(self);
+  const own = access.networks.filter(isOwn);
   if (own.length === 0) return { services: [] };
   const matches = matchesAt(rulesAsCarried(access, gateways), new Set(own));
   const selections = [...new Set(matches.flatMap(({ from, to }) => [from, to]))];
@@ -111,12 +112,8 @@ function derive(access: Access, self: PeerId, gateways: Gateways): AccessPlan {
   // Do not capture this site's own addresses, even if another site uses them too.
   const reals = lans.map((lan) => atItsSite(lan.addresses, lan));
   const isHere = ({ addresses }: Site) => reals.some((real) => contains(real, addresses));
-  const foreign = access.networks.filter(
-    (network) => !network.isInternet && !own.includes(network) && !isHere(network),
-  );
-  const unmapped = new Set(
-    access.networks.flatMap((one) => (one.as === undefined || own.includes(one) ? [] : one.cidr)),
-  );
+  const foreign = access.networks.filter((network) => !network.isInternet && !isOwn(network) && !isHere(network));
+  const unmapped = new Set(access.networks.flatMap((one) => (one.as === undefined || isOwn(one) ? [] : one.cidr)));
   return {
     services: servicesFor(access, pairsOf(matches, own), self, gateways),
     access: {

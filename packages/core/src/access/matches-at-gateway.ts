@@ -41,9 +41,15 @@ export type Pair = readonly [from: Site, to: Site];
 
 /** Returns the pairs of networks that the matches connect. Exactly one network of each pair belongs to this host. */
 export function pairsOf(matches: readonly SelectedMatch[], own: readonly Site[]): Pair[] {
+  const matchesByNetwork = (side: "from" | "to") =>
+    groupBy(
+      matches.flatMap((match) => match[side].networks.map((network) => ({ network, match }))),
+      ({ network }) => network,
+    );
+  const bySide = { from: matchesByNetwork("from"), to: matchesByNetwork("to") };
   return own.flatMap((network) => {
     const facing = (near: "from" | "to", far: "from" | "to"): Site[] => {
-      const selections = new Set(matches.filter((one) => one[near].networks.includes(network)).map((one) => one[far]));
+      const selections = new Set(bySide[near].get(network)?.map(({ match }) => match[far]));
       const found = new Set([...selections].flatMap(({ networks }) => networks));
       return [...found].filter(({ addresses }) => addresses.family === network.addresses.family);
     };

@@ -36,13 +36,11 @@ export const deviceHandlers: Pick<
     const now = call.context.clock.now();
     const range = rangeOf(peer);
     const files = deviceFilesOf(peer, range, now);
-    const devices = fitting(
-      items.map((device) => ({
-        ...deviceFrom(peer, device, now),
-        status: seen(device),
-        file_status: files.statusOf(device),
-      })),
-    );
+    const devices = fitting(items, (device) => ({
+      ...deviceFrom(peer, device, now),
+      status: seen(device),
+      file_status: files.statusOf(device),
+    }));
     const { next_cursor } = pageOf(sorted, ({ name }) => name, { ...call.query, limit: devices.length });
     return reply({ devices, range, is_range_set: peer.policy.deviceRange !== undefined, next_cursor });
   },
@@ -122,12 +120,16 @@ function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">
 /** A page has to fit into a relayed response. */
 const MAX_PAGE_CHARS = 350_000;
 
-function fitting(devices: readonly Device[]): Device[] {
+function fitting<T>(items: readonly T[], describe: (item: T) => Device): Device[] {
+  const devices: Device[] = [];
   let chars = 0;
-  return devices.filter((device) => {
+  for (const item of items) {
+    const device = describe(item);
     chars += JSON.stringify(device).length;
-    return chars <= MAX_PAGE_CHARS;
-  });
+    if (chars > MAX_PAGE_CHARS) break;
+    devices.push(device);
+  }
+  return devices;
 }
 
 /**
