@@ -133,15 +133,20 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     /**
      * Changes many networks, devices and rules at once. The agent stores all of the changes or none, in any order, and
      * gateways enforce them together. Agents before 0.6 refuse it.
+     * @param joining hosts that the changes may name although they are not members yet
      */
-    applyChanges: (changes: readonly PolicyChange[]) => {
+    applyChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) => {
       const signerFor = (details: unknown) => {
         const asked = changeSetRequestSchema.safeParse(details).data;
         if (asked === undefined) return undefined;
         const groups = statementsOfSet(policyChangesSchema.parse(changes), asked.facts_by_change);
         return (by: Decider) => signSet({ ...by, after: msFromRfc3339(asked.after) }, groups);
       };
-      return withSignatures((records) => call("applyChanges", { body: { changes, records } }), signerFor, extra);
+      return withSignatures(
+        (records) => call("applyChanges", { body: { changes, joining, records } }),
+        signerFor,
+        extra,
+      );
     },
     /**
      * Validates changes as `applyChanges` does, and stores nothing.

@@ -24,6 +24,7 @@ import { isUnknownQuery } from "./compat/old-agents.ts";
 import { idToRevoke, oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
 import { ApiError } from "./http/error.ts";
 import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
+import { mergeMethods } from "./merge.ts";
 import { allPages } from "./pages.ts";
 import { prepareLogin } from "./portable/ticket.ts";
 import type { OldPeer } from "./schema/cluster.ts";
@@ -129,6 +130,7 @@ function clientOver(session: Session, extra: CallHeaders) {
 
   return {
     ...methods,
+    ...mergeMethods(call, decided),
 
     getLive: () => call("getLive"),
     /** Returns the readiness checks, even if the peer is not ready (503). */

@@ -33,6 +33,7 @@ export {
   type UndoneChange,
 } from "./schema/change-set.ts";
 export type { ClusterIdentity, ClusterStatus, InitCluster, InitiatedCluster, OldPeer } from "./schema/cluster.ts";
+export { MAX_DIALLED, type MemberAddress } from "./schema/cluster.ts";
 export { readBy } from "./schema/common/fields.ts";
 export { PROBLEM_CODES, type ProblemCode } from "./schema/common/problem.ts";
 export type {

@@ -38,8 +38,9 @@ import type { Transport } from "../transport/websocket-transport.ts";
 import { createNode, type NodeOptions } from "./create-node.ts";
 import { gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
+import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
-import { Pending } from "./pending.ts";
+import { type CallOutcome, type JoinOutcome, Pending } from "./pending.ts";
 
 export interface LocalPeerOptions extends NodeOptions {
   readonly metadata: LocalMetadata;
@@ -63,23 +64,8 @@ export interface LocalPeerOptions extends NodeOptions {
   readonly answerCall: (from: PeerId, body: string) => Promise<string>;
 }
 
-/** How a call to another peer ended. */
-export type CallOutcome =
-  | { readonly type: "answered"; readonly body: string }
-  | { readonly type: "failed"; readonly wasSent: boolean };
-
 /** A notice from core or the data plane, or the notice that the peer is stopping. */
 export type PeerNotice = Notice | { readonly type: "services_observed" } | { readonly type: "stopped" };
-
-export type JoinOutcome =
-  | { readonly type: "joined"; readonly peer: PeerId }
-  | { readonly type: "failed"; readonly rejection: Rejection | undefined; readonly found?: FoundPeer | undefined };
-
-/** A peer that answered at an address and is not a member yet. The key is base64url. */
-export interface FoundPeer {
-  readonly peer: PeerId;
-  readonly publicKey: string;
-}
 
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
@@ -91,6 +77,7 @@ export class LocalPeer {
   readonly clock: Clock;
   readonly dataplane: DataplaneSync;
   readonly devices: DeviceSync;
+  readonly moveHold: MoveHold;
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
   readonly #addresses: PeerAddresses;
@@ -121,10 +108,12 @@ export class LocalPeer {
     });
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
     const keys = new GatewayKeys(options.identity, deviceKeyOf(options.identity));
-    this.devices = new DeviceSync(this, () => keys.stateFrom(keySourceOf(this)), options.clock);
+    this.moveHold = new MoveHold(options.clock);
+    const keyState = this.moveHold.around(() => keys.stateFrom(keySourceOf(this)));
+    this.devices = new DeviceSync(this, keyState, options.clock);
     this.dataplane = new DataplaneSync({
       connect: options.connectDataplane,
-      plan: () => planFromRegistry(this.planSource()),
+      plan: this.moveHold.around(() => planFromRegistry(this.planSource())),
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),

@@ -1,4 +1,20 @@
+import type { PeerId, Rejection } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
+
+/** How a call to another peer ended. */
+export type CallOutcome =
+  | { readonly type: "answered"; readonly body: string }
+  | { readonly type: "failed"; readonly wasSent: boolean };
+
+export type JoinOutcome =
+  | { readonly type: "joined"; readonly peer: PeerId }
+  | { readonly type: "failed"; readonly rejection: Rejection | undefined; readonly found?: FoundPeer | undefined };
+
+/** A peer that answered at an address and is not a member yet. The key is base64url. */
+export interface FoundPeer {
+  readonly peer: PeerId;
+  readonly publicKey: string;
+}
 
 /** Promises that wait for a notice, by key. Each resolves with an outcome, or on timeout. */
 export class Pending<T> {

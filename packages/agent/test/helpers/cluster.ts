@@ -24,18 +24,26 @@ export interface TestCluster {
   remove(): Promise<void>;
 }
 
+/** The customer, license and host names of a cluster that is not the test's only one. */
+interface Origin {
+  readonly authority: Authority;
+  readonly license: License;
+  readonly prefix: string;
+}
+
 /** Starts a cluster. `partsOf` returns each agent's dependencies, and `configOf` returns its settings. */
 export async function startCluster(
   size: number,
   partsOf: (index: number) => AgentParts = () => ({}),
   configOf: (index: number) => Partial<AgentConfig> = () => ({}),
+  origin?: Origin,
 ): Promise<TestCluster> {
-  const authority = createAuthority();
-  const license = authority.issue();
+  const authority = origin?.authority ?? createAuthority();
+  const license = origin?.license ?? authority.issue();
   const members: TestMember[] = [];
   for (let index = 0; index < size; index += 1) {
     const agent = await startTestAgent(authority.rootsPath, configOf(index), partsOf(index));
-    const made = await bootstrapped(agent, license, `peer-${index}`);
+    const made = await bootstrapped(agent, license, `${origin?.prefix ?? "peer"}-${index}`);
     members.push({ agent, made, client: clientOf(agent, members[0]?.made ?? made) });
   }
   const at = (index: number): TestMember => {
@@ -58,7 +66,7 @@ export async function startCluster(
     remove: async () => {
       for (const { client } of members) client.close();
       for (const { agent } of members) await agent.remove();
-      authority.remove();
+      if (origin === undefined) authority.remove();
     },
   };
   await cluster.settle();

@@ -17,6 +17,7 @@ export async function sendAlone(client: Client, changes: readonly PolicyChange[]
 
 function send(client: Client, change: PolicyChange): Promise<unknown> {
   if (change.type === "device_range") return client.putDeviceRange(change.value.cidr);
+  if (change.type === "revoked_key") throw new TypeError("only a change set can revoke a key by itself");
   const writer = change.if_new === true ? client.ifNew() : client.ifMatch(change.if_match);
   switch (change.type) {
     case "device_defaults":

@@ -24,6 +24,7 @@ export async function warnOfLostConfiguration(client: Client, peerId: Peer["id"]
   if (lost.length === 0) return false;
   say(oneLine(`Warning: ${when}, its present cluster loses the following, and nothing is carried over:`));
   for (const [what, names] of lost) say(`  ${what}: ${oneLine(listText(names))}`);
+  say("To move all hosts into another cluster and keep the configuration, use arctic cluster merge.");
   return true;
 }
 

@@ -1,6 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createClient } from "@arctic/agent/client";
+import { createBatch } from "@arctic/agent/client/portable";
+import type { LicenseTerms } from "@arctic/core";
 import { startCluster } from "../../../agent/test/helpers/cluster.ts";
 import {
   reportWith,
@@ -10,6 +13,7 @@ import {
 import { withCluster } from "../../src/config/config.ts";
 import { readConfig, writeConfig } from "../../src/config/config-file.ts";
 import { clusterFrom } from "../../src/session/bootstrap.ts";
+import { credentialsOf, trustOfCluster } from "../../src/session/clients.ts";
 import { personWith } from "./arctic.ts";
 
 /**
@@ -20,12 +24,15 @@ import { personWith } from "./arctic.ts";
 export async function startOffice(size: number, gateways = 1) {
   const home = mkdtempSync(join(tmpdir(), "arctic-office-"));
   const at = (name: string) => join(home, name);
-  const dataplanes = Array.from({ length: gateways }, (_, index) => {
-    const dataplane = startScriptedDataplane(at(`${index}.sock`), reportWith([`10.1.0.${index + 1}/24`]));
+  const startGateway = (socket: string, address: string) => {
+    const dataplane = startScriptedDataplane(at(socket), reportWith([address]));
     dataplane.devicePort = 51_830;
     dataplane.deviceReport = { can_share: true };
     return dataplane;
-  });
+  };
+  const dataplanes = Array.from({ length: gateways }, (_, index) =>
+    startGateway(`${index}.sock`, `10.1.0.${index + 1}/24`),
+  );
   const cluster = await startCluster(size, undefined, (index) => ({ dataplaneSocket: at(`${index}.sock`) }));
   const { agent, made, client } = cluster.at(0);
   const known = clusterFrom(made, "peer-0", agent.address());
@@ -46,7 +53,37 @@ export async function startOffice(size: number, gateways = 1) {
     await person(name).ok(`login ${ticket}`);
     return person(name);
   };
+  const cleanups: (() => unknown)[] = [];
+  /**
+   * Starts a younger cluster of gateways in 10.2.0.0/24, and makes it the founder's current cluster.
+   * @param terms those of its own license. By default both clusters have the same license.
+   */
+  const secondCluster = async (name: string, hosts: number, terms?: Partial<LicenseTerms>) => {
+    const { authority } = cluster;
+    const origin = { authority, license: terms ? authority.issue(terms) : cluster.license, prefix: name };
+    const own = Array.from({ length: hosts }, (_, index) =>
+      startGateway(`${name}${index}.sock`, `10.2.0.${index + 1}/24`),
+    );
+    const second = await startCluster(
+      hosts,
+      undefined,
+      (index) => ({ dataplaneSocket: at(`${name}${index}.sock`) }),
+      origin,
+    );
+    cleanups.push(second.remove, ...own.map((dataplane) => () => dataplane.close()));
+    const entry = { ...clusterFrom(second.at(0).made, `${name}-0`, second.at(0).agent.address()), name };
+    writeConfig(at("founder.yaml"), withCluster(readConfig(at("founder.yaml")), entry, "make_current"));
+    return { ...second, dataplanes: own };
+  };
+  /** Returns a client of the founder whose changes count as those of this command. */
+  const clientFor = (command: string) => {
+    const options = { endpoints: [agent.address()], auth: credentialsOf(known), trust: trustOfCluster(known) };
+    const opened = createClient({ ...options, batch: createBatch(command) });
+    cleanups.push(opened.close);
+    return opened;
+  };
   const remove = async () => {
+    for (const cleanup of cleanups) await cleanup();
     await cluster.remove();
     for (const dataplane of dataplanes) dataplane.close();
     rmSync(home, { recursive: true, force: true });
@@ -59,6 +96,8 @@ export async function startOffice(size: number, gateways = 1) {
     dataplanes,
     founder,
     colleague,
+    secondCluster,
+    clientFor,
     at,
     remove,
   };

@@ -32,6 +32,14 @@ export const policyChangeSchema = z.discriminatedUnion("type", [
   changeOf("device", deviceInputSchema).extend({
     /** Whether to accept a revoked key. Default: false. */
     reinstate: z.boolean().optional(),
+    /** The file that another cluster has issued to the device. */
+    issued_file: deviceOperations.recordDeviceFile.body.optional(),
+  }),
+  /** Revokes a key that no device of this cluster has. `name` is the device that had the key in another cluster. */
+  z.strictObject({
+    type: z.literal("revoked_key"),
+    name: policyName,
+    value: deviceInputSchema.pick({ public_key: true }),
   }),
   changeOf("rule", ruleInputSchema),
   changeOf("failover", failoverOperations.putFailover.body).extend({
@@ -80,6 +88,9 @@ const outcomeSchema = z.object({
 });
 export type ChangeSetOutcome = z.infer<typeof outcomeSchema>;
 
+/** The hosts that the changes may name although they are not members yet. */
+const joining = z.array(z.unknown()).max(MAX_JOINING).pipe(z.array(peerId)).optional();
+
 /** A set that only deletes is allowed in every license state. */
 const shared = { method: "POST", license: "exempt", maxBodyBytes: MAX_BODY_BYTES, reply: outcomeSchema } as const;
 
@@ -91,6 +102,7 @@ export const changeSetOperations = {
     summary: "Changes many networks, devices and rules in one transaction",
     body: z.strictObject({
       changes: policyChangesSchema,
+      joining,
       /** The caller's signed records. The agent's `SIGNATURE_NEEDED` has the facts for signing them. */
       records: z.array(z.unknown()).max(MAX_RECORDS).optional(),
     }),
@@ -102,8 +114,7 @@ export const changeSetOperations = {
     summary: "Validates a change set, and changes nothing",
     body: z.strictObject({
       changes: policyChangesSchema,
-      /** The hosts that will have joined the cluster before the set is applied. */
-      joining: z.array(z.unknown()).max(MAX_JOINING).pipe(z.array(peerId)).optional(),
+      joining,
     }),
   },
 } as const satisfies Record<string, Operation>;

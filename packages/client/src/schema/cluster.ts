@@ -2,6 +2,7 @@ import * as z from "zod";
 import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
 import {
+  address,
   clientId,
   clusterId,
   customerId,
@@ -12,6 +13,7 @@ import {
   tlsFingerprint,
 } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
+import { deviceOperations } from "./device.ts";
 import { eventSchema } from "./event.ts";
 import { licenseReplySchema, licenseStateSchema, putLicenseQuery, putLicenseSchema } from "./license.ts";
 import { peerStateSchema } from "./peer.ts";
@@ -277,5 +279,77 @@ export const clusterOperations = {
       "Server-sent events: signed changes, and states of peers and services. Past events are never replayed, and Last-Event-ID is ignored: read the lists again after a gap",
     reply: eventSchema,
     format: "event_stream",
+  },
+} as const satisfies Record<string, Operation>;
+
+/** The most addresses that one check dials. */
+export const MAX_DIALLED = 32;
+const MAX_HOSTS = 1_000;
+
+const mergeFactsSchema = z.object({
+  /** The last file that was issued to each device, by the device's name. */
+  issued_files: z.record(z.string(), deviceOperations.recordDeviceFile.body),
+  /** The deleted networks, devices, failovers and rules, such as `rule:ssh`. */
+  deleted: z.array(z.string()),
+  /** The items whose present version was written by a merge, in the same form. */
+  carried: z.array(z.string()),
+  /** Whether an operator that the license names has signed anything. Its records count in every cluster with that license. */
+  has_license_decisions: z.boolean(),
+});
+export type MergeFacts = z.infer<typeof mergeFactsSchema>;
+
+const admittedSchema = z.strictObject({
+  cluster_id: clusterId,
+  /** The records that make the host a member. */
+  records: z.array(z.record(z.string(), z.unknown())).max(1024),
+  /** The number of policy records in the cluster. The host keeps its data plane's plan until it has as many. */
+  policy_records: z.int().min(0),
+});
+
+const memberAddressSchema = z.strictObject({ peer_id: peerId, public_key: publicKey, address });
+/** An address at which a member of the older cluster may answer. */
+export type MemberAddress = z.infer<typeof memberAddressSchema>;
+
+const admin = { ...base, method: "POST", access: "admin" } as const;
+
+/** The operations with which an operator moves the hosts of a younger cluster into an older cluster. */
+export const mergeOperations = {
+  getMergeFacts: {
+    ...admin,
+    method: "GET",
+    path: "/v1/cluster/merge-facts",
+    summary: "The parts of the configuration that a merge needs and that no list contains",
+    reply: mergeFactsSchema,
+  },
+  createAdmission: {
+    ...admin,
+    path: "/v1/cluster/admissions",
+    effect: "write",
+    summary: "Returns the records with which a host of another cluster moves into this cluster; stores nothing",
+    body: z.strictObject({ peer_id: peerId }),
+    reply: z.object(admittedSchema.shape),
+  },
+  checkMove: {
+    ...admin,
+    isAboutItself: true,
+    path: "/v1/cluster/move/check",
+    summary: "Dials members of another cluster, and returns the first that answers",
+    body: z.strictObject({ members: z.array(memberAddressSchema).min(1).max(MAX_DIALLED) }),
+    reply: z.object({ reached: z.object(memberAddressSchema.shape).optional() }),
+  },
+  move: {
+    ...admin,
+    isAboutItself: true,
+    path: "/v1/cluster/move",
+    effect: "write",
+    summary: "Moves this peer into an older cluster that has admitted it; the credentials of its cluster lose access",
+    body: admittedSchema.extend({
+      /** The address of the member that returned the records. */
+      address,
+      /** The hosts that move after this one. The peer keeps its data plane's plan until they have arrived. */
+      followed_by: z.array(peerId).max(MAX_HOSTS),
+    }),
+    reply: undefined,
+    status: 204,
   },
 } as const satisfies Record<string, Operation>;

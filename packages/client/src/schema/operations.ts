@@ -1,7 +1,7 @@
 import type * as z from "zod";
 import { accessOperations } from "./access.ts";
 import { changeSetOperations } from "./change-set.ts";
-import { clusterOperations } from "./cluster.ts";
+import { clusterOperations, mergeOperations } from "./cluster.ts";
 import type { Operation } from "./common/operation.ts";
 import { credentialOperations } from "./credential.ts";
 import { failoverOperations } from "./device.ts";
@@ -19,6 +19,7 @@ import { serviceOperations } from "./service.ts";
 export const OPERATIONS = {
   ...healthOperations,
   ...clusterOperations,
+  ...mergeOperations,
   ...peerOperations,
   ...serviceOperations,
   ...accessOperations,

@@ -1,6 +1,6 @@
 /** Builds and signs the records of a change set. Like the statements of a single change, they follow from the request. */
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
-import { DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
 import * as z from "zod";
 import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
@@ -29,8 +29,14 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
     case "network":
       return networkStatements(change.name, change.value ?? undefined, facts);
     case "device": {
-      const file = facts.issued_file && { subject: `issued:${change.name}` as const, value: facts.issued_file };
+      const value = (change.value && change.issued_file) ?? facts.issued_file;
+      const file = value && { subject: `issued:${change.name}` as const, value };
       return deviceStatements(change.name, change.value ?? undefined, facts).concat(file ?? []);
+    }
+    case "revoked_key": {
+      if (facts.knowledge === undefined) return [];
+      const subject = removalSubject(keyTarget(change.value.public_key), facts.knowledge.origin);
+      return [{ subject, value: undefined, notes: { device: change.name } }];
     }
     case "rule":
       return change.value === null
@@ -57,7 +63,10 @@ export function statementsOfSet(
 ): Statement[][] {
   const groups = changes.map((change, at) => {
     const facts = factsByChange[at];
-    return facts ? withKnowledge(statementsOf(change, facts), facts.knowledge) : [];
+    if (!facts) return [];
+    const statements = statementsOf(change, facts);
+    // The statement of a revoked key is a removal already.
+    return change.type === "revoked_key" ? statements : withKnowledge(statements, facts.knowledge);
   });
   const bySubject = new Map<Subject, Statement>();
   for (const statement of groups.flat()) {

@@ -56,7 +56,24 @@ export function planDevices(
   });
 }
 
-function issuedFileOf(policy: Policy, device: Device): NonNullable<Planned["facts"]>["issued_file"] {
+/** Throws Problem if a device has one of the keys, before or after the set. */
+export function planRevokedKeys(
+  { policy }: Scene,
+  changes: readonly Requested<"revoked_key">[],
+  devices: readonly Edit<Device>[],
+): Planned[] {
+  if (changes.length === 0) return [];
+  const nameByKey = new Map([...policy.devices, ...written(devices)].map(({ public_key, name }) => [public_key, name]));
+  return changes.map((change) => {
+    const { public_key } = change.value;
+    const name = nameByKey.get(public_key);
+    if (name !== undefined)
+      throw new Problem("CONFLICT", `the device ${name} has the revoked key of ${change.name}: delete ${name} first`);
+    return { change, facts: policy.revokedKeys.has(public_key) ? undefined : {} };
+  });
+}
+
+export function issuedFileOf(policy: Policy, device: Device): NonNullable<Planned["facts"]>["issued_file"] {
   const issued = policy.issuedFileOf(device);
   if (issued === undefined) return undefined;
   const { public_key, address, gateway_key, endpoint, routes, dns, search_domains, mtu } = issued;

@@ -19,7 +19,7 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
     const attached = decisionsInBody(call.peer(), call.caller, call.body.records);
-    const { outcome, unsigned } = validated(call, [], attached ?? []);
+    const { outcome, unsigned } = validated(call, call.body.joining, attached ?? []);
     if (outcome.changed > 0)
       throwIfRejected(call.peer().feed({ type: "decide", records: signedSetOf(call, unsigned, attached) }));
     return reply(outcome, { changed: outcome.changed });

@@ -11,7 +11,7 @@ import { checkConditions } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
-import { emptyDraft, planDevices } from "./devices.ts";
+import { emptyDraft, planDevices, planRevokedKeys } from "./devices.ts";
 import { planFailovers } from "./failovers.ts";
 import { etagOfDefaults, type Requested } from "./items.ts";
 import { planNetworks, planRules } from "./networks.ts";
@@ -44,6 +44,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   const withoutDevices = { ...emptyDraft(peer), networks, rules, range };
   const hasDevices = changes.some(({ type }) => type === "device");
   const devices = hasDevices ? planDevices(scene, ofType("device"), withoutDevices) : [];
+  const revokedKeys = planRevokedKeys(scene, ofType("revoked_key"), devices);
   const moved = devices.filter(({ before, after }) => before?.peer_id !== after?.peer_id);
   const failovers = planFailovers(scene, ofType("failover"), untouched(policy.devices, moved));
 
@@ -51,7 +52,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
   for (const mistakes of [mistakesIn(draft), inheritedRules(draft, versions)])
     for (const { code, message } of mistakes) throw new Problem(code, message);
-  const all: Planned[] = [networks, rules, range ?? [], defaults, devices, failovers].flat();
+  const all: Planned[] = [networks, rules, range ?? [], defaults, devices, revokedKeys, failovers].flat();
   const byChange = new Map(all.map((planned) => [planned.change, planned]));
   return { planned: changes.map((change) => byChange.get(change) as Planned), draft };
 }

@@ -15,7 +15,7 @@ export interface Scene {
   readonly policy: Policy;
   /** The hosts that have an open ticket. */
   readonly invited: () => ReadonlySet<string>;
-  /** The hosts that a dry run treats as members. */
+  /** The hosts that count as members although they have not joined yet. */
   readonly joining: ReadonlySet<PeerId>;
   /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
   readonly signedDevices: () => readonly Device[];

@@ -13,6 +13,7 @@ import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
+import { mergeHandlers } from "../merge/handlers.ts";
 import { monitoringHandlers } from "../monitoring/handlers.ts";
 import { overviewHandlers } from "../monitoring/overview.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
@@ -60,6 +61,7 @@ const HANDLERS: Handlers = {
   ...healthHandlers,
   ...clusterHandlers,
   ...initHandlers,
+  ...mergeHandlers,
   ...licenseHandlers,
   ...peerHandlers,
   ...ticketHandlers,

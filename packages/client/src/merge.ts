@@ -1,0 +1,26 @@
+/** The client's methods for merging two clusters. `arctic cluster merge` shows the order in which to call them. */
+import { admitPeer, type Decider, type PeerId, type SignedRecord } from "@arctic/core";
+import type { Parts } from "./http/session.ts";
+import type { BodyOf, OperationName, ReplyOf } from "./schema/operations.ts";
+
+type Call = <N extends OperationName>(name: N, parts?: Parts) => Promise<ReplyOf<N>>;
+type Decided = <N extends OperationName>(
+  name: N,
+  parts: Parts,
+  sign: (by: Decider) => SignedRecord,
+) => Promise<ReplyOf<N>>;
+
+/** @param decided sends a request, and signs its decision if the agent asks for that */
+export function mergeMethods(call: Call, decided: Decided) {
+  return {
+    /** Returns the parts of the configuration that a merge needs and that no list contains. */
+    getMergeFacts: () => call("getMergeFacts"),
+    /** Signs the admission of another cluster's host. The host becomes a member when it connects after its `move`. */
+    createAdmission: (peerId: PeerId) =>
+      decided("createAdmission", { body: { peer_id: peerId } }, (by) => admitPeer(by, peerId)),
+    /** Makes the peer dial members of another cluster, and returns the first that answers. */
+    checkMove: (body: BodyOf<"checkMove">) => call("checkMove", { body }),
+    /** Moves the peer into an older cluster. If the request is relayed, the peer's links close before it can answer. */
+    move: (body: BodyOf<"move">) => call("move", { body }),
+  };
+}
