@@ -19,6 +19,7 @@ import { download, downloadTransparently, echo, startServer } from "../../exampl
 import type { Checks } from "../../examples/quickstart/view/result.ts";
 import { STAGES } from "../../packages/dataplane/src/gateway/ruleset/stages.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
+import { expectFieldsBesideRelease } from "./fields.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
 import { expectMonitoringBesideRelease } from "./monitoring.ts";
@@ -104,6 +105,10 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
       await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, logs, () =>
         expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
       );
+      if (!isAtLeast(release, "0.6"))
+        await checks.need(`old ${old.name} gets a change set, and ignores descriptions and expiring rules`, logs, () =>
+          expectFieldsBesideRelease({ ...cluster, old, upgraded: step.spec }),
+        );
     }
   }
   await phone?.disconnect();

@@ -1,6 +1,7 @@
 /** Turns a plan's access steps into a change set, and lets the agent validate it before anything changes. */
 import { ApiError, type PolicyChange } from "@arctic/agent/client";
 import type { PeerId } from "@arctic/core";
+import { requireNoExpiry } from "../compat/unknown-fields.ts";
 import { Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { type AccessStep, isAccessStep } from "./access-plan.ts";
@@ -49,6 +50,7 @@ const DELETED_TYPES = {
 /** Returns the plan with the manual changes that it undoes. Throws a Failure if the agent would refuse the plan. */
 export async function checkedPlan({ compose, hub, observed, plan }: Prepared): Promise<Plan> {
   const steps = plan.steps.filter(isAccessStep);
+  if (hub !== undefined && observed.access?.takesChangeSets === false) requireNoExpiry(compose.access ?? [], hub.name);
   if (hub === undefined || observed.access?.takesChangeSets !== true || steps.length === 0) return plan;
   const idByName = new Map<string, PeerId>();
   const joining: PeerId[] = [];

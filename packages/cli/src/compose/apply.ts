@@ -1,6 +1,7 @@
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
 import type { License } from "@arctic/core";
 import { applyTogether } from "../access/change-set.ts";
+import { asOldAgentSees } from "../compat/unknown-fields.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
@@ -279,12 +280,9 @@ class PlanRunner {
     const made = new Set(this.done.filter(isAccessStep).map(subjectOf));
     const observed = made.size === 0 ? undefined : await observeAccess(client);
     if (observed === undefined) return [];
-    const { steps } = planAccess(
-      this.#prepared.compose,
-      observed,
-      (name) => this.#idByName.get(name),
-      this.#options.isPruning,
-    );
+    const { compose } = this.#prepared;
+    const wanted = observed.takesChangeSets ? compose : asOldAgentSees(compose);
+    const { steps } = planAccess(wanted, observed, (name) => this.#idByName.get(name), this.#options.isPruning);
     return steps.filter((step) => made.has(subjectOf(step)));
   }
 

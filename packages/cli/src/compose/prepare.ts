@@ -10,6 +10,8 @@ import {
   TlsMismatchError,
   type Trust,
 } from "@arctic/agent/client";
+import { takesChangeSets } from "../compat/single-changes.ts";
+import { withoutDescriptions } from "../compat/unknown-fields.ts";
 import { endpointsOf, fingerprintsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";
@@ -60,7 +62,8 @@ export async function prepare(
     named ? [named] : await hubsOf(compose, probes, access),
   );
   const observed = options.isIgnoringUnreachable ? withDownSkipped(seen, probes) : seen;
-  const plan = composePlan(compose, observed, { isPruning: options.isPruning });
+  const wanted = observed.access?.takesChangeSets === false ? withoutDescriptions(compose) : compose;
+  const plan = composePlan(wanted, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
   if (named !== undefined) requireMember(observed, named);
@@ -71,7 +74,7 @@ export async function prepare(
   await warnOfTakeovers(plan, probes, access);
   // A recovery token or an access token cannot be relayed, so its caller still dials the members that answer.
   const isRelayed = named?.auth.type === "credentials";
-  return { compose, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
+  return { compose: wanted, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
 }
 
 /** Marks the members that are down as unreachable, so that the plan also skips their networks and devices. */
@@ -232,16 +235,21 @@ function hubOver(compose: Compose, identity: ClusterIdentity, hub: Pick<Hub, "cl
   return { ...hub, name, publicKey: identity.public_key, client: { ...hub.client, addPeer } };
 }
 
-/** Reads the cluster through the first hub that is not an internal peer. */
+/** Reads the cluster through the first hub that is not an internal peer. Prefers a hub that takes change sets. */
 async function observeByFirst(
   compose: Compose,
   probes: ReadonlyMap<string, Probe>,
   [hub, ...others]: readonly Hub[],
 ): Promise<Pick<Prepared, "hub" | "observed">> {
+  const sameCluster = others.filter(({ cluster }) => cluster?.cluster_id === hub?.cluster?.cluster_id);
   try {
-    return { hub, observed: await observe(compose, probes, hub) };
+    const observed = await observe(compose, probes, hub);
+    const candidates = observed.access?.takesChangeSets === false && hub?.cluster !== undefined ? sameCluster : [];
+    for (const other of candidates)
+      if (await other.client.getAccess().then(takesChangeSets, () => false))
+        return { hub: other, observed: await observe(compose, probes, other) };
+    return { hub, observed };
   } catch (error) {
-    const sameCluster = others.filter(({ cluster }) => cluster?.cluster_id === hub?.cluster?.cluster_id);
     if (error instanceof ApiError && error.code === "API_INTERNAL_ONLY" && sameCluster.length > 0)
       return observeByFirst(compose, probes, sameCluster);
     throw error;

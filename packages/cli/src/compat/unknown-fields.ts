@@ -1,0 +1,34 @@
+/** Serves agents of 0.3 to 0.5, which know neither descriptions nor rules that expire. */
+import { EXIT, Failure } from "../host/failure.ts";
+
+interface Rule {
+  readonly name: string;
+  readonly expires_at?: string | undefined;
+}
+
+/** The sections of a compose file that have such fields. */
+interface Sections {
+  readonly networks?: readonly object[] | undefined;
+  readonly devices?: readonly object[] | undefined;
+  readonly access?: readonly Rule[] | undefined;
+}
+
+export function withoutDescriptions<T extends Sections>(file: T): T {
+  const plain = (items?: readonly object[]) => items?.map((item) => ({ ...item, description: undefined }));
+  return { ...file, networks: plain(file.networks), devices: plain(file.devices), access: plain(file.access) };
+}
+
+/** Returns the part of a file that such an agent shows once it has all of the file's records. */
+export function asOldAgentSees<T extends Sections>(file: T): T {
+  return withoutDescriptions({ ...file, access: file.access?.filter(({ expires_at }) => expires_at === undefined) });
+}
+
+/** Throws a Failure if a rule expires. The agent would refuse that rule only after it has stored the earlier changes. */
+export function requireNoExpiry(rules: readonly Rule[], agent: string): void {
+  const expiring = rules.find(({ expires_at }) => expires_at !== undefined);
+  if (expiring === undefined) return;
+  const message = `the rule ${expiring.name} has expires_at, and the agent of ${agent} is too old to know that field.`;
+  throw new Failure(EXIT.general, "INVALID_REQUEST", message, {
+    next: "Nothing was changed. Upgrade Arctic there, or name an upgraded agent with --url.",
+  });
+}
