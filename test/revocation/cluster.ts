@@ -3,7 +3,7 @@
  * of that state. The sides of a partition take turns: while operators work on one side, the agents on the other side
  * are stopped.
  */
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -14,9 +14,13 @@ import { Site } from "./site.ts";
 export const OPERATORS = ["ana", "ben", "eva"] as const;
 /** A colleague whom the first operator has invited. */
 export const LEAVER = "lea";
+/** The operator who replaces and revokes hosts. No recovery undoes this operator's decisions, so the hosts stay members. */
+export const CARETAKER = "ivo";
 /** Outside the folder that `reset` empties. */
 export const LICENSE_KEY = "../license.key";
 
+/** On a disk, syncing the databases takes a fifth of the time. */
+const MEMORY_FOLDER = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
 const TICK_MS = 200;
 /** Loopback delivers a message within a turn of the event loop, however busy the machine is. */
 const TURNS_PER_TICK = 8;
@@ -26,7 +30,7 @@ export class Cluster {
   readonly clock = createMovedClock();
   /** The time at which each history begins, well after the cluster was formed. */
   readonly beginsAt = Math.ceil(this.clock.now() / 1000) * 1000 + 3_600_000;
-  readonly #folder = mkdtempSync(join(tmpdir(), "arctic-revocation-"));
+  readonly #folder = mkdtempSync(join(MEMORY_FOLDER, "arctic-revocation-"));
   readonly hq = new Site("hq", this.#folder, this.clock);
   readonly sites = [this.hq, ...["north", "south"].map((name) => new Site(name, this.#folder, this.clock))];
 
@@ -48,12 +52,11 @@ export class Cluster {
     await must(`init ${hostFlags(this.hq)} --license-key ${LICENSE_KEY}`);
     for (const site of this.sites.slice(1))
       await must(`join ${(await must("peers invite")).ticket} ${hostFlags(site)}`, site);
-    const areAnnounced = async () => (await this.hq.client.allPeers()).every((peer) => peer.has_dataplane);
-    if (!(await this.waitUntil(areAnnounced))) throw new Error("the agents do not announce their data planes");
+    for (const site of this.sites) await this.waitUntilAnnounced(this.hq, site);
     await must("networks add 10.1.0.0/24 --name office --peer hq");
     await must("networks add 10.2.0.0/24 --name plant --peer north");
     await must("devices range 10.99.0.0/24");
-    for (const name of OPERATORS)
+    for (const name of [...OPERATORS, CARETAKER])
       await must(`login ${(await must(`credentials invite --name ${name} --role admin`)).ticket}`, this.hq, name);
     await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
     await this.converge();
@@ -125,6 +128,12 @@ export class Cluster {
       return isLinked && new Set(statuses.map(({ hashes }) => JSON.stringify(hashes))).size === 1;
     });
     if (!hasConverged) throw new Error("the running agents do not converge");
+  }
+
+  /** Waits until a site knows that a new member has a data plane. */
+  async waitUntilAnnounced({ client }: Site, member: Site): Promise<void> {
+    const isAnnounced = async () => (await client.getPeer(member.peerId)).has_dataplane === true;
+    if (!(await this.waitUntil(isAnnounced))) throw new Error(`${member.name} does not announce its data plane`);
   }
 
   /** Waits until a site reports the stopped agents as unreachable. */

@@ -1,6 +1,7 @@
 /** Generates the steps of a history from its seed, and plays them until the first violation. */
 import { createRandom, type Random } from "../simulation/random.ts";
 import type { Cluster } from "./cluster.ts";
+import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";
 import { isExpired } from "./model.ts";
 import { Recovery } from "./recovery.ts";
@@ -14,10 +15,12 @@ export interface Played {
   readonly violation?: Violation;
 }
 
-type Choice = readonly [kind: string, weight: number, play: () => void | Promise<void>];
+type Choice = readonly [kind: string, weight: number, play: () => unknown];
 
 const STEPS = 14;
 const RECOVERY_STEPS = 7;
+/** The share of histories that end with a single gateway. */
+const LONE_SHARE = 0.25;
 
 export async function playHistory(cluster: Cluster, seed: number): Promise<Played> {
   const random = createRandom(seed);
@@ -45,6 +48,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
   yield ["export", 1, () => steps.exportFile()];
   yield ["backup", 1, () => steps.backUp()];
   yield ["wait", 1, () => steps.waitAnHour()];
+  const hosts = new Hosts(cluster, steps, random.fork());
   let stepsOnThisSide = 1;
   for (let count = 0; count < STEPS; count += 1) {
     const isMoving =
@@ -52,7 +56,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
     stepsOnThisSide = isMoving ? 0 : stepsOnThisSide + 1;
     const choices = isMoving
       ? partitionChoices(cluster, steps, random)
-      : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps)];
+      : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps, hosts)];
     yield pickByWeight(random, choices);
   }
   yield ["heal", 1, () => steps.connect(cluster.sites)];
@@ -66,6 +70,18 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
       ["renew license", 4, () => recovery.renewLicense()],
     ]);
   }
+  if (random.next() < LONE_SHARE) yield* loneSteps(cluster, steps, hosts, random);
+}
+
+/** The cluster shrinks to one gateway, which is then restored twice. */
+function* loneSteps({ hq }: Cluster, steps: Steps, hosts: Hosts, random: Random): Generator<Choice> {
+  const items = ITEMS.filter(({ gateway = hq.name }) => gateway === hq.name);
+  yield ["shrink", 1, () => hosts.shrink()];
+  for (let round = 0; round < 2; round += 1) {
+    for (const item of items) yield pickByWeight(random, itemChoices(steps, item));
+    yield ["restore the only gateway", 1, () => hosts.restoreOnlyGateway()];
+    if (random.next() < 0.5) yield ["backup", 1, () => steps.backUp()];
+  }
 }
 
 function pickByWeight(random: Random, choices: readonly Choice[]): Choice {
@@ -74,11 +90,12 @@ function pickByWeight(random: Random, choices: readonly Choice[]): Choice {
 
 function itemChoices(steps: Steps, item: Item): Choice[] {
   const present = steps.judge.state.get(item.subject);
+  const hasFormerKey = [...steps.judge.known].some(({ subject, value }) => subject === item.subject && value?.key);
   const ifDevice = (weight: number): number => (DEVICES.includes(item) ? weight : 0);
   if (present === undefined)
     return [
       ["add", 5, () => steps.add(item)],
-      ["reinstate", ifDevice(4), () => steps.reinstate(item)],
+      ["reinstate", hasFormerKey ? 4 : 0, () => steps.reinstate(item)],
     ];
   return [
     ["edit", 7, () => steps.edit(item, present)],
@@ -89,14 +106,15 @@ function itemChoices(steps: Steps, item: Item): Choice[] {
   ];
 }
 
-function clusterChoices({ clock }: Cluster, steps: Steps): Choice[] {
+function clusterChoices({ clock }: Cluster, steps: Steps, hosts: Hosts): Choice[] {
   const expiring = [...steps.judge.state.values()].filter(({ expiresAt }) => expiresAt !== undefined);
   return [
     ["export", 2, () => steps.exportFile()],
     ["apply", 5, () => steps.applyOldFile()],
     ["rollback", 8, () => steps.rollBack()],
     ["backup", 1, () => steps.backUp()],
-    ["restore", 2, () => steps.restore()],
+    ["restore", steps.hasBackup ? 2 : 0, () => steps.restore()],
+    ["replace", 3, () => hosts.replace()],
     ["wait", 2, () => steps.waitAnHour()],
     ["skew", 4, () => steps.skewClock()],
     ["expire", expiring.some((value) => !isExpired(value, clock.now())) ? 15 : 0, () => steps.waitAnHour()],

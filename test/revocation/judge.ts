@@ -93,6 +93,18 @@ export class Judge {
     await this.checkSites();
   }
 
+  /** Checks that a replacement has moved the site's subjects to its new host, and has changed nothing else. */
+  async checkReplaced(site: Site, operator: string): Promise<void> {
+    for (const { subject, gateway } of ITEMS) {
+      const value = this.#state.get(subject);
+      if (gateway === site.name && value !== undefined)
+        this.#share(withWrite(this.known, subject, value, { operator, step: 0 }));
+    }
+    await this.#cluster.converge();
+    await this.checkCommand(site, new Map());
+    await this.checkSites();
+  }
+
   /** Checks that a failed command has changed nothing. */
   async checkUnchanged(site: Site): Promise<void> {
     const found = await readState(site.client);

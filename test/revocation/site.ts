@@ -15,6 +15,7 @@ import {
   type ScriptedDataplane,
   startScriptedDataplane,
 } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
+import type { PeerId } from "../../packages/core/src/index.ts";
 
 const REQUEST_CHANNEL = "http.server.request.start";
 
@@ -34,6 +35,7 @@ export class Site {
   /** Holds the site's port while the agent is stopped, so that no other test can take the port. */
   readonly #forwarder = createServer({ noDelay: true }, (socket) => this.#forward(socket));
   #running: Running | undefined;
+  #lastPeerId: PeerId | undefined;
 
   constructor(name: string, folder: string, clock: Clock) {
     this.name = name;
@@ -56,6 +58,11 @@ export class Site {
   /** The agent's API over plain HTTP, because TLS handshakes would take most of a command's time. */
   get url(): string {
     return urlOf(this.#requireRunning().agent);
+  }
+
+  /** The id of the site's present host, or of its last host if the agent is stopped. */
+  get peerId(): PeerId {
+    return (this.#running?.agent.status().peerId ?? this.#lastPeerId) as PeerId;
   }
 
   get isRunning(): boolean {
@@ -89,6 +96,7 @@ export class Site {
 
   async stop(): Promise<void> {
     const running = this.#running;
+    this.#lastPeerId = this.peerId;
     this.#running = undefined;
     running?.client.close();
     await running?.agent.stop();

@@ -43,7 +43,7 @@ export class Steps {
   readonly #cluster: Cluster;
   readonly #random: Random;
   readonly #files: { readonly path: string; readonly state: State }[] = [];
-  readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
+  #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
   /** The sites that were partitioned or restored. Their change histories may have gaps. */
   readonly #interrupted = new Set<Site>();
   #serial = 0;
@@ -122,19 +122,20 @@ export class Steps {
   async applyOldFile(): Promise<void> {
     const { path, state } = this.#pick(this.#files);
     const isPruning = this.#random.next() < 0.5;
+    const isSkipping = this.#random.next() < 0.5;
     const hasDevices = [...state.values()].some(({ key }) => key !== undefined);
     const expected = new Map<Subject, Outcomes>();
     for (const { subject, gateway } of ITEMS) {
       const isPruned = isPruning && (hasDevices || !subject.startsWith("device "));
       // If a subject's gateway is across the partition, --ignore-unreachable skips writes but not deletions.
-      const isSkipped = this.#cluster.sites.some(({ name, isRunning }) => name === gateway && !isRunning);
+      const isSkipped = isSkipping && this.#cluster.sites.some(({ name, isRunning }) => name === gateway && !isRunning);
       if (state.has(subject) ? !isSkipped : isPruned)
         expected.set(subject, this.#bulkOutcomes(subject, state.get(subject)));
     }
     // The command writes through the first peer in the file that answers.
     const site = this.#cluster.running[0] as Site;
     await this.#cluster.waitUntilNoticed(site);
-    const line = `compose apply ${path} --ignore-unreachable${isPruning ? " --prune" : ""}`;
+    const line = `compose apply ${path}${isSkipping ? " --ignore-unreachable" : ""}${isPruning ? " --prune" : ""}`;
     const result = await this.#run(site, line);
     requireSuccess(result);
     await this.judge.checkCommand(site, expected);
@@ -179,18 +180,35 @@ export class Steps {
 
   /**
    * Restores a site from its backup and reconnects it to the running sites. Writes that only this site knew about are
-   * lost.
+   * lost. Returns what the restore tells the operator.
    */
-  async restore(): Promise<void> {
+  async restore(): Promise<string> {
     const { path, site, known } = this.#pick(this.#backups);
     this.log.push(`at ${site.name}: arctic-agent restore ${path}`);
     await this.#cluster.stop([site]);
     rmSync(site.stateDir, { recursive: true });
-    restore(path, site.stateDir);
+    const told = restore(path, site.stateDir);
     this.judge.restored(site, known);
     this.#interrupted.add(site);
     await this.#cluster.start([site]);
     await this.judge.checkSites();
+    return told;
+  }
+
+  get hasBackup(): boolean {
+    return this.#backups.length > 0;
+  }
+
+  dropBackups(site: Site): void {
+    this.#backups = this.#backups.filter((backup) => backup.site !== site);
+  }
+
+  /** The site's host is gone for good, and with it the writes that only this site knew about. */
+  forget(site: Site): void {
+    this.log.push(`the host of ${site.name} dies`);
+    this.dropBackups(site);
+    this.judge.restored(site, new Set());
+    this.#interrupted.add(site);
   }
 
   /** Runs the following steps at these sites, which can reach only each other. */

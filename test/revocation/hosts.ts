@@ -1,0 +1,79 @@
+/** The steps that follow the loss of a host: its replacement, and the restore of a cluster's only gateway. */
+import { rmSync } from "node:fs";
+import type { Random } from "../simulation/random.ts";
+import { CARETAKER, type Cluster } from "./cluster.ts";
+import { Violation } from "./judge.ts";
+import type { Site } from "./site.ts";
+import { requireSuccess, type Steps } from "./steps.ts";
+
+export class Hosts {
+  readonly #cluster: Cluster;
+  readonly #steps: Steps;
+  readonly #random: Random;
+
+  constructor(cluster: Cluster, steps: Steps, random: Random) {
+    this.#cluster = cluster;
+    this.#steps = steps;
+    this.#random = random;
+  }
+
+  /** A host loses its state, and a new host takes its place. A third site may be across the partition meanwhile. */
+  async replace(): Promise<void> {
+    const cluster = this.#cluster;
+    const site = this.#random.pick(cluster.running) as Site;
+    const dead = this.#random.pick(cluster.sites.filter((other) => other !== site)) as Site;
+    const oldId = dead.peerId;
+    await cluster.stop([dead]);
+    rmSync(dead.stateDir, { recursive: true });
+    this.#steps.forget(dead);
+    const isDown = async () => (await site.client.getPeer(oldId)).is_down === true;
+    if (!(await cluster.waitUntil(isDown))) throw new Error(`${site.name} does not notice that ${dead.name} is down`);
+    await dead.start();
+    const { ticket } = await this.#run(site, "peers invite");
+    const join = `join ${ticket} --name spare --recovery-token-file ${dead.name}/recovery.token`;
+    requireSuccess(await cluster.run(CARETAKER, dead, join, `https://${dead.address}`));
+    await cluster.waitUntilAnnounced(site, dead);
+    await cluster.converge();
+    await this.#run(site, `peers replace ${oldId} --with ${dead.peerId}`);
+    await this.#steps.judge.checkReplaced(dead, CARETAKER);
+  }
+
+  /** Revokes all peers but hq, and keeps only a backup from after that. */
+  async shrink(): Promise<void> {
+    const { hq, sites } = this.#cluster;
+    for (const site of sites) {
+      this.#steps.dropBackups(site);
+      if (site === hq) continue;
+      await this.#run(hq, `peers delete ${site.peerId}`);
+      await this.#cluster.stop([site]);
+    }
+    await this.#steps.judge.checkSites();
+    this.#steps.backUp();
+  }
+
+  /** The only gateway loses its later removals. The restore must say so, and status too until somebody dismisses it. */
+  async restoreOnlyGateway(): Promise<void> {
+    const { hq } = this.#cluster;
+    const told = await this.#steps.restore();
+    if (!told.includes("cannot be preserved")) throw new Violation("removals are lost silently", told);
+    await this.#cluster.stop([hq]);
+    await this.#cluster.start([hq]);
+    await this.#checkWarning(true);
+    if (this.#random.next() < 0.5) return;
+    await this.#run(hq, "conflicts dismiss lost-removals");
+    await this.#checkWarning(false);
+  }
+
+  async #checkWarning(isExpected: boolean): Promise<void> {
+    const status = JSON.stringify(await this.#run(this.#cluster.hq, "status"));
+    if (status.includes("removals_lost") !== isExpected)
+      throw new Violation(isExpected ? "status hides lost removals" : "a dismissed warning stays", status);
+  }
+
+  async #run(site: Site, line: string): Promise<{ ticket?: string }> {
+    this.#steps.log.push(`${CARETAKER} at ${site.name}: arctic ${line}`);
+    const result = await this.#cluster.run(CARETAKER, site, line);
+    requireSuccess(result);
+    return JSON.parse(result.stdout);
+  }
+}
