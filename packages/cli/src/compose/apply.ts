@@ -12,9 +12,18 @@ import { waitUntil } from "../session/wait-until.ts";
 import { say, showProgress } from "../view/output.ts";
 import { changesOf } from "./access-changes.ts";
 import { type AccessStep, isAccessStep, observeAccess, planAccess, subjectOf } from "./access-plan.ts";
-import { closesApi, composePlan, type ObservedPeer, type Step, serviceBody, serviceChange } from "./plan.ts";
+import {
+  closesApi,
+  composePlan,
+  isPeerStep,
+  isServiceStep,
+  type ObservedPeer,
+  type Step,
+  serviceBody,
+  serviceChange,
+} from "./plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
-import { stepText } from "./step-text.ts";
+import { elapsedText, stepText } from "./step-text.ts";
 
 export interface ApplyOptions {
   readonly access: Access;
@@ -60,6 +69,7 @@ class PlanRunner {
   readonly done: Step[] = [];
   readonly #failed: { text: string; reason: string }[] = [];
   readonly #down: Set<string>;
+  readonly #unchecked = new Set<string>();
   #hub: Hub | undefined;
 
   constructor(prepared: Prepared, options: ApplyOptions) {
@@ -131,7 +141,7 @@ class PlanRunner {
       throw error;
     }
     this.done.push(...steps);
-    report("✓", ` (${secondsText(Date.now() - startedAt)})`);
+    report("✓", ` (${elapsedText(Date.now() - startedAt)})`);
   }
 
   async #do(step: Step): Promise<void> {
@@ -264,10 +274,16 @@ class PlanRunner {
       if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
       if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
       if (peer.state === "unreachable" && this.#prepared.probes.get(name)?.type === "silent") this.#down.add(name);
-      if (this.#down.has(name)) return [];
+      if (this.#down.has(name) || this.#unchecked.has(name)) return [];
       try {
         return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);
       } catch (error) {
+        // A relayed request has the hub's time, which this peer will refuse however long the CLI waits.
+        if (error instanceof ApiError && error.code === "TOKEN_EXPIRED") {
+          say(`  !  cannot check ${name}: its clock differs too much from the answering agent's clock`);
+          this.#unchecked.add(name);
+          return [];
+        }
         if (error instanceof ConnectionError || error instanceof ApiError) return [`${name}: ${error.message}`];
         throw error;
       }
@@ -316,8 +332,9 @@ class PlanRunner {
     const startedAt = Date.now();
     showProgress(`waiting until ${what}`);
     await waitUntil(`the wait until ${what}`, missing);
-    const except = this.#down.size === 0 ? "" : `, except ${[...this.#down].join(", ")}`;
-    say(`  ✓  ${what}${except} (${secondsText(Date.now() - startedAt)})`);
+    const others = [...this.#down, ...this.#unchecked];
+    const except = others.length === 0 ? "" : `, except ${others.join(", ")}`;
+    say(`  ✓  ${what}${except} (${elapsedText(Date.now() - startedAt)})`);
   }
 
   /** Saves the endpoints and certificates of all peers. */
@@ -377,18 +394,6 @@ class PlanRunner {
   }
 }
 
-function isServiceStep(step: Step): boolean {
-  return step.type === "create_service" || step.type === "update_service" || step.type === "delete_service";
-}
-
-function isPeerStep(step: Step): boolean {
-  return step.type === "update_peer" || isServiceStep(step);
-}
-
 function isUnreachable(error: unknown): error is ConnectionError | ApiError {
   return error instanceof ConnectionError || (error instanceof ApiError && error.code === "PEER_UNREACHABLE");
-}
-
-function secondsText(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }

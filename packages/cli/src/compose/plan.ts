@@ -263,6 +263,15 @@ function relayRole({ server }: Compose, peer: string): boolean | undefined {
   return server?.peer === peer || server?.fallback_peer === peer ? server.features?.stun : undefined;
 }
 
+export function isServiceStep(step: Step): boolean {
+  return step.type === "create_service" || step.type === "update_service" || step.type === "delete_service";
+}
+
+/** Whether a single peer stores the step, instead of the whole cluster. */
+export function isPeerStep(step: Step): boolean {
+  return step.type === "update_peer" || isServiceStep(step);
+}
+
 export function closesApi(step: Step): boolean {
   return step.type === "update_peer" && step.change.api_access === "internal";
 }

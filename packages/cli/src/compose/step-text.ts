@@ -114,3 +114,7 @@ export function planValue(plan: Plan) {
     ...(plan.undoes?.length ? { undoes: plan.undoes } : {}),
   };
 }
+
+export function elapsedText(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`;
+}
