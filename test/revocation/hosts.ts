@@ -5,6 +5,7 @@ import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Violation } from "./judge.ts";
 import type { Site } from "./site.ts";
 import { requireSuccess, type Steps } from "./steps.ts";
+import { subjectsAt } from "./subjects.ts";
 
 export class Hosts {
   readonly #cluster: Cluster;
@@ -17,7 +18,10 @@ export class Hosts {
     this.#random = random;
   }
 
-  /** A host loses its state, and a new host takes its place. A third site may be across the partition meanwhile. */
+  /**
+   * A host loses its state, and a new host takes its place. The third site may be across a partition, with removals that
+   * the command does not see. The partition then heals.
+   */
   async replace(): Promise<void> {
     const cluster = this.#cluster;
     const site = this.#random.pick(cluster.running) as Site;
@@ -28,22 +32,38 @@ export class Hosts {
     this.#steps.forget(dead);
     const isDown = async () => (await site.client.getPeer(oldId)).is_down === true;
     if (!(await cluster.waitUntil(isDown))) throw new Error(`${site.name} does not notice that ${dead.name} is down`);
+    // The command relays a request to the new host, and its token is valid for only a minute.
+    dead.skewMs = site.skewMs;
     await dead.start();
     const { ticket } = await this.#run(site, "peers invite");
-    const join = `join ${ticket} --name spare --recovery-token-file ${dead.name}/recovery.token`;
+    const join = `join ${ticket} --name ${dead.name} --recovery-token-file ${dead.name}/recovery.token`;
     requireSuccess(await cluster.run(CARETAKER, dead, join, `https://${dead.address}`));
     await cluster.waitUntilAnnounced(site, dead);
     await cluster.converge();
-    await this.#run(site, `peers replace ${oldId} --with ${dead.peerId}`);
-    await this.#steps.judge.checkReplaced(dead, CARETAKER);
+    await this.#moveSubjects(site, oldId, dead);
+    if (cluster.running.length < cluster.sites.length) {
+      this.#steps.log.push("all sites are connected");
+      await cluster.start(cluster.sites);
+      await this.#steps.judge.checkRecords();
+      // An edit from across the partition may still name the old host.
+      await this.#moveSubjects(site, oldId, dead);
+    }
+    await this.#steps.judge.checkSites();
+  }
+
+  async #moveSubjects(site: Site, oldId: Site["peerId"], heir: Site): Promise<void> {
+    const moving = await subjectsAt(site.client, oldId);
+    await this.#run(site, `peers replace ${oldId} --with ${heir.peerId}`);
+    this.#steps.judge.moved(moving, CARETAKER);
+    await this.#cluster.converge();
+    await this.#steps.judge.checkCommand(site, new Map());
   }
 
   /** Revokes all peers but hq, and keeps only a backup from after that. */
   async shrink(): Promise<void> {
     const { hq, sites } = this.#cluster;
-    for (const site of sites) {
-      this.#steps.dropBackups(site);
-      if (site === hq) continue;
+    this.#steps.dropBackups();
+    for (const site of sites.filter((other) => other !== hq)) {
       await this.#run(hq, `peers delete ${site.peerId}`);
       await this.#cluster.stop([site]);
     }

@@ -93,16 +93,10 @@ export class Judge {
     await this.checkSites();
   }
 
-  /** Checks that a replacement has moved the site's subjects to its new host, and has changed nothing else. */
-  async checkReplaced(site: Site, operator: string): Promise<void> {
-    for (const { subject, gateway } of ITEMS) {
-      const value = this.#state.get(subject);
-      if (gateway === site.name && value !== undefined)
-        this.#share(withWrite(this.known, subject, value, { operator, step: 0 }));
-    }
-    await this.#cluster.converge();
-    await this.checkCommand(site, new Map());
-    await this.checkSites();
+  /** Records the writes that give subjects another gateway, and keep their values. */
+  moved(subjects: readonly Subject[], operator: string): void {
+    for (const [subject, value] of this.#state)
+      if (subjects.includes(subject)) this.#share(withWrite(this.known, subject, value, { operator, step: 0 }));
   }
 
   /** Checks that a failed command has changed nothing. */
@@ -112,11 +106,16 @@ export class Judge {
     if (changed !== undefined) throw new Violation("a failed command has made a change", changed.subject);
   }
 
+  async checkSites(): Promise<void> {
+    await this.checkRecords();
+    await this.#checkDataplanes();
+  }
+
   /**
    * Lets the running sites exchange their records. All sites must then show the same state, and the model must accept
    * that state.
    */
-  async checkSites(): Promise<void> {
+  async checkRecords(): Promise<void> {
     await this.#cluster.converge();
     this.#share(this.known);
     for (const [index, site] of this.#cluster.running.entries()) {
@@ -127,7 +126,6 @@ export class Judge {
       }
       this.#state = found;
     }
-    await this.#checkDataplanes();
   }
 
   /** Each gateway must admit exactly the keys of its devices that are in force and unexpired. */

@@ -43,7 +43,7 @@ export class Steps {
   readonly #cluster: Cluster;
   readonly #random: Random;
   readonly #files: { readonly path: string; readonly state: State }[] = [];
-  #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
+  readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
   /** The sites that were partitioned or restored. Their change histories may have gaps. */
   readonly #interrupted = new Set<Site>();
   #serial = 0;
@@ -199,14 +199,15 @@ export class Steps {
     return this.#backups.length > 0;
   }
 
-  dropBackups(site: Site): void {
-    this.#backups = this.#backups.filter((backup) => backup.site !== site);
+  /** Forgets the backups, which list members that are gone. */
+  dropBackups(): void {
+    this.#backups.length = 0;
   }
 
   /** The site's host is gone for good, and with it the writes that only this site knew about. */
   forget(site: Site): void {
     this.log.push(`the host of ${site.name} dies`);
-    this.dropBackups(site);
+    this.dropBackups();
     this.judge.restored(site, new Set());
     this.#interrupted.add(site);
   }

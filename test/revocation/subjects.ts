@@ -1,5 +1,6 @@
 /** The devices, rules and networks that histories change, and their translation between the product and the model. */
 import type { Client } from "../../packages/agent/src/api/client/index.ts";
+import type { PeerId } from "../../packages/core/src/index.ts";
 import type { Kind, State, Subject, Value } from "./model.ts";
 
 export interface Item {
@@ -45,6 +46,16 @@ export async function readState(client: Client): Promise<State> {
     ...entries("rule", await client.allRules()),
     ...entries("network", await client.allNetworks()),
   ]);
+}
+
+/** Returns the devices and networks that have this gateway. */
+export async function subjectsAt(client: Client, gateway: PeerId): Promise<Subject[]> {
+  const devices = (await client.allDevices()).filter(({ peer_id }) => peer_id === gateway);
+  const networks = (await client.allNetworks()).filter(({ peer_ids }) => peer_ids.includes(gateway));
+  return [
+    ...devices.map(({ name }): Subject => `device ${name}`),
+    ...networks.map(({ name }): Subject => `network ${name}`),
+  ];
 }
 
 /** Reads a device, rule or network as the API lists it, or as the history records it. */
