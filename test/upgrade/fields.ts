@@ -25,14 +25,14 @@ export async function expectFields(
     const { rules } = JSON.parse(await newCli.text("access", "list", "--json", ...at(host)));
     return (rules as Record<string, string>[]).filter(({ name }) => name?.startsWith("of-"));
   };
-  const described = { name: "of-staff", from: "shop", to: "depot", ports: ["tcp/80"], description: "orders" };
+  const described = { name: "of-staff", from: "shop", to: "annex", ports: ["tcp/80"], description: "orders" };
   const expiring = { ...described, name: "of-support", expires_at: new Date(Date.now() + 3_600_000).toISOString() };
   const apply = (access: readonly object[], ...flags: string[]) => {
     // The old peer comes first, so the CLI has to look for an agent that takes change sets.
     const peers = [old, upgraded].map(({ name, address }) => ({ name, address }));
     const networks = [
       { name: "shop", cidr: "10.240.1.0/24", peer: upgraded.name, description: "front" },
-      { name: "depot", cidr: "10.240.2.0/24", peer: old.name },
+      { name: "annex", cidr: "10.240.2.0/24", peer: old.name },
     ];
     writeFileSync(path, JSON.stringify({ version: "v1", peers, networks, access }));
     return newCli.text("compose", "apply", path, "--yes", ...flags);
@@ -55,5 +55,5 @@ export async function expectFields(
 
   for (const name of [described.name, expiring.name])
     await newCli.text("access", "delete", name, "--yes", ...at(upgraded));
-  for (const name of ["shop", "depot"]) await newCli.text("networks", "delete", name, "--yes", ...at(upgraded));
+  for (const name of ["shop", "annex"]) await newCli.text("networks", "delete", name, "--yes", ...at(upgraded));
 }

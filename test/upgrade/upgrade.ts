@@ -102,9 +102,10 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
     const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("agent");
     if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded) {
       await changeDevices(cluster, checks, old, step.spec);
-      await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, logs, () =>
-        expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
-      );
+      if (!isAtLeast(release, "0.5"))
+        await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, logs, () =>
+          expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
+        );
       if (!isAtLeast(release, "0.6"))
         await checks.need(`old ${old.name} gets a change set, and ignores descriptions and expiring rules`, logs, () =>
           expectFieldsBesideRelease({ ...cluster, old, upgraded: step.spec }),
