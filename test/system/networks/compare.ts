@@ -22,10 +22,10 @@ import {
   type Situation,
   wrongAnswerOf,
 } from "./judge.ts";
-import { commandsBetween } from "./model/commands.ts";
 import { type History, type Step, setupText, stepText } from "./model/history.ts";
 import { type Host, PORT, type Setup } from "./model/layout.ts";
 import { EMPTY, type State } from "./model/state.ts";
+import { MANNERS, type Manner, type Operator, operatorOf } from "./operator.ts";
 import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
 import { joinByRouters } from "./routers.ts";
 import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
@@ -56,6 +56,7 @@ interface Stage {
   readonly arctic: { readonly sites: Sites; readonly probes: Call; readonly cluster: Cluster };
   readonly plain: { readonly sites: Sites; readonly probes: Call; readonly apply: (state: State) => Promise<void> };
   readonly tunnels: Tunnels;
+  readonly operator: Operator;
   readonly sentPackets: () => Promise<Packet[]>;
 }
 
@@ -141,13 +142,12 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   };
   const probes = startProbes(sites);
   const plainProbes = startProbes(plainSites);
-  return {
-    setup,
-    plain: { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) },
-    tunnels: tunnelsOf(sites),
-    sentPackets: await watchWire(sites, setup),
-    arctic: { sites, probes, cluster: await formCluster(sites, setup) },
-  };
+  const plain = { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) };
+  const sentPackets = await watchWire(sites, setup);
+  const cluster = await formCluster(sites, setup);
+  const tunnels = tunnelsOf(sites);
+  const operator = operatorOf(cluster, tunnels, sites.folder);
+  return { setup, plain, tunnels, operator, sentPackets, arctic: { sites, probes, cluster } };
 }
 
 /** Removes what the last history has left. */
@@ -158,7 +158,7 @@ async function clear(stage: Stage, state: State): Promise<void> {
   for (const [before, after] of [[state, working] as const, [working, EMPTY] as const]) {
     await moveCables(stage.plain.sites, before, after);
     // The first command may not yet reach a gateway that has just returned.
-    await act(stage, before, { state: after }, true);
+    await act(stage, before, { state: after }, "commands", true);
   }
 }
 
@@ -166,7 +166,7 @@ async function play(stage: Stage, history: History, start: Progress, options: Op
   const told = [`set-up: ${setupText(history.setup)}`];
   let progress = start;
   for (const [at, step] of history.steps.entries()) {
-    told.push(`step ${at}: ${stepText(progress.states.at(-1) ?? EMPTY, step)}`);
+    told.push(`step ${at}, by ${mannerOf(history, at)}: ${stepText(progress.states.at(-1) ?? EMPTY, step)}`);
     const failed = (error: Error): Progress => ({ ...START, differences: [error.message] });
     progress = await playStep(stage, history, at, progress, options).catch(failed);
     const { differences } = progress;
@@ -177,6 +177,8 @@ async function play(stage: Stage, history: History, start: Progress, options: Op
   }
   return [];
 }
+
+const mannerOf = ({ seed }: History, at: number): Manner => MANNERS[(seed + at) % MANNERS.length] as Manner;
 
 async function playStep(
   stage: Stage,
@@ -204,7 +206,7 @@ async function playStep(
   const patient = fates.map(({ name }) => name);
   // The flows of the first step begin before there is any network.
   await arctic.probes("run_flows", at === 0 ? flows : oldFlows, patient);
-  await act(stage, before, step);
+  await act(stage, before, step, mannerOf(history, at));
   await arctic.probes("run_flows", flows, patient);
 
   const giveWayMs = state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0;
@@ -362,9 +364,10 @@ const awaitedOf = (probes: readonly Probe[], expected: Expected): [string, strin
   );
 
 async function act(
-  { setup, arctic, tunnels }: Stage,
+  { setup, arctic, tunnels, operator }: Stage,
   before: State,
   { state, event }: Step,
+  manner: Manner,
   mayRetry = false,
 ): Promise<void> {
   const { sites, cluster } = arctic;
@@ -379,9 +382,6 @@ async function act(
   if (failing?.kind === "crashed")
     await Promise.all(PROGRAMS.map((one) => cluster.stop(failing.gateway, one, "SIGKILL")));
   if (returning?.kind === "crashed") await Promise.all(PROGRAMS.map((one) => cluster.start(returning.gateway, one)));
-  for (const line of commandsBetween(before, state)) {
-    const retry = (error: Error) => (mayRetry ? sleep(5_000).then(() => cluster.arctic(line)) : Promise.reject(error));
-    tunnels.note(line, await cluster.arctic(line).catch(retry));
-  }
+  await operator.change(before, state, manner, mayRetry);
   await tunnels.follow(state, cluster);
 }
