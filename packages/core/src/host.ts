@@ -11,5 +11,10 @@ export {
   type TransportEvent,
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
+export type { JoinRefusal } from "./node/contract/effect.ts";
+export { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "./node/fleet/checkpoint.ts";
+export { createFleetNode } from "./node/fleet/fleet-node.ts";
+export { leaseIn, signLease } from "./node/fleet/lease.ts";
+export { RENEWED_AFTER } from "./node/fleet/leases.ts";
 export { createRecordsNode } from "./node/records-node.ts";
 export { isRestriction } from "./registry/merge.ts";

@@ -96,7 +96,7 @@ export {
 } from "./registry/record.ts";
 export { signRecord, verifyRecord } from "./registry/validation.ts";
 export type { Standing } from "./trust/authority.ts";
-export type { Client, ClientKey, Clients, Ending } from "./trust/clients.ts";
+export type { Client, ClientKey, Clients, Ending, InviteTerms } from "./trust/clients.ts";
 export {
   type AnsweredHandshake,
   answerHandshake,

@@ -4,7 +4,7 @@ import * as LIMITS from "../base/limits.ts";
  * The order in which records are sent: clients, keys and admissions first, then revocations and peers. All other
  * records depend on these.
  */
-const ORDER = ["credential", "rotation", "admission", "revocation", "peer"];
+const ORDER = ["credential", "rotation", "admission", "lease", "revocation", "peer"];
 
 export function inGossipOrder<T extends { readonly kind: string }>(records: readonly T[]): T[] {
   return [...records].sort((a, b) => rank(a.kind) - rank(b.kind));

@@ -1,7 +1,6 @@
 import { groupBy } from "../base/collections.ts";
 import { rejectionOf } from "../base/rejection.ts";
 import { isId, type OwnerId, type PeerId } from "../identity/id.ts";
-import type { License } from "../license/license.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import type { RegistryEntry } from "../registry/registry.ts";
 import { isDurable } from "../registry/retention.ts";
@@ -39,13 +38,13 @@ export class AfterApply {
   readonly #parts: Parts;
   readonly #ended: Set<PeerId>;
   #applied: Applied[] = [];
-  #license: License;
+  #trustChanges = 0;
 
   constructor(state: NodeState, parts: Parts) {
     this.#state = state;
     this.#parts = parts;
-    this.#license = state.license;
     this.#ended = new Set([...state.authority.admitted()].filter((peer) => !state.isMember(peer)));
+    state.byPeer.push(this.#ended);
     // A revocation may have been stored without the removal of its peer's records.
     for (const peer of this.#ended) if (peer !== state.self) this.#dropUnheld(peer, state.authority);
   }
@@ -58,12 +57,13 @@ export class AfterApply {
   /** To be called at the end of each input. */
   run(): void {
     const records = this.#applied.map(({ record }) => record);
-    const isTrustChanged = this.#state.license !== this.#license || records.some(touchesTrust);
-    this.#license = this.#state.license;
+    const isTrustChanged = this.#state.trustChanges !== this.#trustChanges || records.some(touchesTrust);
+    this.#trustChanges = this.#state.trustChanges;
     this.#parts.gossip.spread(this.#applied.some(isUrgent));
     if (isTrustChanged) {
       this.#greetNewMembers();
       this.#endPeers();
+      this.#state.fleet?.forgetStrangers();
       this.#parts.activeView.membersChanged();
     }
     if (records.some(declaresMetered)) this.#parts.activeView.reachabilityChanged();
@@ -84,6 +84,7 @@ export class AfterApply {
         lastHandshakeAt: now.wall,
         lastSeenAt: now.wall,
       });
+      this.#state.fleet?.greet(link);
       this.#parts.heartbeats.send(link);
     }
   }

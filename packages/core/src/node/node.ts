@@ -32,11 +32,12 @@ import { applyOperatorDecisions } from "./replication/operator-decisions.ts";
 import { OwnRecords } from "./replication/own-records.ts";
 import { Receiver } from "./replication/receive.ts";
 import type { Link } from "./state/link.ts";
-import { NodeState } from "./state/state.ts";
+import { type FleetRules, NodeState } from "./state/state.ts";
 import { clusterView, peersView, registryView } from "./views.ts";
 
 type InputOf<T extends Input["type"]> = Extract<Input, { type: T }>;
 type Outcome = Omit<Step, "effects">;
+type FleetClass = new (state: NodeState, apply: Apply, dialer: Dialer) => FleetRules;
 
 /**
  * Creates a node: a peer's registry, its links and its view of other peers. It does nothing by itself. Its host feeds
@@ -70,7 +71,7 @@ export class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions, kinds: KindTable, WithExtras?: typeof Extras) {
+  constructor(options: NodeOptions, kinds: KindTable, WithExtras?: typeof Extras, WithFleet?: FleetClass) {
     const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
@@ -111,6 +112,7 @@ export class Node implements ClusterNode {
       onMissed: (peer) => this.#missed(peer),
       onFailed: (peer) => this.#extras?.calls.unreachable(peer),
     });
+    state.fleet = WithFleet && new WithFleet(state, this.#apply, this.#dialer);
     this.#reports = new ReachabilityReports(state, {
       onSuspected: (peer) => this.#failureDetector.probe(peer),
       onRefuted: (peer) => this.#dialer.reportedReachable(peer),
@@ -309,6 +311,7 @@ export class Node implements ClusterNode {
         return undefined;
       case "guest":
         this.#guests.handleGuest(link, message);
+        this.#state.fleet?.handleGuest(link, message);
         return undefined;
       case "hello":
       case "welcome":

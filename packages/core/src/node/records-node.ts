@@ -5,6 +5,7 @@ import { opaqueServiceKind } from "../kinds/opaque-service.ts";
 import { peerKind } from "../kinds/peer.ts";
 import { revocationKind } from "../kinds/revocation.ts";
 import { rotationKind } from "../kinds/rotation.ts";
+import type { KindTable } from "../registry/kind.ts";
 import type { ClusterNode, NodeOptions } from "./contract/cluster-node.ts";
 import { Node } from "./node.ts";
 
@@ -28,5 +29,9 @@ const OWN_KINDS = [
  * - It neither invites peers nor moves into another cluster. Peers join with decisions that they bring along.
  */
 export function createRecordsNode(options: NodeOptions): ClusterNode {
-  return new Node(options, new Map([...(options.kinds ?? []), ...OWN_KINDS].map((kind) => [kind.name, kind])));
+  return new Node(options, recordsKindTable(options.kinds));
+}
+
+export function recordsKindTable(kinds: NodeOptions["kinds"] = []): KindTable {
+  return new Map([...kinds, ...OWN_KINDS].map((kind) => [kind.name, kind]));
 }

@@ -135,7 +135,8 @@ export class Registry {
     this.#entryByKey.delete(key);
     this.#entriesByKind.get(entry.record.kind)?.delete(key);
     this.#liveByKind.delete(entry.record.kind);
-    this.#keysByOwner.get(entry.record.owner)?.delete(key);
+    const keys = this.#keysByOwner.get(entry.record.owner);
+    if (keys?.delete(key) && keys.size === 0) this.#keysByOwner.delete(entry.record.owner);
     this.#count(entry.record, -1);
     this.#digests[entry.group].drop(entry.bucket, key);
     this.#hashes = undefined;
@@ -193,7 +194,9 @@ export class Registry {
   #count(record: SignedRecord, change: 1 | -1): void {
     const { kind, owner } = record;
     const quota = `${owner}|${this.quotaOf(kind)}|${isTombstone(record)}`;
-    this.#countByQuota.set(quota, (this.#countByQuota.get(quota) ?? 0) + change);
+    const count = (this.#countByQuota.get(quota) ?? 0) + change;
+    if (count === 0) this.#countByQuota.delete(quota);
+    else this.#countByQuota.set(quota, count);
   }
 }
 

@@ -14,6 +14,8 @@ import {
 } from "./clients.ts";
 import type { OwnAdmission, Revocation } from "./decision.ts";
 
+const ADMITTING_SCOPES = ["admin", "peers.write", "peers.own"] as const;
+
 /** A peer's membership status. */
 export type Standing = "member" | "left" | "revoked";
 
@@ -121,8 +123,9 @@ export class Authority {
   /** Admissions come in the order of their versions, so a peer belongs to the first client that it agreed to. */
   #admitOwn(admission: OwnAdmission, { isConsented }: ClientsInput): void {
     const { id, body } = admission;
-    const decider = this.clients.deciderOf(admission, "peers.write") ?? this.clients.deciderOf(admission, "peers.own");
-    if (decider === undefined || decider.clientId !== body.client_id || !isConsented(admission)) return;
+    const decider = this.clients.deciderOf(admission);
+    const mayAdmit = decider?.invite ?? ADMITTING_SCOPES.some((scope) => decider?.scopes.includes(scope));
+    if (!mayAdmit || decider?.clientId !== body.client_id || !isConsented(admission)) return;
     if (!this.#ownAdmissionByPeer.has(id)) this.#ownAdmissionByPeer.set(id, admission);
     this.#add(id);
   }

@@ -16,6 +16,15 @@ export interface Client {
   readonly ended: Ending | undefined;
   /** The first key is derived from the client's first secret. Each rotation adds another. */
   readonly keys: readonly ClientKey[];
+  /** Present if the client is an invite for many peers: its keys admit peers that agree to join, whatever its scopes. */
+  readonly invite?: InviteTerms | undefined;
+}
+
+/** The limits of an invite for many peers. */
+export interface InviteTerms {
+  readonly uses?: number;
+  /** RFC 3339. */
+  readonly expires_at?: string;
 }
 
 /** One key of a client, and when its rights end. */
@@ -77,15 +86,12 @@ export class Clients {
   constructor({ cluster, license, decisions, closedKeys, isConsented }: ClientsInput) {
     let lowest: ClientId | undefined;
     for (const { client_id, public_key } of operatorsOf(license)) {
-      this.#add(client_id, public_key, { scopes: ["admin"], madeBy: lowest });
+      this.#add(client_id, public_key, ["admin"], lowest);
       lowest = client_id;
     }
     const founder = founderOf(cluster);
     const founding = decisions.credentialsByOwner.get(founder)?.find(({ id }) => id === founder);
-    if (founding !== undefined) {
-      const createdAt = msFromRfc3339(founding.body.created_at);
-      this.#add(founder, founding.key, { scopes: ["admin"], madeBy: lowest, createdAt });
-    }
+    if (founding !== undefined) this.#add(founder, founding.key, ["admin"], lowest, founding.body);
     // The map lists each client after its ancestors, so their decisions about the client are known by now.
     for (const client of this.#clients.values()) {
       const revocations = decisions.revocationsByClient.get(client.clientId) ?? [];
@@ -99,9 +105,8 @@ export class Clients {
       for (const { keyId } of client.keys)
         for (const credential of decisions.credentialsByOwner.get(keyId) ?? [])
           if (this.#maySign(client, credential) && isConsented(credential)) {
-            const scopes = parseScopes(credential.body.scopes);
-            const createdAt = msFromRfc3339(credential.body.created_at);
-            this.#add(credential.id, credential.body.public_key, { scopes, madeBy: client.clientId, createdAt });
+            const { id, body } = credential;
+            this.#add(id, body.public_key, parseScopes(body.scopes), client.clientId, body);
           }
     }
     for (const client of this.#clients.values())
@@ -120,15 +125,15 @@ export class Clients {
     return this.#keys.get(keyId);
   }
 
-  /** The client that signed a decision, if its key signed it in time and it has the scope. */
+  /** The client that signed a decision, if its key signed it in time and it has the scope, if one is given. */
   deciderOf(
     record: { readonly owner: string; readonly version: number; readonly kind?: string; readonly body?: unknown },
-    scope: Scope,
+    scope?: Scope,
   ): Client | undefined {
     const key = this.#keys.get(record.owner as OperatorKeyId);
     if (key === undefined || !isInTime(key, record)) return undefined;
     const client = this.#clients.get(key.clientId);
-    return client !== undefined && includesScope(client.scopes, scope) ? client : undefined;
+    return client !== undefined && (!scope || includesScope(client.scopes, scope)) ? client : undefined;
   }
 
   isAbove(above: ClientId, client: Client): boolean {
@@ -140,11 +145,13 @@ export class Clients {
   #add(
     clientId: ClientId,
     publicKey: string,
-    rest: { scopes: readonly Scope[]; madeBy?: ClientId | undefined; createdAt?: Millis | undefined },
+    scopes: readonly Scope[],
+    madeBy: ClientId | undefined,
+    body?: Credential["body"],
   ): void {
     if (this.#clients.has(clientId)) return;
-    const { scopes, madeBy, createdAt = 0 } = rest;
-    const client: OpenClient = { clientId, scopes, madeBy, createdAt, ended: undefined, keys: [] };
+    const createdAt = msFromRfc3339(body?.created_at ?? "") ?? 0;
+    const client: OpenClient = { clientId, scopes, madeBy, createdAt, ended: undefined, keys: [], ...termsIn(body) };
     this.#clients.set(clientId, client);
     this.#addKey(client, clientId, publicKey);
   }
@@ -211,10 +218,18 @@ export class Clients {
   }
 
   #maySign(client: Client, credential: Credential): boolean {
-    const scopes = parseScopes(credential.body.scopes);
+    const scopes = [
+      ...parseScopes(credential.body.scopes),
+      ...(termsIn(credential.body) ? ["peers.write" as const] : []),
+    ];
     const isAllowed = this.deciderOf(credential, "credentials.write") === client;
     return isAllowed && scopes.every((scope) => includesScope(client.scopes, scope));
   }
+}
+
+/** The shape of a credential does not check `invite`: the record must count on every peer. */
+function termsIn({ invite }: Readonly<Record<string, unknown>> = {}): Pick<Client, "invite"> | undefined {
+  return isJsonObject(invite) ? { invite } : undefined;
 }
 
 export const endedByLicense: Ending = Object.freeze({ by: "license", at: 0, reason: "the license ends it" });

@@ -16,6 +16,11 @@ export function allDecisions(registry: Registry): RegistryEntry[] {
   return [...DECISION_KINDS].flatMap((kind) => [...registry.ofKind(kind)]);
 }
 
+/** Returns the admission inside a lease. Returns any other record as it is. */
+export function admissionIn(record: SignedRecord): SignedRecord {
+  return record.kind === "lease" ? ((record as LiveRecord).body.admission as unknown as SignedRecord) : record;
+}
+
 type Decision<Id extends string, Body> = Omit<LiveRecord, "id" | "owner" | "body"> & {
   readonly id: Id;
   readonly owner: OperatorKeyId;

@@ -13,6 +13,7 @@ import {
 } from "../identity/id.ts";
 import type { Identity, OperatorKey } from "../identity/identity.ts";
 import { issueRecord, type SignedRecord, VERSION_PER_MS } from "../registry/record.ts";
+import type { InviteTerms } from "./clients.ts";
 import { signConsent } from "./consent.ts";
 import { type Scope, scopeName } from "./scope.ts";
 
@@ -60,12 +61,21 @@ export function admitPeer(by: Decider, peer: PeerId | Identity): SignedRecord {
   return signDecision(by, "admission", keyId, { ...body, ...own });
 }
 
-/** Creates a client with `key` as its first key. It cannot have more scopes than the client that signs. */
-export function createClient(by: Decider, key: OperatorKey, scopes: readonly Scope[]): SignedRecord {
+/**
+ * Creates a client with `key` as its first key. It cannot have more scopes than the client that signs.
+ * @param invite makes the client an invite for many peers. Each peer signs its own admission with the client's key
+ */
+export function createClient(
+  by: Decider,
+  key: OperatorKey,
+  scopes: readonly Scope[],
+  invite?: InviteTerms,
+): SignedRecord {
   return signDecision(by, "credential", key.clientId, {
     ...consented(by, key),
     scopes: scopes.map(scopeName),
     created_at: rfc3339FromMs(by.now),
+    ...(invite && { invite: invite as JsonObject }),
   });
 }
 

@@ -17,8 +17,11 @@ export type HostErrorCode =
 export type JoinFailure =
   /** No member answered, or the connection broke. The join can be retried with the same invite and store. */
   | "unreachable"
-  /** Another node has already joined with the invite. */
+  /** Another node has already joined with the invite, or as many nodes as it allows. */
   | "used"
+  | "expired"
+  /** The two nodes' clocks differ too much for an ephemeral node. */
+  | "clock"
   /** The invite, or the member that created it, was removed. */
   | "withdrawn"
   /** A member answered, but gave no reason. Members before 0.5 give none. */

@@ -9,6 +9,8 @@ import type { Device } from "./device.ts";
 const ADMISSION_MS = 10_000;
 /** How long a member that starts with a new invite waits to learn whether it was removed. */
 const REMOVAL_NOTICE_MS = 2_000;
+/** How long a device that one member has refused waits for another member's answer. */
+const SECOND_OPINION_MS = 300;
 const PING_EVERY_MS = 1_000;
 /** A link that has been silent for this long is considered broken. */
 const SILENT_MS = 3_000;
@@ -22,8 +24,14 @@ export async function awaitAdmission(device: Device, crypto: Crypto): Promise<Jo
   for (let polls = 1; clock.elapsedMs() <= until; polls += 1) {
     if (device.node.cluster.standing === "revoked") return "withdrawn";
     if (isGreeted(device)) return undefined;
+    if (device.refusal !== undefined) {
+      await sleep(SECOND_OPINION_MS);
+      return isGreeted(device) ? undefined : device.refusal;
+    }
     const end = endOfInvite(device.node, inviteKey, ownKey.keyId);
     if (end !== undefined) return end;
+    // The members have forgotten the invite.
+    if (device.node.cluster.standing === "unknown") return "refused";
     if (polls % (PING_EVERY_MS / POLL_MS) === 0) device.engine.tryFeed({ type: "sync" });
     await sleep(POLL_MS);
   }
@@ -40,7 +48,7 @@ export async function awaitAdmission(device: Device, crypto: Crypto): Promise<Jo
 /** True if a device that was a member knows, or soon learns, that it was removed. */
 export async function isRemoved(device: Device): Promise<boolean> {
   const until = clock.elapsedMs() + REMOVAL_NOTICE_MS;
-  while (device.node.cluster.standing !== "revoked") {
+  while (device.node.cluster.standing === "member") {
     if (isGreeted(device) || clock.elapsedMs() > until) return false;
     await sleep(POLL_MS);
   }
@@ -51,6 +59,8 @@ export function joinError({ device, team }: Terms, reason: JoinFailure): HostErr
   const messages: Record<JoinFailure, string> = {
     unreachable: `no member of the ${team} can be reached. Check that one is running and reachable, and try again`,
     used: `the ${team} did not let this ${device} in: the invite was used before. Ask for a new one`,
+    expired: `the ${team} did not let this ${device} in: the invite has expired. Ask for a new one`,
+    clock: `this ${device}'s clock and a member's differ by more than an ephemeral ${device} may be silent: set the clocks`,
     withdrawn: `the ${team} did not let this ${device} in: the invite was withdrawn. Ask for a new one`,
     refused: `the ${team} did not let this ${device} in: the invite was used before or removed. Ask for a new one`,
   };
@@ -58,6 +68,6 @@ export function joinError({ device, team }: Terms, reason: JoinFailure): HostErr
 }
 
 /** True once a member has accepted this device, as shown by its hashes: members send hashes only to other members. */
-function isGreeted({ node }: Device): boolean {
+export function isGreeted({ node }: Device): boolean {
   return node.peers.list().some(({ hashes }) => hashes !== undefined);
 }

@@ -1,8 +1,8 @@
 import { type ClusterNode, type Crypto, isId, type Notice, type PeerId, type SignedRecord } from "@arctic/core";
 import type { SignatureChecks } from "@arctic/core/host";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
-import { errorFrom, HostError, type Terms } from "../base/host-error.ts";
-import { invitationBy, removalBy } from "../membership/decisions.ts";
+import { errorFrom, HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
+import { type Invitation, invitationBy, removalBy } from "../membership/decisions.ts";
 import { type Invite, textOfInvite } from "../membership/invite.ts";
 import type { Signer } from "../membership/keys.ts";
 import { identityOf, type Profile } from "../membership/profile.ts";
@@ -10,10 +10,11 @@ import type { Backend, Entries } from "../store/backend.ts";
 import { writeBackup } from "../store/backup.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { Tabs } from "../tabs/tabs.ts";
+import { checkAddress } from "../transport/address.ts";
 import { ChannelTransport, GIVEN } from "../transport/channel-transport.ts";
 import { CheckedTransport } from "../transport/checked-transport.ts";
 import { type Connection, pipeOf } from "../transport/pipe.ts";
-import type { HostMethods, HostOptions, InviteOptions } from "./contract.ts";
+import type { HostMethods, HostOptions } from "./contract.ts";
 import { Engine, type RecordRules } from "./engine.ts";
 import type { Platform } from "./platform.ts";
 import { Warnings } from "./warnings.ts";
@@ -48,7 +49,6 @@ export interface Observer {
 const SYNCED_WITHIN_MS = 30_000;
 /** How long to wait for a removal to reach the removed device. */
 const REMOVAL_DELIVERY_MS = 2_000;
-const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
 
 /** A running member of a cluster. It does not interpret its records: `openNode` and `openTeam` do that. */
 export class Device {
@@ -59,12 +59,14 @@ export class Device {
   readonly methods: HostMethods;
   /** When this run began, by the monotonic clock. */
   readonly startedAt = clock.elapsedMs();
+  /** Why a member has last refused this device. */
+  refusal: JoinFailure | undefined;
   readonly #parts: DeviceParts;
   readonly #warnings: Warnings;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
   #isOnline = true;
-  #stopWatching: (() => void) | undefined;
+  readonly #stops: (() => void)[] = [];
 
   constructor(parts: DeviceParts) {
     const { crypto, checks, store, profile, terms, rules, options, platform } = parts;
@@ -101,8 +103,8 @@ export class Device {
     });
     this.engine = engine;
     this.methods = {
-      invite: (invited) => this.#invite(invited),
-      remove: (id, reason = "") => this.#remove(id, reason),
+      invite: (invited) => textOfInvite(this.issue(invitationBy(this.signer(), invited?.as ?? "member"))),
+      remove: async (id, reason = "") => this.decideRemoval(removalBy(this.signer(), id, reason)),
       connect: (connection) => this.#connect(connection),
       accept: (connection) => {
         parts.tabs?.lead();
@@ -167,7 +169,11 @@ export class Device {
       synced: (withinMs) => this.engine.synced(withinMs),
     });
     if (options.connection !== undefined) this.#connect(options.connection);
-    this.#stopWatching = platform.onResume?.(() => this.engine.tryFeed({ type: "sync" }));
+    this.onStop(platform.onResume?.(() => this.engine.tryFeed({ type: "sync" })));
+  }
+
+  onStop(stop: (() => void) | undefined): void {
+    if (stop !== undefined) this.#stops.push(stop);
   }
 
   /** Merges the members and addresses in an invite, if they are newer than the stored records. */
@@ -183,7 +189,7 @@ export class Device {
 
   /** Saves everything and disconnects. */
   async stop(): Promise<void> {
-    this.#stopWatching?.();
+    for (const stop of this.#stops) stop();
     this.#observer?.onStop();
     await this.engine.stop();
     this.#warnings.stop();
@@ -191,6 +197,7 @@ export class Device {
 
   #onNotice(notice: Notice): void {
     this.#warnings.onNotice(notice);
+    if (notice.type === "not_admitted") this.refusal = notice.refusal === "removed" ? "withdrawn" : notice.refusal;
     if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
     if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
     if (notice.type === "applied") {
@@ -230,11 +237,7 @@ export class Device {
   }
 
   #connect(connection: Connection | string): void {
-    if (typeof connection === "string" && !ADDRESS.test(connection))
-      throw new HostError(
-        "option_invalid",
-        `${connection} is not an address: write host:port, such as example.com:443`,
-      );
+    if (typeof connection === "string") checkAddress(connection);
     // Become the leader, because the connection belongs to this tab.
     this.#parts.tabs?.lead();
     if (typeof connection === "string") {
@@ -266,13 +269,13 @@ export class Device {
     await writeBackup(backend, typeof target === "string" ? target : "the backup", store.entries());
   }
 
-  #signer(): Signer {
-    const { crypto, profile, terms } = this.#parts;
-    return { crypto, profile, terms, node: this.node, now: clock.now() };
+  signer(): Signer {
+    const { crypto, profile, terms, rules } = this.#parts;
+    return { crypto, profile, terms, node: this.node, now: clock.now(), areAdminsEqual: rules.areAdminsEqual };
   }
 
-  #invite(options: InviteOptions | undefined): string {
-    const { client, secret, records: decisions } = invitationBy(this.#signer(), options?.as ?? "member");
+  /** Applies an invitation's decisions, and returns the contents of its invite. Throws HostError. */
+  issue({ client, secret, records: decisions }: Invitation): Invite {
     this.engine.feed({ type: "decide", records: decisions });
     const { cluster } = this.node;
     const needed = decisions.flatMap((decision) => {
@@ -282,11 +285,11 @@ export class Device {
     });
     const records = [...new Map(needed.map((record) => [record.signature, record])).values()];
     const { root } = this.profile;
-    return textOfInvite({ client, secret, cluster: cluster.id, license: cluster.license, root, records });
+    return { client, secret, cluster: cluster.id, license: cluster.license, root, records };
   }
 
-  async #remove(id: string, reason: string): Promise<void> {
-    const records = removalBy(this.#signer(), id, reason);
+  /** Applies the decisions of a removal. Resolves once they are saved and sent. */
+  async decideRemoval(records: readonly SignedRecord[]): Promise<void> {
     try {
       this.engine.feed({ type: "decide", records });
       await this.engine.saved();
@@ -304,6 +307,11 @@ export class Device {
         "you can remove only members that you invited, directly or indirectly: ask an admin who outranks you. Only the founder's own admins remove the founder's devices",
       );
     }
+    await this.delivered();
+  }
+
+  /** Waits a short time until the links that a removal has ended have delivered it. */
+  async delivered(): Promise<void> {
     const { tabs } = this.#parts;
     if (tabs !== undefined && !tabs.isLeader) await tabs.handOver(REMOVAL_DELIVERY_MS);
     const until = clock.elapsedMs() + REMOVAL_DELIVERY_MS;

@@ -20,7 +20,14 @@ import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
 /** The kinds of records that a library stores, and the rules for them. */
-export type RecordRules = Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce">;
+export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce"> {
+  /** Default: `createRecordsNode`. */
+  readonly createNode?: (options: NodeOptions) => ClusterNode;
+  /** What the peer record announces, so that other nodes use only what all members can do. */
+  readonly features?: readonly string[];
+  /** True if every admin can remove every node. Otherwise a member can remove only those below it. */
+  readonly areAdminsEqual?: boolean;
+}
 
 export interface EngineOptions {
   readonly crypto: Crypto;
@@ -70,7 +77,7 @@ export class Engine {
         onNotice(notice);
       },
       createNode: (stored, startedAt) =>
-        createRecordsNode({
+        (rules.createNode ?? createRecordsNode)({
           ...rules,
           crypto: { ...crypto, verify: (...signed) => this.#isMergingSaved || crypto.verify(...signed) },
           identity,
@@ -233,15 +240,18 @@ export class Engine {
 
   /** Writes this device's peer record, by which other members find it, if the record has changed. */
   #writePeerRecord(newName: string | undefined, addresses: readonly string[]): void {
-    const { identity } = this.#options;
+    const { identity, rules } = this.#options;
+    const { features } = rules;
     const record = this.node.registry.get("peer", identity.peerId, identity.peerId) as LiveRecord | undefined;
-    const before = record?.body as PeerBody | undefined;
+    const before = record?.body as (PeerBody & Pick<RecordRules, "features">) | undefined;
     const name = newName ?? before?.name ?? "";
-    if (before?.name === name && before.addresses.join() === addresses.join()) return;
+    const isSame = before?.name === name && before.addresses.join() === addresses.join();
+    if (isSame && before.features?.join() === features?.join()) return;
     const body: JsonObject = {
       name,
       description: "",
       addresses,
+      ...(features && { features }),
       created_at: before?.created_at ?? rfc3339FromMs(clock.now()),
       // Peer records require these fields, which only agents use.
       api_access: "internal",

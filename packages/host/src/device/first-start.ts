@@ -3,7 +3,7 @@
  * the outcome is known. A join that is interrupted at any point can therefore be repeated, although its invite works
  * only once.
  */
-import { recordKey } from "@arctic/core";
+import { type NodeFlags, recordKey } from "@arctic/core";
 import { unsavedError } from "../base/host-error.ts";
 import type { NewProfile, Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -25,6 +25,13 @@ export function storedProfile(store: EntryStore): Profile | undefined {
 
 export function isJoinUnfinished(store: EntryStore): boolean {
   return store.get(UNFINISHED) !== undefined;
+}
+
+/** Empties the store of a device that has left, so that it can join as a new device. Rejects with HostError. */
+export async function clearIfLeft(store: EntryStore): Promise<void> {
+  if ((store.get("flags") as NodeFlags | undefined)?.hasLeft !== true) return;
+  store.clear();
+  await save(store);
 }
 
 /** Saves a new profile. Rejects with HostError. */

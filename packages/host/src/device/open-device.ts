@@ -1,4 +1,4 @@
-import type { Crypto } from "@arctic/core";
+import type { Crypto, Millis } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
@@ -12,13 +12,33 @@ import { awaitAdmission, isRemoved, joinError } from "./admission.ts";
 import type { HostOptions } from "./contract.ts";
 import { Device } from "./device.ts";
 import type { RecordRules } from "./engine.ts";
-import { beginFirstStart, finishJoin, isJoinUnfinished, storedProfile, undoFirstStart } from "./first-start.ts";
+import {
+  beginFirstStart,
+  clearIfLeft,
+  finishJoin,
+  isJoinUnfinished,
+  storedProfile,
+  undoFirstStart,
+} from "./first-start.ts";
 import type { Platform } from "./platform.ts";
 
 /** The library that runs on a device. */
 export interface Library {
   readonly terms: Terms;
   readonly rules: RecordRules;
+  /** Replaces the option `invite`. */
+  readonly joining?: Joining | undefined;
+  /** Called for each device that starts, before it is admitted. */
+  onStart?(device: Device): void;
+}
+
+/** How a device joins with an invite that admits many nodes. */
+export interface Joining {
+  readonly invite: Invite;
+  /** True if the device is a member even while no other member runs. */
+  readonly mayBeFirst: boolean;
+  newProfile(crypto: Crypto, now: Millis, invite: Invite): NewProfile;
+  awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined>;
 }
 
 /** The in-memory stores of interrupted joins, keyed by the invite's secret. The same process can resume such a join. */
@@ -33,7 +53,7 @@ export async function openDevice<Listen>(
   library: Library,
   options: HostOptions<Listen>,
 ): Promise<Device> {
-  const invite = options.invite === undefined ? undefined : inviteFrom(options.invite);
+  const invite = library.joining?.invite ?? (options.invite === undefined ? undefined : inviteFrom(options.invite));
   const { store: given } = options;
   const tabs = typeof given === "string" ? await platform.openTabs?.(given) : undefined;
   const backend =
@@ -95,6 +115,7 @@ class Opening<Listen> {
     await this.#platform.pause?.();
     const resumed = isJoinUnfinished(this.#store) ? await this.#resumeJoin(invite) : undefined;
     if (resumed !== undefined) return resumed;
+    if (invite !== undefined) await clearIfLeft(this.#store);
     const stored = storedProfile(this.#store);
     if (stored === undefined) return invite === undefined ? this.#found() : this.#join(invite);
     if (invite === undefined || invite.secret === stored.invite) return this.#start(stored);
@@ -125,7 +146,8 @@ class Opening<Listen> {
   }
 
   async #join(invite: Invite): Promise<Device> {
-    const device = await this.#startNew(joiningProfile(this.#crypto, clock.now(), invite));
+    const newProfile = this.#library.joining?.newProfile ?? joiningProfile;
+    const device = await this.#startNew(newProfile(this.#crypto, clock.now(), invite));
     const failure = await this.#admit(device);
     if (failure === undefined) return device;
     // If there was a link, keep the keys: a member may have admitted them, and its answer may have been lost.
@@ -156,7 +178,7 @@ class Opening<Listen> {
   }
 
   async #admit(device: Device): Promise<JoinFailure | undefined> {
-    const failure = await awaitAdmission(device, this.#crypto);
+    const failure = await (this.#library.joining?.awaitAdmission ?? awaitAdmission)(device, this.#crypto);
     if (failure === undefined) await finishJoin(this.#store);
     return failure;
   }
@@ -195,6 +217,7 @@ class Opening<Listen> {
     this.#device = device;
     await this.#platform.pause?.();
     device.start(this.#listener?.addresses ?? []);
+    this.#library.onStart?.(device);
     return device;
   }
 
@@ -205,7 +228,12 @@ class Opening<Listen> {
       cluster,
       sharedStore: this.#tabs && this.#store.name,
       isAnswering: () => this.#tabs?.isLeader ?? true,
-      accept: (pipe, host) => (this.#device === undefined ? pipe.close() : this.#device.transport.accept(pipe, host)),
+      accept: (pipe, host) => {
+        // Newcomers with the same invite would otherwise admit each other.
+        const isWaiting = this.#library.joining?.mayBeFirst === false && isJoinUnfinished(this.#store);
+        if (this.#device === undefined || isWaiting) pipe.close();
+        else this.#device.transport.accept(pipe, host);
+      },
     });
   }
 
@@ -223,5 +251,5 @@ class Opening<Listen> {
 
 /** True if the invite can never admit this device. */
 function isFinal(failure: JoinFailure): boolean {
-  return failure === "used" || failure === "withdrawn";
+  return failure !== "unreachable" && failure !== "refused";
 }

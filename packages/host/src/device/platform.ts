@@ -11,6 +11,8 @@ export interface Platform<Listen = never> {
   /** Opens the named store for shared use with the browser's other tabs. */
   openTabs?(name: string): Promise<Tabs>;
   connect(address: string, cluster: string): Promise<Pipe>;
+  /** Returns all IP addresses of a name. Absent if the runtime cannot look them up. */
+  lookUp?(name: string): Promise<readonly string[]>;
   /** Accepts connections. Absent if the runtime cannot. */
   listen?(options: Listen, acceptor: Acceptor): Promise<Listener>;
   /** Yields to the page's event loop. Absent if signature checks are too fast to be noticed. */

@@ -3,7 +3,9 @@ import {
   type ClientId,
   type ClientKey,
   createClient,
+  type Decider,
   founderOf,
+  type InviteTerms,
   isId,
   operatorKeyFrom,
   type PeerId,
@@ -36,8 +38,9 @@ export interface Invitation {
 /**
  * Creates an invitation. Admins whom the founder invites are deputies, and so are their additional devices (see
  * keys.ts). Throws HostError if this member may not invite.
+ * @param terms present for an invite that admits many nodes
  */
-export function invitationBy(signer: Signer, as: "member" | "admin" | "device"): Invitation {
+export function invitationBy(signer: Signer, as: "member" | "admin" | "device", terms?: InviteTerms): Invitation {
   const { crypto, node, profile } = signer;
   const me = profile.member.clientId;
   const founder = founderOf(profile.cluster);
@@ -55,7 +58,7 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device"):
   }
   const by = deciderOf(signer, me);
   const key = operatorKeyFrom(crypto, secret, { now: by.now });
-  const credential = createClient(by, key, as === "admin" ? ["admin"] : ["peers.own"]);
+  const credential = createClient(by, key, as === "admin" ? ["admin"] : ["peers.own"], terms);
   const twins = as === "admin" && actsAsFounder(signer) ? [keyOf(founder)] : [];
   return { client: key.clientId, secret, records: [credential, ...twins] };
 }
@@ -74,19 +77,20 @@ interface Target {
  * Returns no decisions if the target was already removed. Throws HostError if the target is unknown.
  */
 export function removalBy(signer: Signer, id: string, reason: string): readonly SignedRecord[] {
-  const { crypto, profile } = signer;
+  const { profile } = signer;
   const { member, ids, keys } = /^(cli|peer)_/.test(id) ? memberOrDevice(signer, id) : unusedInvite(signer, id);
   const founder = founderOf(profile.cluster);
   const subjects = [...new Set([member ?? [], keys.map(({ clientId }) => clientId)].flat())];
   const own = deciderOf(signer, profile.member.clientId, subjects);
   const founders = holdsFoundersKey(signer) ? deciderOf(signer, founder, subjects) : own;
   const by = member === founder || actsAsFounder(signer) ? founders : own;
-  const endKey = ({ keyId, clientId }: ClientKey) => {
-    // Revoke the key by rotating it to a key whose secret is discarded.
-    const throwaway = operatorKeyFrom(crypto, secretFrom(crypto), { clientId });
-    return rotateKey(clientId === founder ? founders : by, throwaway, [keyId], 0);
-  };
-  return [...ids.map((one) => revoke(by, one, reason)), ...keys.map(endKey)];
+  const endings = keys.map((key) => endKey(key.clientId === founder ? founders : by, key));
+  return [...ids.map((one) => revoke(by, one, reason)), ...endings];
+}
+
+/** Revokes a key by rotating it to a key whose secret is discarded. */
+export function endKey(by: Decider, { keyId, clientId }: Pick<ClientKey, "keyId" | "clientId">): SignedRecord {
+  return rotateKey(by, operatorKeyFrom(by.crypto, secretFrom(by.crypto), { clientId }), [keyId], 0);
 }
 
 function memberOrDevice({ node, profile, terms }: Signer, id: string): Target {

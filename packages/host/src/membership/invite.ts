@@ -7,6 +7,7 @@ import {
   type ClusterNode,
   isId,
   isJsonObject,
+  type JsonValue,
   type License,
   type LicenseRoot,
   parseJson,
@@ -26,20 +27,27 @@ export interface Invite {
   readonly records: readonly SignedRecord[];
 }
 
-export function textOfInvite(invite: Invite): string {
-  return base64urlFromBytes(new TextEncoder().encode(JSON.stringify(invite)));
+export function textOfInvite(content: object): string {
+  return base64urlFromBytes(new TextEncoder().encode(JSON.stringify(content)));
+}
+
+/** Returns the JSON in an invite's text, or `undefined` if the text has none. */
+export function contentOfInvite(text: string): JsonValue | undefined {
+  try {
+    return parseJson(bytesFromBase64url(text.trim()) ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+export function isInvite(value: unknown): value is Invite {
+  return isJsonObject(value) && isId("cli", value.client) && isId("clu", value.cluster) && Array.isArray(value.records);
 }
 
 /** Throws HostError if the text is not an invite, for example because it was cut off. */
 export function inviteFrom(text: string): Invite {
-  const bytes = bytesFromBase64url(text.trim());
-  try {
-    const value = parseJson(bytes ?? "");
-    if (isJsonObject(value) && isId("cli", value.client) && isId("clu", value.cluster) && Array.isArray(value.records))
-      return value as unknown as Invite;
-  } catch {
-    // Reported below, like any other text that is not an invite.
-  }
+  const value = contentOfInvite(text);
+  if (isInvite(value)) return value;
   throw new HostError("invite_invalid", "this is not a complete invite: copy all of the text that invite() returned");
 }
 

@@ -25,6 +25,7 @@ export interface Signer {
   readonly profile: Profile;
   readonly now: Millis;
   readonly terms: Terms;
+  readonly areAdminsEqual?: boolean | undefined;
 }
 
 /**
@@ -45,13 +46,12 @@ export function holdsFoundersKey({ crypto, node, profile }: Signer): boolean {
   return key !== undefined && isValid(key);
 }
 
-/** True for the founder, and for a deputy once the founder has no device left. */
+/** True for the founder, and for a deputy if admins are equal or the founder has no device left. */
 export function actsAsFounder(signer: Signer): boolean {
-  const { node, profile } = signer;
+  const { node, profile, areAdminsEqual } = signer;
   const founder = founderOf(profile.cluster);
-  return (
-    profile.member.clientId === founder || (holdsFoundersKey(signer) && otherDevicesOf(node, founder).length === 0)
-  );
+  if (profile.member.clientId === founder) return true;
+  return holdsFoundersKey(signer) && (areAdminsEqual === true || otherDevicesOf(node, founder).length === 0);
 }
 
 /** A member's devices, except this device and removed ones. */
@@ -60,12 +60,15 @@ export function otherDevicesOf(node: ClusterNode, member: ClientId): readonly Pe
   return members.map(({ peerId }) => peerId).filter((peer) => node.cluster.ownerOf(peer) === member);
 }
 
-/** The keys with which these devices admitted themselves. */
+/** The keys with which these devices admitted themselves, except for the keys of invites for many nodes. */
 export function keysOfDevices(node: ClusterNode, devices: readonly PeerId[]): readonly ClientKey[] {
   const { registry, cluster } = node;
+  const shared = sharedKeysOf(node);
   return registry.live("admission").flatMap(({ id, owner }) => {
     const key = devices.includes(id as PeerId) ? cluster.clients.key(owner as OperatorKeyId) : undefined;
-    return key !== undefined && key.clientId === cluster.ownerOf(id as PeerId) ? [key] : [];
+    return key === undefined || key.clientId !== cluster.ownerOf(id as PeerId) || shared.has(key.publicKey)
+      ? []
+      : [key];
   });
 }
 
@@ -75,7 +78,7 @@ export function withUnusedKeys(node: ClusterNode, from: readonly ClientKey[]): r
   const keyOf = (id: string) => cluster.clients.key(id as OperatorKeyId);
   const made = [...registry.live("credential"), ...registry.live("rotation")];
   const admissions = registry.live("admission").filter(({ id }) => peers.isMember(id as PeerId));
-  const used = new Set(admissions.map(({ key }) => key));
+  const used = new Set([...admissions.map(({ key }) => key), ...sharedKeysOf(node)]);
   const publicKeys = new Set(from.map(({ publicKey }) => publicKey));
   const twins = cluster.clients.get(founderOf(cluster.id))?.keys.filter(({ publicKey }) => publicKeys.has(publicKey));
   const keys = new Set([...from, ...(twins ?? [])]);
@@ -86,6 +89,12 @@ export function withUnusedKeys(node: ClusterNode, from: readonly ClientKey[]): r
       if (key !== undefined && !used.has(key.publicKey)) keys.add(key);
     }
   return [...keys].filter(isValid);
+}
+
+/** The public keys of the invites for many nodes. They outlast every device that has created or used them. */
+export function sharedKeysOf({ cluster }: ClusterNode): ReadonlySet<string> {
+  const invites = [...cluster.clients.all()].filter(({ invite }) => invite !== undefined);
+  return new Set(invites.map(({ keys }) => keys[0]?.publicKey ?? ""));
 }
 
 export function isAdmin(node: ClusterNode, member: string): boolean {

@@ -32,7 +32,7 @@ export interface Profile {
   readonly member: { readonly clientId: ClientId; readonly secret: string };
   readonly cluster: ClusterId;
   readonly root: LicenseRoot;
-  /** The secret of the invite that this device has used. It is no longer valid. */
+  /** The secret of the invite that this device has used. An invite for many nodes is also the member's secret. */
   readonly invite?: string;
 }
 
@@ -52,14 +52,21 @@ export function foundingProfile(crypto: Crypto, now: Millis): NewProfile {
   const identity = createIdentity(crypto, now);
   const secret = secretFrom(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
+  const { root, license } = licenseFrom(crypto, now);
+  const customerId = license.customer_id;
+  const { clusterId, records } = foundCluster({ crypto, operator, customerId, now }, identity);
+  return { profile: profileOf(identity, operator.clientId, secret, clusterId, root), license, records };
+}
+
+/** Creates a cluster's license, and discards the secret key of its root. */
+export function licenseFrom(crypto: Crypto, now: Millis): Pick<Invite, "root" | "license"> {
   const authority = createIdentity(crypto, now);
   const root = { key_id: "team", public_key: base64urlFromBytes(authority.publicKey) };
-  const customerId = createId("cust", crypto, now);
   const license = issueLicense(
     crypto,
     { keyId: root.key_id, secretKey: authority.secretKey },
     {
-      customer_id: customerId,
+      customer_id: createId("cust", crypto, now),
       license_id: createId("lic", crypto, now),
       replaces: [],
       issued_at: rfc3339FromMs(now),
@@ -69,8 +76,7 @@ export function foundingProfile(crypto: Crypto, now: Millis): NewProfile {
       features: [],
     },
   );
-  const { clusterId, records } = foundCluster({ crypto, operator, customerId, now }, identity);
-  return { profile: profileOf(identity, operator.clientId, secret, clusterId, root), license, records };
+  return { root, license };
 }
 
 /**
@@ -81,9 +87,7 @@ export function joiningProfile(crypto: Crypto, now: Millis, invite: Invite): New
   const { license, root, cluster, client: clientId } = invite;
   const identity = createIdentity(crypto, now);
   const secret = secretFrom(crypto);
-  // Date the decisions after the invite's: they apply in timestamp order, and this clock may be behind the inviter's.
-  const decidedAt = Math.max(now, ...invite.records.filter(isByOperator).map(({ version }) => versionAt(version) + 1));
-  const by: Omit<Decider, "operator"> = { crypto, customerId: license.customer_id, now: decidedAt };
+  const by = newcomersDecider(crypto, now, invite);
   // A deputy's invite is also a key of the founder.
   const rotations = [...new Set([clientId, founderOf(cluster)])].flatMap((client) => {
     const invited = operatorKeyFrom(crypto, invite.secret, { clientId: client });
@@ -99,6 +103,12 @@ export function joiningProfile(crypto: Crypto, now: Millis, invite: Invite): New
   };
 }
 
+/** Dates a newcomer's decisions after the invite's: they apply in timestamp order, and its clock may be behind. */
+export function newcomersDecider(crypto: Crypto, now: Millis, { records, license }: Invite): Omit<Decider, "operator"> {
+  const decidedAt = Math.max(now, ...records.filter(isByOperator).map(({ version }) => versionAt(version) + 1));
+  return { crypto, customerId: license.customer_id, now: decidedAt };
+}
+
 export function identityOf(crypto: Crypto, { device }: Profile): Identity {
   const secretKey = bytesFromBase64url(device.secretKey) ?? new Uint8Array();
   return { peerId: device.peerId, secretKey, publicKey: crypto.publicKeyOf(secretKey) };
@@ -112,7 +122,7 @@ function isByOperator({ owner }: SignedRecord): boolean {
   return isOperatorKeyId(owner);
 }
 
-function profileOf(
+export function profileOf(
   { peerId, secretKey }: Identity,
   clientId: ClientId,
   secret: string,

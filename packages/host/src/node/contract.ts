@@ -1,12 +1,13 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { HostMethods, HostOptions } from "../device/contract.ts";
+import type { FleetMethods, FleetOptions } from "../fleet/contract.ts";
 import type { Kind } from "./kind.ts";
 
 /** A node's kinds, keyed by the name of the property that the node gets for each kind. */
 export type Kinds = Readonly<Record<string, Kind>>;
 
 /** The options of `openNode`. */
-export interface NodeOptions<K extends Kinds, Listen = never> extends HostOptions<Listen> {
+export interface NodeOptions<K extends Kinds, Listen = never> extends HostOptions<Listen>, FleetOptions {
   /** The kinds that this node reads and writes. It also stores and relays the records of other kinds. */
   readonly kinds: K;
 }
@@ -76,9 +77,10 @@ export interface NodeMethods extends HostMethods {
 }
 
 /** A running node, with a property for each of its kinds. */
-export type HostNode<K extends Kinds> = NodeMethods & {
-  readonly [Name in keyof K]: Records<
-    StandardSchemaV1.InferInput<K[Name]["schema"]>,
-    StandardSchemaV1.InferOutput<K[Name]["schema"]>
-  >;
-};
+export type HostNode<K extends Kinds> = Omit<FleetMethods, keyof K> &
+  NodeMethods & {
+    readonly [Name in keyof K]: Records<
+      StandardSchemaV1.InferInput<K[Name]["schema"]>,
+      StandardSchemaV1.InferOutput<K[Name]["schema"]>
+    >;
+  };

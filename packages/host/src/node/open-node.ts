@@ -3,6 +3,9 @@ import { HostError, type Terms } from "../base/host-error.ts";
 import type { Device } from "../device/device.ts";
 import { openDevice } from "../device/open-device.ts";
 import type { Platform } from "../device/platform.ts";
+import { forgetterOf } from "../fleet/forgetting.ts";
+import { fleetLibrary } from "../fleet/library.ts";
+import { fleetMethods } from "../fleet/methods.ts";
 import type { HostNode, Kinds, NodeMethods, NodeOptions } from "./contract.ts";
 import { definitionOf, RECORD_LIMITS } from "./kind.ts";
 import { PeerWatch } from "./peers.ts";
@@ -37,11 +40,9 @@ export async function openNodeOn<K extends Kinds, Listen>(
   checkKinds(options.kinds);
   const rules = { kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS };
   // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
-  const device = await openDevice(
-    platform,
-    { terms: TERMS, rules },
-    { ...options, invite: options.invite || undefined },
-  );
+  const given = { ...options, invite: options.invite || undefined };
+  const device = await openDevice(platform, fleetLibrary(platform, { terms: TERMS, rules }, given), given);
+  const forgetSoon = forgetterOf(device);
   const whenWritable = writeGateOf(device);
   const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, whenWritable) }));
   const peers = new PeerWatch(device);
@@ -51,6 +52,7 @@ export async function openNodeOn<K extends Kinds, Listen>(
     },
     onReset() {
       for (const { reload } of opened) reload();
+      forgetSoon();
     },
     onPeers: () => peers.update(),
     onStop: () => peers.stop(),
@@ -63,6 +65,7 @@ export async function openNodeOn<K extends Kinds, Listen>(
   };
   return {
     ...methods,
+    ...fleetMethods(device),
     ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
   } as HostNode<K>;
 }

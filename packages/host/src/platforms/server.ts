@@ -1,4 +1,5 @@
 import * as nodeCrypto from "node:crypto";
+import { lookup } from "node:dns/promises";
 import { cryptoFromNode } from "@arctic/core";
 import type { Platform } from "../device/platform.ts";
 import { sqliteBackend } from "../store/sqlite.ts";
@@ -10,5 +11,6 @@ export const serverPlatform: Platform<number | ListenOptions> = {
   crypto: cryptoFromNode(nodeCrypto as never),
   openBackend: sqliteBackend,
   connect: connectWebSocket,
+  lookUp: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
   listen: (options, acceptor) => listenWebSocket(typeof options === "number" ? { port: options } : options, acceptor),
 };

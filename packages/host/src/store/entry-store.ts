@@ -116,7 +116,7 @@ export class EntryStore implements Store {
       if (!this.#isSettled(key, record)) this.#pending.set(key, record);
     }
     if (this.writesOnlyRecords) return;
-    for (const entry of book) this.#pending.set(HINT_PREFIX + entry.peer, entry);
+    for (const entry of book) this.#pending.set(HINT_PREFIX + entry.peer, isBlank(entry) ? undefined : entry);
     if (license !== undefined) this.#pending.set("license", license);
     if (flags !== undefined) this.#pending.set("flags", flags);
   }
@@ -169,6 +169,10 @@ export class EntryStore implements Store {
       if (value === undefined) this.#saved.delete(key);
       else this.#saved.set(key, value);
   }
+}
+
+function isBlank({ provenAddresses, reachability, lastHandshakeAt, lastSeenAt }: StoredState["book"][number]): boolean {
+  return provenAddresses.length === 0 && reachability === "idle" && (lastHandshakeAt ?? lastSeenAt) === undefined;
 }
 
 function objectIn(text: string): object | undefined {

@@ -56,6 +56,7 @@ export class Dialer {
     this.#state = state;
     this.#activeView = activeView;
     this.#events = events;
+    state.byPeer.push(this.#shortLivedByPeer, this.#reportedAtByPeer);
     this.#healing = new PartitionHealing(state, (peer, pauseMs) => {
       if (state.now.monotonic >= (this.#attemptsByPeer.get(peer)?.racedAt ?? NEVER) + pauseMs) this.want(peer);
     });

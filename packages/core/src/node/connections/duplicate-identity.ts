@@ -34,6 +34,7 @@ export class DuplicateIdentity {
 
   constructor(state: NodeState) {
     this.#state = state;
+    state.byPeer.push(this.#runsByPeer);
   }
 
   /** Handles a finished handshake. Checks whether the other side of an older link to that peer is still running. */

@@ -5,6 +5,7 @@ import type { LicenseProgress, LicenseState } from "../../license/license-state.
 import type { ProvenTime } from "../../registry/proven-time.ts";
 import type { RecordKey, SignedRecord } from "../../registry/record.ts";
 import type { Ending } from "../../trust/clients.ts";
+import type { InviteEnd } from "../../trust/invites.ts";
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 import type { Address, CallId, DialId, LinkId } from "./input.ts";
@@ -49,6 +50,12 @@ export interface NodeFlags {
   readonly closedKeys?: readonly OperatorKeyId[];
 }
 
+/**
+ * Why a member of a fleet refuses a guest: its invite has ended, it has left or was removed, or the two clocks differ by
+ * more than a lease lasts.
+ */
+export type JoinRefusal = InviteEnd | "removed" | "clock";
+
 /** An event for logs, counters or the operator. */
 export type Notice =
   | {
@@ -74,6 +81,8 @@ export type Notice =
       readonly how: "left" | "revoked";
       readonly ending?: Ending;
     }
+  /** Only in a fleet: a linked peer does not accept this peer as a member. That peer may be a stranger. */
+  | { readonly type: "not_admitted"; readonly peer: PeerId; readonly refusal: JoinRefusal }
   | { readonly type: "joined"; readonly address: Address; readonly peer: PeerId }
   /** `found`: the peer that answered and is not a member yet. */
   | {

@@ -84,6 +84,7 @@ export class ReachabilityReports {
     this.#state = state;
     this.#events = events;
     this.#relay = new ReportRelay(state);
+    state.byPeer.push(this.#receivedByOwner, this.#suspectorsByPeer, this.#reachersByPeer, this.#ownByPeer);
   }
 
   /**

@@ -5,6 +5,7 @@ import { checkRecordProof, type SignedRecord } from "../../registry/record.ts";
 import type { Authority } from "../../trust/authority.ts";
 import type { Greeting } from "../../trust/handshake.ts";
 import type { Dial } from "../state/dial.ts";
+import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkLicensed } from "./licensing.ts";
 
@@ -14,7 +15,8 @@ export function checkAnswering(state: NodeState, theirs: Greeting, { cause }: Di
     return theirs.peer_id === cause.peer ? undefined : rejectionOf("handshake_wrong_peer", theirs.peer_id);
   if (cause.expectKey !== undefined && base64urlFromBytes(cause.expectKey) !== theirs.public_key)
     return rejectionOf("handshake_key_unexpected", `its key is ${theirs.public_key}`);
-  if (state.isMember(theirs.peer_id)) return undefined;
+  // In a fleet, the address may belong to a member that this peer has not heard of.
+  if (state.fleet || state.isMember(theirs.peer_id)) return undefined;
   if (cause.admission === undefined) return rejectionOf("admission_needed", theirs.peer_id);
   if (state.authority.clients.deciderOf(cause.admission, "peers.write") === undefined)
     return rejectionOf("decision_without_right", `the admission of ${cause.admission.id}`);
@@ -70,6 +72,15 @@ export function checkRoom(state: NodeState, newcomer: PeerId | undefined): Rejec
   const count = state.members().length;
   if (count < state.license.max_nodes) return undefined;
   return rejectionOf("node_limit_exceeded", `${count} of ${state.license.max_nodes}`);
+}
+
+/**
+ * True if this peer enforces the terms of invites on a link. It trusts members to have done so. A stranger that this peer
+ * has dialled may have been a member since before its invite ended.
+ */
+export function isGatekeeperOn(state: NodeState, { peer, direction }: Link): boolean {
+  const standing = state.latestAuthority.standingOf(peer) ?? state.standingOf(peer);
+  return standing === undefined ? direction === "in" : standing !== "member";
 }
 
 /** True for a peer that left or was revoked. Another admission does not bring it back. */

@@ -2,18 +2,19 @@ import * as LIMITS from "../../base/limits.ts";
 import type { OwnerId, PeerId } from "../../identity/id.ts";
 import { recordKey, type SignedRecord } from "../../registry/record.ts";
 import type { Registry, RegistryEntry } from "../../registry/registry.ts";
+import { admissionIn } from "../../trust/decision.ts";
 import type { NodeState } from "../state/state.ts";
 
 /** The admissions of some peers, and the decisions that authorise the keys which signed them. */
-function admissionChain(registry: Registry, peers: readonly PeerId[]): RegistryEntry[] {
-  const admissions = [...registry.ofKind("admission")].filter(({ record }) =>
-    (peers as readonly string[]).includes(record.id),
+function admissionChain({ registry, fleet }: NodeState, peers: readonly PeerId[]): RegistryEntry[] {
+  const admissions = [...registry.ofKind("admission"), ...(fleet ? registry.ofKind("lease") : [])].filter(
+    ({ record }) => (peers as readonly string[]).includes(record.id),
   );
-  return [...new Set(admissions.flatMap((entry) => [...keyChain(registry, entry.record.owner), entry]))];
+  return [...new Set(admissions.flatMap((entry) => [...keyChain(registry, admissionIn(entry.record).owner), entry]))];
 }
 
 /** The credentials and rotations that lead from the founder to an operator's key. */
-function keyChain(registry: Registry, keyId: OwnerId): RegistryEntry[] {
+export function keyChain(registry: Registry, keyId: OwnerId): RegistryEntry[] {
   const made = [...registry.ofKind("credential"), ...registry.ofKind("rotation")];
   const chain = new Set<RegistryEntry>();
   const open: OwnerId[] = [keyId];
@@ -27,10 +28,11 @@ function keyChain(registry: Registry, keyId: OwnerId): RegistryEntry[] {
 }
 
 /** Returns the decisions that make this peer and `others` members, and the `peer` records of these peers. */
-export function introductionOf({ registry, self }: NodeState, others: readonly PeerId[] = []): RegistryEntry[] {
+export function introductionOf(state: NodeState, others: readonly PeerId[] = []): RegistryEntry[] {
+  const { registry, self } = state;
   const peers = [self, ...others];
   const own = peers.flatMap((peer) => registry.entry(recordKey({ kind: "peer", owner: peer, id: peer })) ?? []);
-  return [...admissionChain(registry, peers), ...own];
+  return [...admissionChain(state, peers), ...own];
 }
 
 /**

@@ -15,8 +15,10 @@ import type { RegistryEntry } from "../../registry/registry.ts";
 import { isAhead, isDurable, isExpired } from "../../registry/retention.ts";
 import { checkKindRules } from "../../registry/validation.ts";
 import type { Authority } from "../../trust/authority.ts";
+import { endOfInvite } from "../../trust/invites.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
+import { isGatekeeperOn } from "../membership/admission-policy.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
 
@@ -194,10 +196,14 @@ export class Apply {
   }
 
   #validateOwner(record: SignedRecord, isDurableRecord: boolean, from: LinkId | undefined): Result<SignedRecord> {
-    const { self, links, now } = this.#state;
+    const { self, links, now, fleet } = this.#state;
     const { owner } = record;
-    if (owner === self) return ok(record);
-    const sender = from === undefined ? self : links.get(from)?.peer;
+    const link = from === undefined ? undefined : links.get(from);
+    const decided = fleet?.check(record, link);
+    if (decided !== undefined || owner === self) return decided ?? ok(record);
+    const isGated = record.kind === "admission" && link !== undefined && isGatekeeperOn(this.#state, link);
+    if (isGated && endOfInvite(this.#state.authority, owner, now.wall)) return err("record_owner_ended", owner);
+    const sender = link?.peer;
     const validateWith = (authority: Authority): Result<SignedRecord> => {
       const isHeld = authority.isHeld(record, isDurableRecord);
       if (isHeld === undefined) return err("record_owner_unknown", owner);

@@ -1,7 +1,9 @@
+import type { Result } from "../../base/result.ts";
 import { frozenCopy } from "../../base/snapshot.ts";
 import type { Millis, Now } from "../../base/time.ts";
 import type { Crypto } from "../../crypto/crypto.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
+import type { MessageOf } from "../../gossip/message.ts";
 import type { ClusterId, CustomerId, OperatorKeyId, OwnerId, PeerId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
@@ -11,7 +13,7 @@ import { checkRecordShape, contentHash, isTombstone, type SignedRecord, versionA
 import { Registry } from "../../registry/registry.ts";
 import { Authority, isOwnAdmission, type Standing } from "../../trust/authority.ts";
 import { isConsented } from "../../trust/consent.ts";
-import { allDecisions, DECISION_KINDS, sortedDecisions } from "../../trust/decision.ts";
+import { admissionIn, allDecisions, DECISION_KINDS, sortedDecisions } from "../../trust/decision.ts";
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { NodeOptions } from "../contract/cluster-node.ts";
 import type { NodeFlags } from "../contract/effect.ts";
@@ -32,6 +34,18 @@ interface PolicyRules {
   isObsolete(record: SignedRecord): boolean;
   /** Returns the records that may enter the registry now that this record has arrived. */
   release(checked: CheckedRecord): readonly CheckedRecord[];
+}
+
+/** The decisions of a cluster whose members come and go. */
+export interface FleetRules {
+  /** Decides about a record's owner, or returns `undefined` to leave that to the ordinary rules. */
+  check(record: SignedRecord, link: Link | undefined): Result<SignedRecord> | undefined;
+  applied(record: SignedRecord): void;
+  /** Drops what this peer knows about owners that no held decision names. */
+  forgetStrangers(): void;
+  handleGuest(link: Link, message: MessageOf<"guest">): void;
+  /** Called before the first heartbeat to a guest that has become a member. */
+  greet(link: Link): void;
 }
 
 /** The state that several components of one node share. Each component keeps the rest of its state to itself. */
@@ -76,10 +90,16 @@ export class NodeState {
   flags: NodeFlags;
   /** Absent in a cluster that only shares records. */
   declare policy?: PolicyRules;
+  /** Present in a cluster whose members come and go. */
+  declare fleet: FleetRules | undefined;
+  /** Counts the changes of the authority that no applied decision shows: a new license, or a new or lapsed lease. */
+  trustChanges = 0;
+  /** The collections of all components that have an entry for each peer. */
+  readonly byPeer: { delete(peer: PeerId): unknown }[] = [this.book, this.keyByOwner, this.deadPeers];
   #authority: Authority | undefined;
   #isAuthorityOutdated = false;
-  /** Caches the results of consent checks by signature, because the authority is recomputed after every change. */
-  readonly #isConsentedBySignature = new Map<string, boolean>();
+  /** Caches the results of consent checks, because the authority is recomputed after every change. */
+  readonly #isConsentedByRecord = new WeakMap<object, boolean>();
 
   constructor(options: NodeOptions, kinds: KindTable) {
     const license = checkLicense(options.crypto, options.roots, frozenCopy(options.license));
@@ -172,15 +192,17 @@ export class NodeState {
     const left = [...this.registry.ofKind("peer")].flatMap(({ record }) =>
       isTombstone(record) ? [record.owner as PeerId] : [],
     );
+    // Only a fleet checks leases, so they mean nothing to any other cluster.
+    const leases = this.kinds.has("lease") ? this.registry.live("lease") : [];
     return new Authority({
       cluster,
       license: this.license,
-      decisions: sortedDecisions(decisions),
+      decisions: sortedDecisions([...decisions, ...leases.map(admissionIn)]),
       left,
       closedKeys: new Set(this.flags.closedKeys),
       isConsented: (record) => {
-        const known = this.#isConsentedBySignature.get(record.signature) ?? isConsented(this.crypto, record);
-        this.#isConsentedBySignature.set(record.signature, known);
+        const known = this.#isConsentedByRecord.get(record) ?? isConsented(this.crypto, record);
+        this.#isConsentedByRecord.set(record, known);
         return known;
       },
     });
@@ -192,6 +214,12 @@ export class NodeState {
     // A new client does not change the rights of others.
     else if (record.kind === "credential") this.#isAuthorityOutdated = true;
     else if (touchesTrust(record)) this.#authority = undefined;
+    this.fleet?.applied(record);
+  }
+
+  trustChanged(): void {
+    this.#isAuthorityOutdated = true;
+    this.trustChanges += 1;
   }
 
   /** Permanently invalidates replaced keys for the API, whatever the clock shows later. */
@@ -246,6 +274,7 @@ export class NodeState {
     this.license = frozenCopy(license);
     this.licenseHash = licenseHash(this.crypto, license);
     this.#authority = undefined;
+    this.trustChanged();
   }
 
   /** True if the peer's record says that its site pays for each byte. */

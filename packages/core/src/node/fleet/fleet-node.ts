@@ -1,0 +1,14 @@
+import type { ClusterNode, NodeOptions } from "../contract/cluster-node.ts";
+import { Node } from "../node.ts";
+import { recordsKindTable } from "../records-node.ts";
+import { checkpointKind } from "./checkpoint.ts";
+import { Fleet } from "./fleet.ts";
+import { leaseKind } from "./lease.ts";
+
+/**
+ * Like `createRecordsNode`, for a cluster whose members come and go. It has ephemeral members, and forgets former
+ * members. So it does not suit kinds whose records outlast their owner's membership.
+ */
+export function createFleetNode(options: NodeOptions): ClusterNode {
+  return new Node(options, recordsKindTable([...(options.kinds ?? []), leaseKind, checkpointKind]), undefined, Fleet);
+}

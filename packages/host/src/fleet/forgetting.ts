@@ -1,0 +1,64 @@
+/** Makes the cluster forget the former members that this node has invited, so that newcomers need not check them. */
+import type { ClientId, LiveRecord, SignedRecord } from "@arctic/core";
+import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "@arctic/core/host";
+import { clock } from "../base/clock.ts";
+import { membersWithoutFleets } from "../compat/fleets.ts";
+import type { Device } from "../device/device.ts";
+import { deciderOf, isValid, type Signer, sharedKeysOf } from "../membership/keys.ts";
+
+/** A checkpoint is written once this many members have ended. */
+const FORGOTTEN_FROM = 12;
+/** The latest members stay known, so that they can still learn why they were removed. */
+const STILL_KNOWN = 4;
+
+/** Returns a function to call whenever the members may have changed. */
+export function forgetterOf(device: Device): () => void {
+  let cancel: (() => void) | undefined;
+  device.onStop(() => cancel?.());
+  return () => {
+    cancel ??= clock.after(0, () => {
+      cancel = undefined;
+      const checkpoint = checkpointBy(device.signer());
+      if (checkpoint !== undefined) device.engine.tryFeed({ type: "merge", records: [checkpoint] });
+    });
+  };
+}
+
+function checkpointBy(signer: Signer): SignedRecord | undefined {
+  const { node, profile } = signer;
+  if (node.registry.live("credential").length < FORGOTTEN_FROM || node.cluster.standing !== "member") return undefined;
+  const by = deciderOf(signer, profile.member.clientId);
+  const key = node.cluster.clients.key(by.operator.keyId);
+  // No node knows all that the other holders of a shared key have signed.
+  if (key === undefined || !isValid(key) || sharedKeysOf(node).has(key.publicKey)) return undefined;
+  const own = (kind: string) => node.registry.live(kind).filter(({ owner }) => owner === key.keyId);
+  const credentials = own("credential").filter(isPlainCredential);
+  const ended = endedAmong(signer, credentials).sort((a, b) => a.version - b.version);
+  if (ended.length < FORGOTTEN_FROM || membersWithoutFleets(node, true).length > 0) return undefined;
+  const forgotten = new Set(ended.slice(0, -STILL_KNOWN));
+  const earlier = own("checkpoint!").map((record) => checkpointIn(record)?.until ?? 0);
+  const until = Math.max(...earlier, ...[...forgotten].map(({ version }) => version));
+  const kept = credentials.filter((record) => record.version <= until && !forgotten.has(record));
+  if (kept.length > MOST_KEPT) return undefined;
+  return signCheckpoint(by, { until, keeps: kept.map(({ id }) => id as ClientId) });
+}
+
+/** Returns the credentials of members that have neither a device nor a key whose secret anybody knows. */
+function endedAmong({ node }: Signer, credentials: readonly LiveRecord[]): LiveRecord[] {
+  const { peers, cluster, registry } = node;
+  const members = peers.list().filter(({ standing }) => standing === "member");
+  const active = new Set(members.map(({ peerId }) => cluster.ownerOf(peerId)));
+  const admitters = new Set(registry.live("admission").map(({ owner }) => owner as string));
+  // A newcomer replaces its invite's key with that key itself, and its admission may not have arrived yet. Any other key
+  // that replaces a key and admits no device is the throwaway key of a removal.
+  const endings = registry.live("rotation").filter(({ id, owner, body }) => {
+    const replaced = body.replaces as readonly string[];
+    return replaced.length > 0 && !admitters.has(id) && (admitters.has(owner) || !replaced.includes(owner));
+  });
+  const discarded = new Set(endings.map(({ id }) => id));
+  return credentials.filter(({ id }) => {
+    const client = cluster.clients.get(id as ClientId);
+    if (client === undefined || active.has(client.clientId)) return false;
+    return client.keys.every((key) => !isValid(key) || discarded.has(key.keyId));
+  });
+}

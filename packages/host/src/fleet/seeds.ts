@@ -1,0 +1,74 @@
+/** Dials the addresses that the application has given, so that a node finds its fleet, and the parts of a fleet meet. */
+import type { ClusterNode, PeerBody } from "@arctic/core";
+import { clock } from "../base/clock.ts";
+import { HostError } from "../base/host-error.ts";
+import type { Device } from "../device/device.ts";
+import type { Platform } from "../device/platform.ts";
+import { checkAddress } from "../transport/address.ts";
+
+/** The pause between two rounds doubles from the first to the longest. It is short while the node has no link. */
+const PAUSES_MS = { first: 500, alone: 2_000, longest: 10_000 } as const;
+/** One round in this many dials a known address, too: it may belong to a load balancer. */
+const KNOWN_EVERY = 6;
+const DIALS_AT_ONCE = 4;
+const NAME_AND_PORT = /^([A-Za-z0-9._-]*[A-Za-z][A-Za-z0-9._-]*):(\d+)$/;
+/** A connection to this port uses TLS, and needs the name. */
+const TLS_PORT = "443";
+
+/** Throws HostError if the option is wrong. */
+export function seedsFrom(option: unknown = []): readonly string[] {
+  const items = typeof option === "string" ? option.split(",") : option;
+  if (!Array.isArray(items) || items.some((item) => typeof item !== "string"))
+    throw new HostError("option_invalid", "seeds: pass a list of addresses, or one text with commas between them");
+  const seeds = items.map((item: string) => item.trim()).filter((item) => item !== "");
+  for (const seed of seeds) checkAddress(seed);
+  return seeds;
+}
+
+export function dialSeeds(device: Device, seeds: readonly string[], lookUp: Platform["lookUp"]): void {
+  let cancel: (() => void) | undefined;
+  let isStopped = false;
+  const round = async (count: number) => {
+    const found = (await Promise.all(seeds.map((seed) => addressesOf(seed, lookUp)))).flat();
+    if (isStopped) return;
+    const isAlone = device.linked().length === 0;
+    const own = announcedBy(device.node, device.id);
+    const others = shuffled(found.filter((address) => !own.includes(address)));
+    const known = isAlone ? new Set() : addressesOfMembers(device.node);
+    const unknown = others.filter((address) => !known.has(address)).slice(0, DIALS_AT_ONCE);
+    const chosen = unknown.length === 0 && count % KNOWN_EVERY === 0 ? others.slice(0, 1) : unknown;
+    for (const address of chosen) device.engine.tryFeed({ type: "join", address });
+    const pauseMs = Math.min(PAUSES_MS.first * 2 ** (count - 1), isAlone ? PAUSES_MS.alone : PAUSES_MS.longest);
+    cancel = clock.after(pauseMs, () => void round(count + 1));
+  };
+  device.onStop(() => {
+    isStopped = true;
+    cancel?.();
+  });
+  if (seeds.length > 0) void round(1);
+}
+
+async function addressesOf(seed: string, lookUp: Platform["lookUp"]): Promise<readonly string[]> {
+  const [, name, port] = NAME_AND_PORT.exec(seed) ?? [];
+  if (name === undefined || port === TLS_PORT || lookUp === undefined) return [seed];
+  // A name has no address while no replica is ready.
+  const hosts = await lookUp(name).catch(() => []);
+  return hosts.map((host) => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`));
+}
+
+function addressesOfMembers(node: ClusterNode): ReadonlySet<string> {
+  const members = node.peers
+    .list()
+    .filter(({ standing, reachability }) => standing === "member" && reachability !== "unreachable");
+  return new Set(members.flatMap(({ peerId, provenAddresses }) => [...provenAddresses, ...announcedBy(node, peerId)]));
+}
+
+function announcedBy(node: ClusterNode, peer: Device["id"]): readonly string[] {
+  const record = node.registry.get("peer", peer, peer);
+  return record !== undefined && "body" in record ? (record.body as PeerBody).addresses : [];
+}
+
+function shuffled(items: readonly string[]): string[] {
+  const drawn = [...new Set(items)].map((item) => ({ item, order: Math.random() }));
+  return drawn.sort((a, b) => a.order - b.order).map(({ item }) => item);
+}

@@ -1,0 +1,196 @@
+/** Replicas that share one secret or one invite, and come and go. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { createSecret, memoryBackend, openNode } from "@arctic/host";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { addressOf, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
+
+const WEB = { host: "10.0.0.5", port: 443 };
+const SHORT = { afterMs: 1_500 };
+const WITHIN = { timeout: 20_000 };
+
+const server = (options: Parameters<typeof openForTest>[0] = {}) => openForTest({ listen: LOOPBACK, ...options });
+const namesAt = (node: TestNode) =>
+  node
+    .peers()
+    .map(({ name }) => name)
+    .sort();
+const idsAt = (node: TestNode) => node.services.list().map(({ id }) => id);
+const heldBy = (node: TestNode) => node.core.node.registry.size;
+const refusalOf = (joining: Promise<unknown>) =>
+  joining.then(
+    () => "joined",
+    (error) => error.reason ?? error.message,
+  );
+
+describe("an invite for many nodes", () => {
+  test("admits as many as it says, although all start at once", async () => {
+    const seed = await server();
+    const invite = seed.invite({ uses: 3 });
+    const outcomes = await Promise.all([1, 2, 3, 4, 5].map(() => refusalOf(server({ invite }))));
+    expect(outcomes.sort()).toEqual(["joined", "joined", "joined", "used", "used"]);
+    expect(seed.peers()).toHaveLength(4);
+  });
+
+  test.each([
+    ["ephemeral", true],
+    ["lasting", false],
+  ])("expires or is withdrawn, and its %s members stay", async (_, ephemeral) => {
+    const seed = await server();
+    const [expiring, withdrawn] = [seed.invite({ uses: 9, expiresInMs: 3_000 }), seed.invite({ uses: 9 })];
+    const expiresAt = Date.now() + 3_000;
+    const options = { ephemeral: ephemeral && SHORT };
+    const [a, b] = await Promise.all([
+      server({ invite: expiring, ...options }),
+      server({ invite: withdrawn, ...options }),
+    ]);
+    await seed.remove(withdrawn);
+    expect(await refusalOf(server({ invite: withdrawn, ...options }))).toBe("withdrawn");
+    await sleep(expiresAt - Date.now());
+    expect(await refusalOf(server({ invite: expiring, ...options }))).toBe("expired");
+
+    await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
+    const late = await server({ invite: seed.invite() });
+    await expect.poll(() => idsAt(late), WITHIN).toEqual(["a", "b"]);
+  });
+
+  test("is honoured and withdrawn by a member that its text does not name, after its creator has left", async () => {
+    const seed = await server();
+    const invite = seed.invite({ uses: Number.POSITIVE_INFINITY });
+    const first = await server({ invite, name: "first" });
+    await first.synced();
+    expect(await seed.leave()).toBe(true);
+    const second = await server({ invite, name: "second", seeds: [addressOf(first)] });
+    await expect.poll(() => namesAt(second), WITHIN).toEqual(["first", "second"]);
+    await first.remove(invite);
+    expect(await refusalOf(server({ invite, seeds: addressOf(first) }))).toBe("withdrawn");
+  });
+
+  test("outlasts the removal of its creator and of a node that used it", async () => {
+    const seed = await server();
+    const invite = seed.invite({ uses: 9, as: "admin" });
+    const [old, next] = [await server({ invite, ephemeral: false }), await server({ invite, ephemeral: false })];
+    await next.synced();
+    await next.remove(old.id);
+    await next.remove(seed.id);
+    expect(await refusalOf(server({ invite, seeds: addressOf(next) }))).toBe("joined");
+  });
+});
+
+describe("a secret", () => {
+  test("makes one cluster of replicas that started apart", async () => {
+    const secret = createSecret();
+    const [a, b] = await Promise.all([server({ secret, name: "a" }), server({ secret: `${secret}\n`, name: "b" })]);
+    expect(await a.synced()).toBe(true);
+    await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
+    const seeds = [addressOf(a).replace("127.0.0.1", "localhost"), addressOf(b)].join(", ");
+    const c = await server({ secret, name: "c", seeds });
+    for (const node of [a, b, c]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+    expect(namesAt(a)).toEqual(["a", "b", "c"]);
+  });
+
+  test("keeps another secret's node out, and can be withdrawn", async () => {
+    const secret = createSecret();
+    const a = await server({ secret });
+    const stranger = await server({ secret: createSecret(), seeds: addressOf(a) });
+    expect([a.peers().length, stranger.peers().length]).toEqual([1, 1]);
+    await a.remove(secret);
+    expect(await refusalOf(server({ secret, seeds: addressOf(a) }))).toBe("withdrawn");
+  });
+});
+
+describe("the life cycle", () => {
+  test("a node that leaves or dies disappears with all of its records", async () => {
+    const secret = createSecret();
+    const seed = await server({ secret, name: "seed" });
+    const before = heldBy(seed);
+    const leaving = await server({ secret, seeds: addressOf(seed) });
+    const dying = await server({ secret, name: "dying", seeds: addressOf(seed), ephemeral: SHORT });
+    await Promise.all([leaving.services.put("leaving", WEB), dying.services.put("dying", WEB)]);
+    await expect.poll(() => idsAt(seed), WITHIN).toEqual(["dying", "leaving"]);
+    expect(await leaving.leave()).toBe(true);
+    expect([namesAt(seed), idsAt(seed)]).toEqual([["dying", "seed"], ["dying"]]);
+    await dying.close();
+    await expect.poll(() => [namesAt(seed), idsAt(seed), heldBy(seed)], WITHIN).toEqual([["seed"], [], before]);
+  });
+
+  test("a partitioned node is forgotten, and returns with its records although its invite has expired", async () => {
+    const founder = await server();
+    const invite = founder.invite({ uses: 2, expiresInMs: 3_000 });
+    const [a, b] = await Promise.all(["a", "b"].map((name) => server({ invite, name, ephemeral: SHORT })));
+    await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
+    for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+    await founder.leave();
+    b.setOnline(false);
+    await expect.poll(() => [idsAt(a), idsAt(b)], WITHIN).toEqual([["a"], ["b"]]);
+    await sleep(2_000);
+    b.setOnline(true);
+    for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+  });
+
+  test("a store whose node has left joins as a new node", async () => {
+    const seed = await server();
+    const options = { invite: seed.invite({ uses: 2 }), store: memoryBackend() };
+    const first = await server(options);
+    await first.leave();
+    const second = await server(options);
+    expect(seed.peers().map(({ id }) => id)).toEqual([seed.id, second.id]);
+  });
+
+  test("a replica removes another replica of its invite, which then cannot write", async () => {
+    const seed = await server();
+    const invite = seed.invite({ uses: 2 });
+    const [old, next] = [await server({ invite }), await server({ invite })];
+    await next.synced();
+    await next.remove(old.id, "replaced");
+    await expect.poll(() => refusalOf(old.services.put("web", WEB)), WITHIN).toContain("(replaced)");
+    await expect(next.remove(seed.id)).rejects.toMatchObject({ code: "decision_without_right" });
+  });
+
+  test("removed members are forgotten, and stay out even at a node that never knew them", async () => {
+    const seed = await server();
+    const [store, used] = [memoryBackend(), seed.invite()];
+    const first = await openNode({ kinds, store, invite: used });
+    await first.close();
+    const lasting = await server({ invite: seed.invite(), name: "lasting" });
+    const waiting = seed.invite();
+    await seed.remove(first.id);
+    const sizes: number[] = [];
+    for (let count = 0; count < 20; count += 1) {
+      const node = await openNode({ kinds, invite: seed.invite() });
+      if (count % 2 === 0) await node.leave();
+      else await node.close().then(() => seed.remove(node.id));
+      sizes.push(heldBy(seed));
+    }
+    expect(Math.max(...sizes.slice(12))).toBeLessThanOrEqual(Math.max(...sizes.slice(0, 12)) + 1);
+
+    const late = await server({ invite: waiting, name: "late" });
+    expect([await late.synced(), await lasting.synced()]).toEqual([true, true]);
+    await Promise.all([seed.close(), lasting.close()]);
+    const again = await openNode({ kinds, store, connection: addressOf(late) });
+    onTestFinished(() => again.close());
+    await expect.poll(() => refusalOf(again.services.put("web", WEB)), WITHIN).toContain("was removed");
+    expect(await refusalOf(server({ invite: used, seeds: addressOf(late) }))).toBe("refused");
+    expect(namesAt(late)).toEqual(["", "lasting", "late"]);
+  }, 90_000);
+});
+
+test.each([
+  [{ secret: "" }, "secret"],
+  [{ secret: "password" }, "secret"],
+  [{ secret: createSecret(), invite: "x" }, "secret and invite"],
+  [{ ephemeral: true }, "ephemeral"],
+  [{ secret: createSecret(), ephemeral: { afterMs: 5 } }, "ephemeral"],
+  [{ seeds: 7946 }, "seeds"],
+  [{ seeds: "a:1, b" }, "b is not an address"],
+])("the options %j are refused by name", async (options, name) => {
+  const refusal = { code: "option_invalid", message: expect.stringContaining(name) };
+  await expect(openForTest(options as never)).rejects.toMatchObject(refusal);
+});
+
+test.each([{ uses: 0 }, { uses: 1.5 }, { uses: "3" }, { expiresInMs: -1 }, { uses: 2, as: "device" }])(
+  "an invite with %j is refused",
+  async (options) => {
+    const node = await openForTest();
+    expect(() => node.invite(options as never)).toThrow(expect.objectContaining({ code: "option_invalid" }));
+  },
+);
