@@ -152,7 +152,8 @@ export class Fleet implements FleetRules {
 
   #refuse(link: Link, refusal: JoinRefusal): boolean {
     if (!this.#isFirst(link, "refused")) return false;
-    this.#state.outbox.send(link.id, { type: "guest", standing: "unknown", ...{ refusal } });
+    const message = { type: "guest", standing: "unknown", refusal } as const;
+    this.#state.outbox.send(link.id, message);
     return true;
   }
 
