@@ -116,6 +116,7 @@ const TYPES = [
   "HandshakeOptions",
   "Identity",
   "Input",
+  "InviteTerms",
   "IpAddress",
   "JsonObject",
   "JsonValue",
