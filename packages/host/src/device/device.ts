@@ -17,6 +17,7 @@ import { type Connection, pipeOf } from "../transport/pipe.ts";
 import type { HostMethods, HostOptions } from "./contract.ts";
 import { Engine, type RecordRules } from "./engine.ts";
 import type { Platform } from "./platform.ts";
+import { synced } from "./synced.ts";
 import { Warnings } from "./warnings.ts";
 
 export interface DeviceParts {
@@ -166,7 +167,7 @@ export class Device {
       },
       linked: () => this.linked(),
       digest: () => Object.values(this.node.registry.hashes).join(),
-      synced: (withinMs) => this.engine.synced(withinMs),
+      synced: (withinMs) => synced(this.engine, withinMs),
     });
     if (options.connection !== undefined) this.#connect(options.connection);
     this.onStop(platform.onResume?.(() => this.engine.tryFeed({ type: "sync" })));
@@ -250,7 +251,7 @@ export class Device {
 
   async #synced(withinMs: number): Promise<boolean> {
     const { tabs } = this.#parts;
-    if (tabs === undefined) return this.engine.synced(withinMs);
+    if (tabs === undefined) return synced(this.engine, withinMs);
     const until = clock.elapsedMs() + withinMs;
     // Each attempt is short, because the leader may change in the meantime.
     for (let leftMs = withinMs; leftMs > 0; leftMs = until - clock.elapsedMs()) {

@@ -14,7 +14,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
-import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { clock, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -163,24 +163,6 @@ export class Engine {
     }
   }
 
-  /** Resolves to true once the connected members hold the same records as this node, or to false after `withinMs`. */
-  async synced(withinMs: number): Promise<boolean> {
-    const until = clock.elapsedMs() + withinMs;
-    let waitMs = POLL_MS;
-    // Compare twice, because the first answers may predate this call.
-    for (let times = 0; times < 2; ) {
-      const isSame = await this.#isSameAsOthers(until);
-      if (isSame === undefined) return false;
-      times = isSame ? times + 1 : 0;
-      if (!isSame) await sleep(waitMs);
-      waitMs = Math.min(2 * waitMs, RETRY_MS);
-    }
-    // Wait for the store, because the application sees received records only once they are on disk.
-    await this.saved();
-    await sleep(POLL_MS);
-    return true;
-  }
-
   async stop(): Promise<void> {
     this.#isClosed = true;
     this.#cancelRetry?.();
@@ -190,24 +172,6 @@ export class Engine {
       store.write({ records: [...this.node.registry.all()].filter(isRestriction) });
     await store.flush().catch(() => undefined);
     this.#driver.stop();
-  }
-
-  /**
-   * Compares hashes with the connected members, repeating the request every second. Resolves to `undefined` if they
-   * have not all answered by `until`.
-   */
-  async #isSameAsOthers(until: number): Promise<boolean | undefined> {
-    const before = new Map(this.node.peers.hashes());
-    for (let polls = 0; clock.elapsedMs() < until; polls += 1) {
-      if (polls % (RETRY_MS / POLL_MS) === 0) this.feed({ type: "sync" });
-      await sleep(POLL_MS);
-      const { cluster, peers, registry } = this.node;
-      if (cluster.standing !== "member") throw removedError(this.#options.terms, cluster.ending?.reason);
-      const answers = [...peers.hashes()];
-      if (answers.length > 0 && answers.every(([peer, hashes]) => hashes !== before.get(peer)))
-        return answers.every(([, { others }]) => others === registry.hashes.others);
-    }
-    return undefined;
   }
 
   /** Keeps redialling the other members until at least one is connected and none is unreachable. */
