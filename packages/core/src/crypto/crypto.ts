@@ -8,6 +8,11 @@ export interface Crypto {
    * True if the point is in the prime-order subgroup. If a provider omits this method, core uses noble (about 1 ms).
    */
   isTorsionFree?(publicKey: Uint8Array): boolean;
+  /**
+   * The function X25519 (RFC 7748), for the channel. If a provider omits this method or returns `undefined`, core uses
+   * noble, which takes several milliseconds.
+   */
+  x25519?(secret: Uint8Array, publicKey: Uint8Array): Uint8Array | undefined;
   /** The 32-byte public key of a 32-byte secret key. */
   publicKeyOf(secretKey: Uint8Array): Uint8Array;
   sha256(bytes: Uint8Array): Uint8Array;

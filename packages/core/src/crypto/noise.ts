@@ -1,5 +1,6 @@
 import { concatBytes } from "../encoding/framing.ts";
 import { utf8FromText } from "../encoding/utf8.ts";
+import type { Crypto } from "./crypto.ts";
 import { ChaCha20Poly1305, hmacSha256, sha256 } from "./noble-crypto.ts";
 import { x25519, x25519PublicKey } from "./x25519.ts";
 
@@ -13,6 +14,7 @@ const PROTOCOL_NAME = "Noise_NN_25519_ChaChaPoly_SHA256";
 export const NOISE_MESSAGE_BYTES = 65_535;
 export const TAG_BYTES = 16;
 const KEY_BYTES = 32;
+const BASE_POINT = Uint8Array.from({ length: KEY_BYTES }, (_, at) => (at === 0 ? 9 : 0));
 
 /** A message was modified in transit, or does not belong to this connection. The caller must close the connection. */
 export class NoiseError extends Error {
@@ -59,6 +61,7 @@ export interface Session {
 /** One side's handshake. The initiator writes and then reads, the responder reads and then writes. */
 export class NoiseHandshake {
   readonly #secret: Uint8Array;
+  readonly #provider: Pick<Crypto, "x25519">;
   readonly #publicKey: Uint8Array;
   #theirs: Uint8Array | undefined;
   #chainingKey: Uint8Array;
@@ -66,9 +69,10 @@ export class NoiseHandshake {
   #cipher: CipherState | undefined;
 
   /** @param secret 32 random bytes, never used before */
-  constructor(secret: Uint8Array, prologue: Uint8Array) {
+  constructor(secret: Uint8Array, prologue: Uint8Array, provider: Pick<Crypto, "x25519"> = {}) {
     this.#secret = secret;
-    this.#publicKey = x25519PublicKey(secret);
+    this.#provider = provider;
+    this.#publicKey = provider.x25519?.(secret, BASE_POINT) ?? x25519PublicKey(secret);
     // The name has exactly 32 bytes, so it is the first hash itself (section 5.2).
     this.#hash = utf8FromText(PROTOCOL_NAME);
     this.#chainingKey = this.#hash;
@@ -118,7 +122,7 @@ export class NoiseHandshake {
   #mixSharedKey(): void {
     this.#hasWritten = true;
     if (this.#theirs === undefined) return;
-    const shared = x25519(this.#secret, this.#theirs);
+    const shared = this.#provider.x25519?.(this.#secret, this.#theirs) ?? x25519(this.#secret, this.#theirs);
     if (shared === undefined) throw new NoiseError("the other side's key is invalid");
     const [chainingKey, key] = this.#derive(shared);
     this.#chainingKey = chainingKey;

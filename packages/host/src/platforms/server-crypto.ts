@@ -1,0 +1,35 @@
+/** The cryptography of Node, Bun and Deno. */
+import * as nodeCrypto from "node:crypto";
+import { type Crypto, cryptoFromNode } from "@arctic/core";
+
+/** The DER headers of raw X25519 keys (RFC 8410). */
+const PKCS8 = Buffer.from("302e020100300506032b656e04220420", "hex");
+const SPKI = Buffer.from("302a300506032b656e032100", "hex");
+/** Core draws four bytes for each random choice, and a call of the generator costs more than a thousand bytes do. */
+const POOL = { bytes: 1_024, upTo: 4 } as const;
+
+const native = cryptoFromNode(nodeCrypto as never);
+let pool = new Uint8Array();
+
+export const serverCrypto: Crypto = { ...native, x25519, randomBytes };
+
+function x25519(secret: Uint8Array, publicKey: Uint8Array): Uint8Array | undefined {
+  try {
+    const shared = nodeCrypto.diffieHellman({
+      privateKey: nodeCrypto.createPrivateKey({ key: Buffer.concat([PKCS8, secret]), format: "der", type: "pkcs8" }),
+      publicKey: nodeCrypto.createPublicKey({ key: Buffer.concat([SPKI, publicKey]), format: "der", type: "spki" }),
+    });
+    // Not every runtime refuses a public key of small order (RFC 7748 section 6.1).
+    return shared.some((byte) => byte !== 0) ? new Uint8Array(shared) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function randomBytes(length: number): Uint8Array {
+  if (length > POOL.upTo) return native.randomBytes(length);
+  if (pool.length < length) pool = new Uint8Array(native.randomBytes(POOL.bytes));
+  const bytes = pool.slice(0, length);
+  pool = pool.subarray(length);
+  return bytes;
+}
