@@ -16,5 +16,5 @@ export { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "./no
 export { createFleetNode } from "./node/fleet/fleet-node.ts";
 export { leaseIn, signLease } from "./node/fleet/lease.ts";
 export { RENEWED_AFTER } from "./node/fleet/leases.ts";
-export { createRecordsNode } from "./node/records-node.ts";
+export { beginSyncCheck, createRecordsNode } from "./node/records-node.ts";
 export { isRestriction } from "./registry/merge.ts";

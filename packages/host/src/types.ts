@@ -2,7 +2,17 @@ export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-err
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { FleetMethods, FleetOptions, SharedInviteOptions } from "./fleet/contract.ts";
 export { createSecret } from "./fleet/secret.ts";
-export type { Entry, HostNode, Kinds, NodeMethods, NodeOptions, Peer, Records } from "./node/contract.ts";
+export type {
+  Change,
+  Entry,
+  HostNode,
+  Kinds,
+  NodeMethods,
+  NodeOptions,
+  Operation,
+  Peer,
+  Records,
+} from "./node/contract.ts";
 export { defineKind, type Kind } from "./node/kind.ts";
 export { type Backend, type Entries, memoryBackend } from "./store/backend.ts";
 export type { Connection, PortLike, SocketLike } from "./transport/pipe.ts";

@@ -68,6 +68,7 @@ export class World {
     clock.now = () => STARTS_AT + this.elapsedMs + (this.#running?.computer.clockOffsetMs ?? 0);
     clock.elapsedMs = () => this.elapsedMs;
     clock.after = (delayMs, callback) => this.#schedule(this.#running, delayMs, callback);
+    clock.afterTurn = (callback) => void this.#schedule(this.#running, 0, callback);
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Authority } from "../trust/authority.ts";
 import type { ActiveView } from "./connections/active-view.ts";
 import type { Dialer } from "./connections/dialer.ts";
 import type { LinkLifecycle } from "./connections/link-lifecycle.ts";
-import type { LinkId } from "./contract/input.ts";
+import type { Authored, LinkId } from "./contract/input.ts";
 import type { Gossip } from "./dissemination/gossip.ts";
 import type { Heartbeats } from "./dissemination/heartbeats.ts";
 import type { FailureDetector } from "./failure-detection/failure-detector.ts";
@@ -51,15 +51,15 @@ export class AfterApply {
 
   add({ key, record }: RegistryEntry, from: LinkId | undefined): void {
     this.#applied.push({ record, from: from === undefined ? undefined : this.#state.links.get(from)?.peer });
-    this.#parts.gossip.add(key, from);
+    this.#parts.gossip.add(key, from, isUrgent(record, from));
   }
 
   /** To be called at the end of each input. */
-  run(): void {
+  run({ hasMore }: Authored): void {
     const records = this.#applied.map(({ record }) => record);
     const isTrustChanged = this.#state.trustChanges !== this.#trustChanges || records.some(touchesTrust);
     this.#trustChanges = this.#state.trustChanges;
-    this.#parts.gossip.spread(this.#applied.some(isUrgent));
+    if (!hasMore) this.#parts.gossip.spread();
     if (isTrustChanged) {
       this.#greetNewMembers();
       this.#endPeers();
@@ -135,6 +135,6 @@ export class AfterApply {
  * other peers at once. Records that affect trust are urgent, so that a removed peer learns the reason before its link
  * closes. Admissions wait, because they come in bursts.
  */
-function isUrgent({ record, from }: Applied): boolean {
+function isUrgent(record: SignedRecord, from: LinkId | undefined): boolean {
   return record.kind !== "admission" && (from === undefined || touchesTrust(record));
 }

@@ -15,11 +15,12 @@ import { FlowControl } from "./connections/flow-control.ts";
 import { Handshakes } from "./connections/handshakes.ts";
 import { LinkLifecycle } from "./connections/link-lifecycle.ts";
 import type { ClusterNode, NodeOptions, Step } from "./contract/cluster-node.ts";
-import type { Input } from "./contract/input.ts";
+import type { Authored, Input } from "./contract/input.ts";
 import type { ClusterView, PeersView, RegistryView } from "./contract/view.ts";
 import { AntiEntropy } from "./dissemination/anti-entropy.ts";
 import { Gossip } from "./dissemination/gossip.ts";
 import { Heartbeats } from "./dissemination/heartbeats.ts";
+import type { SyncChecks } from "./dissemination/sync-checks.ts";
 import { Extras } from "./extras.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
@@ -52,6 +53,7 @@ export class Node implements ClusterNode {
   readonly registry: RegistryView;
   readonly peers: PeersView;
   readonly cluster: ClusterView;
+  declare readonly syncChecks: SyncChecks | undefined;
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #own: OwnRecords;
@@ -71,7 +73,13 @@ export class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(options: NodeOptions, kinds: KindTable, WithExtras?: typeof Extras, WithFleet?: FleetClass) {
+  constructor(
+    options: NodeOptions,
+    kinds: KindTable,
+    WithExtras?: typeof Extras,
+    WithFleet?: FleetClass,
+    WithSyncChecks?: typeof SyncChecks,
+  ) {
     const state = new NodeState(options, kinds);
     this.#state = state;
     this.#apply = new Apply(state, {
@@ -124,6 +132,7 @@ export class Node implements ClusterNode {
     });
     this.#failureDetector = new FailureDetector(state, this.#links, this.#activeView, this.#reports);
     this.#heartbeats = new Heartbeats(state, this.#reports);
+    this.syncChecks = WithSyncChecks && new WithSyncChecks(state, this.#heartbeats);
     const compareSoon = (link: Link) => this.#heartbeats.sendSoon(link);
     this.#flowControl = new FlowControl(state, compareSoon);
     this.#gossip = new Gossip(state, this.#flowControl, this.#heartbeats);
@@ -152,9 +161,9 @@ export class Node implements ClusterNode {
   handle(input: Input, now: Now): Step {
     this.#state.enter(now);
     const outcome = this.#perform(input);
-    this.#afterApply.run();
+    this.#afterApply.run(input as Authored);
     if (this.#state.isTakingPart()) this.#state.timers.runDue();
-    this.#afterApply.run();
+    this.#afterApply.run(input as Authored);
     return { effects: this.#state.outbox.take(), ...outcome };
   }
 
@@ -304,7 +313,7 @@ export class Node implements ClusterNode {
         return undefined;
       case "ping":
         this.#failureDetector.handlePing(link);
-        this.#heartbeats.handlePing(link, message);
+        this.#heartbeats.handlePing(link, message, this.syncChecks?.answer(link, message));
         return undefined;
       case "pong":
         this.#handlePong(link, message);
@@ -350,6 +359,7 @@ export class Node implements ClusterNode {
     this.#heartbeats.handlePong(link, message);
     this.#flowControl.handlePong(link, message.nonce);
     this.#duplicates.handlePong(link, message);
+    this.syncChecks?.handlePong(link, message);
     // An answer refutes the suspicion of others.
     if (this.#state.isMember(link.peer) && this.#reports.isSuspected(link.peer)) this.#reports.reached(link.peer);
   }

@@ -7,6 +7,7 @@ import { revocationKind } from "../kinds/revocation.ts";
 import { rotationKind } from "../kinds/rotation.ts";
 import type { KindTable } from "../registry/kind.ts";
 import type { ClusterNode, NodeOptions } from "./contract/cluster-node.ts";
+import { SyncChecks } from "./dissemination/sync-checks.ts";
 import { Node } from "./node.ts";
 
 const OWN_KINDS = [
@@ -29,7 +30,17 @@ const OWN_KINDS = [
  * - It neither invites peers nor moves into another cluster. Peers join with decisions that they bring along.
  */
 export function createRecordsNode(options: NodeOptions): ClusterNode {
-  return new Node(options, recordsKindTable(options.kinds));
+  return new Node(options, recordsKindTable(options.kinds), undefined, undefined, SyncChecks);
+}
+
+/**
+ * Begins to check whether a node and its linked members hold what the other side holds now. Call the returned function
+ * until it is true, and feed `wake` after each call. The node comes from `createRecordsNode` or `createFleetNode`.
+ */
+export function beginSyncCheck(node: ClusterNode): () => boolean {
+  const { syncChecks } = node as Node;
+  if (syncChecks === undefined) throw new TypeError("this node has no sync checks: create it with createRecordsNode");
+  return syncChecks.begin();
 }
 
 export function recordsKindTable(kinds: NodeOptions["kinds"] = []): KindTable {

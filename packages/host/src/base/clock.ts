@@ -3,13 +3,30 @@ import type { Clock } from "@arctic/core/host";
 /** The longest delay that the runtimes' timers support. A timer with a longer delay fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
+const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => unknown };
+
+interface HostClock extends Clock {
+  /** Runs the callback in a later turn of the event loop. Unlike a timer, it is not delayed in a background tab. */
+  afterTurn(callback: () => void): void;
+}
+
 /** The runtime's clocks and timers. */
-export const clock: Clock = {
+export const clock: HostClock = {
   now: () => Date.now(),
   elapsedMs: () => performance.now(),
   after(delayMs, callback) {
     const timer = setTimeout(callback, Math.min(Math.max(delayMs, 0), MAX_DELAY_MS));
     return () => clearTimeout(timer);
+  },
+  afterTurn(callback) {
+    if (setImmediate !== undefined) return void setImmediate(callback);
+    const { port1, port2 } = new MessageChannel();
+    port1.addEventListener("message", () => {
+      port1.close();
+      callback();
+    });
+    port1.start();
+    port2.postMessage(0);
   },
 };
 

@@ -8,12 +8,17 @@ import { HostError } from "./host-error.ts";
  * rejects it.
  */
 export function checkedJson(schema: StandardSchemaV1, input: unknown): JsonValue {
+  return JSON.parse(checkedText(schema, input));
+}
+
+/** Like `checkedJson`, but returns the JSON as text. */
+export function checkedText(schema: StandardSchemaV1, input: unknown): string {
   const text = textOf(input);
   // The schema gets its own copy, because it may mutate its input.
   const result = validate(schema, text === undefined ? undefined : JSON.parse(text));
   if ("complaint" in result) throw new HostError("value_refused", result.complaint);
   if (text === undefined) throw new HostError("value_refused", "the value is undefined");
-  return JSON.parse(text);
+  return text;
 }
 
 /**

@@ -1,24 +1,39 @@
-/** A sorted, frozen list of keyed values. It rereads only the keys that were invalidated. */
+/** Up to this many changes are spliced into the list one by one. More changes are cheaper to sort in. */
+const MOST_SPLICED = 32;
+
+/** A sorted list of keyed values. It rereads only the keys that were invalidated. */
 export class SortedView<T> {
   readonly #read: (key: string) => T | undefined;
   readonly #compare: (a: T, b: T) => number;
   readonly #listedByKey = new Map<string, T>();
   readonly #outdated = new Set<string>();
-  #list: readonly T[] = Object.freeze([]);
+  /** Neither shared nor frozen: the runtimes copy a frozen array much more slowly. */
+  #sorted: T[] = [];
+  #list: readonly T[] | undefined;
 
-  /** @param read returns a key's current value, which must be the same object as long as it has not changed */
+  /**
+   * @param read returns a key's current value, which must be the same object as long as it has not changed
+   * @param compare must not consider the values of two keys equal
+   */
   constructor(read: (key: string) => T | undefined, compare: (a: T, b: T) => number) {
     this.#read = read;
     this.#compare = compare;
   }
 
-  invalidate(key: string): void {
-    this.#outdated.add(key);
+  /** @param isGone true if the key has no value now, so that a key that was never listed can be forgotten */
+  invalidate(key: string, isGone = false): void {
+    if (isGone && !this.#listedByKey.has(key)) this.#outdated.delete(key);
+    else this.#outdated.add(key);
   }
 
-  /** Returns the same list until a value changes, and takes constant time if no key was invalidated. */
+  /** Returns the same frozen list until a value changes, and takes constant time if no key was invalidated. */
   list(): readonly T[] {
-    if (this.#outdated.size === 0) return this.#list;
+    if (this.#outdated.size > 0) this.#update();
+    this.#list ??= Object.freeze(this.#sorted.slice());
+    return this.#list;
+  }
+
+  #update(): void {
     const removed = new Set<T>();
     const added: T[] = [];
     for (const key of this.#outdated) {
@@ -31,13 +46,28 @@ export class SortedView<T> {
         this.#listedByKey.set(key, after);
         added.push(after);
       }
+      this.#list = undefined;
     }
     this.#outdated.clear();
-    if (removed.size + added.length === 0) return this.#list;
-    // The kept values are already in order, and the runtimes' sort takes advantage of that.
-    const kept = this.#list.filter((value) => !removed.has(value));
-    this.#list = Object.freeze(kept.concat(added).sort(this.#compare));
-    return this.#list;
+    if (removed.size + added.length > MOST_SPLICED) {
+      // The kept values are already in order, and the runtimes' sort takes advantage of that.
+      const kept = this.#sorted.filter((value) => !removed.has(value));
+      this.#sorted = kept.concat(added).sort(this.#compare);
+      return;
+    }
+    for (const value of removed) this.#sorted.splice(this.#placeOf(value), 1);
+    for (const value of added) this.#sorted.splice(this.#placeOf(value), 0, value);
+  }
+
+  /** Returns the index of the first listed value that is not less than this value. */
+  #placeOf(value: T): number {
+    let from = 0;
+    for (let to = this.#sorted.length; from < to; ) {
+      const middle = (from + to) >> 1;
+      if (this.#compare(this.#sorted[middle] as T, value) < 0) from = middle + 1;
+      else to = middle;
+    }
+    return from;
   }
 }
 

@@ -17,8 +17,9 @@ import { type Connection, pipeOf } from "../transport/pipe.ts";
 import type { HostMethods, HostOptions } from "./contract.ts";
 import { Engine, type RecordRules } from "./engine.ts";
 import type { Platform } from "./platform.ts";
-import { synced } from "./synced.ts";
+import { SYNCED_WITHIN_MS, synced } from "./synced.ts";
 import { Warnings } from "./warnings.ts";
+import { Writes } from "./writes.ts";
 
 export interface DeviceParts {
   readonly crypto: Crypto;
@@ -40,14 +41,15 @@ export interface DeviceParts {
 export interface Observer {
   /** These records became current, and are saved. */
   onRecords(records: readonly SignedRecord[]): void;
-  /** Any record may have changed or gone: the members have changed, records were dropped, or the store has failed. */
+  /** The members or their rights may have changed, and the records with these keys have left the registry. */
+  onMembers?(dropped: readonly string[]): void;
+  /** Any record may have changed or gone, because the store has failed or recovered. */
   onReset(): void;
   /** The peers or their connections may have changed. */
   onPeers(): void;
   onStop(): void;
 }
 
-const SYNCED_WITHIN_MS = 30_000;
 /** How long to wait for a removal to reach the removed device. */
 const REMOVAL_DELIVERY_MS = 2_000;
 
@@ -56,6 +58,7 @@ export class Device {
   readonly id: PeerId;
   readonly profile: Profile;
   readonly engine: Engine;
+  readonly writes: Writes;
   readonly transport: ChannelTransport;
   readonly methods: HostMethods;
   /** When this run began, by the monotonic clock. */
@@ -103,6 +106,7 @@ export class Device {
       },
     });
     this.engine = engine;
+    this.writes = new Writes(engine);
     this.methods = {
       invite: (invited) => textOfInvite(this.issue(invitationBy(this.signer(), invited?.as ?? "member"))),
       remove: async (id, reason = "") => this.decideRemoval(removalBy(this.signer(), id, reason)),
@@ -192,6 +196,7 @@ export class Device {
   async stop(): Promise<void> {
     for (const stop of this.#stops) stop();
     this.#observer?.onStop();
+    this.writes.send();
     await this.engine.stop();
     this.#warnings.stop();
   }
@@ -206,8 +211,9 @@ export class Device {
       const isAboutMembers = notice.records.some(({ owner, kind }) => !isId("peer", owner) || kind === "peer");
       if (!isAboutMembers && notice.dropped.length === 0) return;
     }
-    if (["applied", "peer_ended", "cluster_changed"].includes(notice.type)) this.#reset();
-    else this.#observer?.onPeers();
+    if (["applied", "peer_ended", "cluster_changed"].includes(notice.type))
+      this.#observer?.onMembers?.(notice.type === "applied" ? notice.dropped : []);
+    this.#observer?.onPeers();
   }
 
   #reset(): void {

@@ -1,41 +1,35 @@
 /** Waits until a device and the members that it is connected to have exchanged their records. */
+import { beginSyncCheck } from "@arctic/core/host";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import type { Engine } from "./engine.ts";
 
+export const SYNCED_WITHIN_MS = 30_000;
+/** How often the wait dials missing members again, and starts anti-entropy. */
 const REPEAT_MS = 1_000;
 
-/** Resolves to true once the connected members hold the same records as this node, or to false after `withinMs`. */
+/**
+ * Resolves to true once this node and each connected member hold what the other side held at the call, or to false
+ * after `withinMs`. Rejects with HostError if the node has stopped, or was removed.
+ */
 export async function synced(engine: Engine, withinMs: number): Promise<boolean> {
   const until = clock.elapsedMs() + withinMs;
-  let waitMs = POLL_MS;
-  // Compare twice, because the first answers may predate this call.
-  for (let times = 0; times < 2; ) {
-    const isSame = await isSameAsOthers(engine, until);
-    if (isSame === undefined) return false;
-    times = isSame ? times + 1 : 0;
-    if (!isSame) await sleep(waitMs);
-    waitMs = Math.min(2 * waitMs, REPEAT_MS);
+  let { node } = engine;
+  let hasPassed = beginSyncCheck(node);
+  for (let repeatAt = 0; !hasPassed(); ) {
+    const now = clock.elapsedMs();
+    if (!(now < until)) return false;
+    engine.feed({ type: now < repeatAt ? "wake" : "sync" });
+    if (now >= repeatAt) repeatAt = now + REPEAT_MS;
+    await sleep(POLL_MS);
+    engine.checkRunning();
+    if (engine.node === node) continue;
+    // The store has failed, and the new node lacks the records that were not saved.
+    node = engine.node;
+    hasPassed = beginSyncCheck(node);
   }
-  // Wait for the store, because the application sees received records only once they are on disk.
+  // The application sees received records once they are on disk. The driver may wait for one more write than this call.
+  await engine.saved();
   await engine.saved();
   await sleep(POLL_MS);
   return true;
-}
-
-/**
- * Compares hashes with the connected members, repeating the request every second. Resolves to `undefined` if they
- * have not all answered by `until`.
- */
-async function isSameAsOthers(engine: Engine, until: number): Promise<boolean | undefined> {
-  const before = new Map(engine.node.peers.hashes());
-  for (let polls = 0; clock.elapsedMs() < until; polls += 1) {
-    if (polls % (REPEAT_MS / POLL_MS) === 0) engine.feed({ type: "sync" });
-    await sleep(POLL_MS);
-    const { cluster, peers, registry } = engine.node;
-    if (cluster.standing !== "member") engine.checkRunning();
-    const answers = [...peers.hashes()];
-    if (answers.length > 0 && answers.every(([peer, hashes]) => hashes !== before.get(peer)))
-      return answers.every(([, { others }]) => others === registry.hashes.others);
-  }
-  return undefined;
 }

@@ -20,6 +20,16 @@ export interface Entry<Value> {
   readonly owner: string;
 }
 
+/** A step of `batch`. */
+export type Operation<Input> =
+  | { readonly type: "put"; readonly id: string; readonly value: Input }
+  | { readonly type: "delete"; readonly id: string };
+
+/** A change of one entry of `list`. It is frozen. `previous` is `undefined` for a new entry. */
+export type Change<Value> =
+  | (Entry<Value> & { readonly type: "put"; readonly previous: Value | undefined })
+  | { readonly type: "delete"; readonly id: string; readonly owner: string; readonly previous: Value };
+
 /** The records of one kind, from all nodes. The methods do not use `this`, so they can be passed as callbacks. */
 export interface Records<Input, Output> {
   /**
@@ -33,6 +43,16 @@ export interface Records<Input, Output> {
   readonly put: (id: string, value: Input) => Promise<void>;
   /** Deletes this node's record with this id, if there is one. The id can be used again. */
   readonly delete: (id: string) => Promise<void>;
+  /**
+   * Performs many puts and deletions in order, and resolves once all are saved locally. If the schema refuses a value,
+   * nothing is written. A batch is not atomic: readers may see a part of it, and after any other error the earlier
+   * operations stay in effect. Rejects with HostError.
+   * @example
+   * ```ts
+   * await node.services.batch([{ type: "put", id: "web", value: web }, { type: "delete", id: "old" }]);
+   * ```
+   */
+  readonly batch: (operations: Iterable<Operation<Input>>) => Promise<void>;
   /** The value of a node's record. Without `owner`, the value of this node's record. */
   readonly get: (id: string, owner?: string) => Output | undefined;
   /**
@@ -41,13 +61,23 @@ export interface Records<Input, Output> {
    */
   readonly list: () => readonly Entry<Output>[];
   /**
-   * Calls the listener with the list, immediately and after each change. Returns a function that unsubscribes.
+   * Calls the listener with the list, immediately and after each change. If the list has more than 1,000 entries, the
+   * changes of a burst share one call. Returns a function that unsubscribes.
    * @example
    * ```ts
    * const stop = node.services.subscribe((services) => console.table(services));
    * ```
    */
   readonly subscribe: (listener: (entries: readonly Entry<Output>[]) => void) => () => void;
+  /**
+   * Calls the listener for each later change of an entry, from this node or another. If another node replaces a value
+   * quickly, this node may skip the values in between. Returns a function that unsubscribes.
+   * @example
+   * ```ts
+   * node.services.onChange((change) => (change.type === "put" ? cache.set(change.id, change.value) : cache.delete(change.id)));
+   * ```
+   */
+  readonly onChange: (listener: (change: Change<Output>) => void) => () => void;
 }
 
 /** A node of the cluster. It is frozen. */

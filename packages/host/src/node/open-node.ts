@@ -1,8 +1,8 @@
-import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
-import type { Device } from "../device/device.ts";
 import { openDevice } from "../device/open-device.ts";
 import type { Platform } from "../device/platform.ts";
+import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { forgetterOf } from "../fleet/forgetting.ts";
 import { fleetLibrary } from "../fleet/library.ts";
 import { fleetMethods } from "../fleet/methods.ts";
@@ -10,6 +10,7 @@ import type { HostNode, Kinds, NodeMethods, NodeOptions } from "./contract.ts";
 import { definitionOf, RECORD_LIMITS } from "./kind.ts";
 import { PeerWatch } from "./peers.ts";
 import { openRecords } from "./records.ts";
+import { WriteQueue } from "./write-queue.ts";
 
 const TERMS: Terms = { library: "@arctic/host", device: "node", team: "cluster" };
 
@@ -43,12 +44,16 @@ export async function openNodeOn<K extends Kinds, Listen>(
   const given = { ...options, invite: options.invite || undefined };
   const device = await openDevice(platform, fleetLibrary(platform, { terms: TERMS, rules }, given), given);
   const forgetSoon = forgetterOf(device);
-  const whenWritable = writeGateOf(device);
-  const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, whenWritable) }));
+  const queue = new WriteQueue(device);
+  const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) }));
   const peers = new PeerWatch(device);
   device.observe({
     onRecords(records) {
       for (const { apply } of opened) apply(records);
+    },
+    onMembers(dropped) {
+      for (const { drop } of opened) drop(dropped);
+      forgetSoon();
     },
     onReset() {
       for (const { reload } of opened) reload();
@@ -63,9 +68,14 @@ export async function openNodeOn<K extends Kinds, Listen>(
     peers: peers.list,
     onPeers: (listener) => peers.subscribe(listener),
   };
+  const fleet = fleetMethods(device);
   return {
     ...methods,
-    ...fleetMethods(device),
+    ...fleet,
+    async synced(withinMs = SYNCED_WITHIN_MS) {
+      const until = clock.elapsedMs() + withinMs;
+      return (await queue.drained(withinMs)) && fleet.synced(until - clock.elapsedMs());
+    },
     ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
   } as HostNode<K>;
 }
@@ -80,28 +90,4 @@ function checkKinds(kinds: Kinds): void {
     if (names.has(name)) throw new HostError("option_invalid", `two kinds are called ${name}: rename one`);
     names.add(name);
   }
-}
-
-/**
- * Delays writes until a restarted node has learned which of its records the other nodes hold, because its store may be
- * an old copy. The returned function returns the promise that writes must wait for, or `undefined` once they may
- * proceed.
- */
-function writeGateOf(device: Device): () => Promise<void> | undefined {
-  let waiting: Promise<void> | undefined;
-  const isClosed = () => device.node.cluster.writesFrom > clock.now() - 1;
-  const wait = async () => {
-    try {
-      do {
-        await sleep(POLL_MS);
-        device.engine.checkRunning();
-      } while (isClosed());
-    } finally {
-      waiting = undefined;
-    }
-  };
-  return () => {
-    if (waiting === undefined && isClosed()) waiting = wait();
-    return waiting;
-  };
 }

@@ -3,7 +3,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { frozen } from "../base/frozen.ts";
 import { validate } from "../base/schema.ts";
 import { compareTexts, SortedView } from "../base/sorted-view.ts";
-import type { Entry } from "./contract.ts";
+import type { Change, Entry } from "./contract.ts";
 import { contentIn } from "./kind.ts";
 
 /** A live record, with the entry that the application sees for it. */
@@ -24,6 +24,8 @@ export class RecordIndex {
    * forgotten.
    */
   readonly #byId = new Map<string, readonly Indexed[]>();
+  /** By owner and application id: the entry as of the last `takeChanges`, if a record has changed since. */
+  readonly #previousById = new Map<string, Entry<unknown> | undefined>();
   readonly #view = new SortedView(
     (key) => this.#byId.get(key)?.[0]?.entry,
     (a, b) => compareTexts(a.id, b.id) || compareTexts(a.owner, b.owner),
@@ -31,6 +33,11 @@ export class RecordIndex {
 
   constructor(schema: StandardSchemaV1) {
     this.#schema = schema;
+  }
+
+  /** The number of ids, including those whose value the schema refuses. */
+  get size(): number {
+    return this.#byId.size;
   }
 
   /** Indexes a record as the current version for its owner and record id. */
@@ -43,6 +50,26 @@ export class RecordIndex {
     const isSame = before !== undefined && before.record.body.json === record.body.json;
     const indexed = isSame ? { ...before, record } : this.#read(record);
     if (indexed !== undefined) this.#add(indexed);
+  }
+
+  drop(owner: string, recordId: string): void {
+    const indexed = this.#byRecord.get(keyOf(owner, recordId));
+    if (indexed !== undefined) this.#remove(indexed);
+  }
+
+  /** Returns how the entries have changed since the last call, and updates `list`. */
+  takeChanges(): readonly Change<unknown>[] {
+    const changes: Change<unknown>[] = [];
+    for (const [key, before] of this.#previousById) {
+      const after = this.#byId.get(key)?.[0]?.entry;
+      if (after === before) continue;
+      this.#view.invalidate(key, after === undefined);
+      if (after !== undefined) changes.push(Object.freeze({ type: "put", ...after, previous: before?.value }));
+      else if (before !== undefined)
+        changes.push(Object.freeze({ type: "delete", id: before.id, owner: before.owner, previous: before.value }));
+    }
+    this.#previousById.clear();
+    return changes;
   }
 
   /** Replaces all records. */
@@ -74,24 +101,28 @@ export class RecordIndex {
     return { record, id, entry };
   }
 
+  #willChange(key: string): void {
+    if (!this.#previousById.has(key)) this.#previousById.set(key, this.#byId.get(key)?.[0]?.entry);
+  }
+
   #add(indexed: Indexed): void {
     const { record, id } = indexed;
     const key = keyOf(record.owner, id);
+    this.#willChange(key);
     const all = [...(this.#byId.get(key) ?? []), indexed];
     all.sort((a, b) => b.record.version - a.record.version || compareTexts(a.record.id, b.record.id));
     this.#byId.set(key, all);
     this.#byRecord.set(keyOf(record.owner, record.id), indexed);
-    this.#view.invalidate(key);
   }
 
   #remove(indexed: Indexed): void {
     const { record, id } = indexed;
     const key = keyOf(record.owner, id);
+    this.#willChange(key);
     const others = this.#byId.get(key)?.filter((other) => other !== indexed) ?? [];
     if (others.length === 0) this.#byId.delete(key);
     else this.#byId.set(key, others);
     this.#byRecord.delete(keyOf(record.owner, record.id));
-    this.#view.invalidate(key);
   }
 }
 

@@ -28,7 +28,8 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
    */
   readonly get: (id: string, member?: string) => Output | undefined;
   /**
-   * All items in the order of their ids. Returns the same frozen array until something changes. The values are copies, as with `get`.
+   * All items in the order of their ids. The array and its items are copies, as with `get`: the next call returns the
+   * same array, unless something has changed or you have modified the array.
    * @example
    * ```ts
    * const items = useSyncExternalStore(team.items.subscribe, team.items.list);
@@ -65,7 +66,9 @@ export interface OpenCollection {
   readonly collection: Collection<unknown, unknown>;
   /** Applies new or changed records. Ignores records of other collections. */
   apply(records: readonly LiveRecord[]): void;
-  /** Reads all records again, after the members have changed or records were dropped. */
+  /** Reloads if records of the collection were dropped, or if a writer's member or right has changed. */
+  review(dropped: readonly string[]): void;
+  /** Reads all records again. */
   reload(): void;
   /** Ends the iterators over this collection. */
   close(): void;
@@ -95,6 +98,9 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     const records = kinds.flatMap((kind) => host.records(kind));
     for (const record of records) writer.note(record);
     if (items.reload(records)) listeners.call();
+  };
+  const review = (dropped: readonly string[]) => {
+    if (items.hasWritersChanged || dropped.some((key) => kinds.some((kind) => key.startsWith(`${kind}|`)))) reload();
   };
   const write = async (id: string, readValue: () => JsonValue | undefined) => {
     try {
@@ -129,7 +135,7 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     iterators.isClosed = true;
     for (const wake of iterators.wakes) wake();
   };
-  return { collection, apply, reload, close };
+  return { collection, apply, review, reload, close };
 }
 
 /** The running iterators over a collection. They end when it is closed. */
@@ -145,12 +151,18 @@ async function* changesOf<T>(
   iterators: Iterators,
 ): AsyncGenerator<T> {
   let resume: () => void = () => undefined;
-  const wake = () => resume();
+  // The list is also new after the application has sorted it, so only an event counts as a change.
+  let hasChanged = true;
+  const wake = () => {
+    hasChanged = true;
+    resume();
+  };
   iterators.wakes.add(wake);
   const stop = subscribe(wake);
   try {
     for (let last: T | undefined; !iterators.isClosed; ) {
-      const next = read();
+      const next: T = hasChanged ? read() : (last as T);
+      hasChanged = false;
       if (next === last) {
         await new Promise<void>((resolve) => {
           resume = resolve;

@@ -1,7 +1,7 @@
 /**
  * The application's copy of an item. The application may modify the copy before it calls `put`; the next `get` or
- * `list` then returns the saved value again. Only a copy that has been read can have been modified, so `list` checks
- * only those copies.
+ * `list` then returns the saved value again. Only a value that has been read can have been modified, so `list` checks
+ * only those values.
  */
 import { Snapshot } from "./snapshot.ts";
 
@@ -23,9 +23,32 @@ export interface InvalidItem extends Item<unknown> {
 /** Without this method, Node, Bun and Deno print `[Getter]` in place of a value. */
 const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
+/** An item's hidden method that lends its contents. */
+const LEND = Symbol("lend");
+
+/** All items share these accessors, and therefore their hidden class. That makes `isMarked` fast. */
+const ACCESSORS = { value: accessorOf("value"), at: accessorOf("at"), complaint: accessorOf("complaint") };
+
+function accessorOf(name: string): PropertyDescriptor & ThisType<{ [LEND](): Record<string, unknown> }> {
+  return {
+    enumerable: true,
+    configurable: true,
+    get() {
+      return this[LEND]()[name];
+    },
+    set(value: unknown) {
+      this[LEND]()[name] = value;
+    },
+  };
+}
+
 export class ItemCopy {
-  /** A frozen object whose `value` and `at` are getters. */
+  /** An object whose `value` and `at` are accessors. */
   readonly item: Item<unknown> | InvalidItem;
+  /** The item's saved `id` and `by`. */
+  readonly id: string;
+  readonly by: string;
+  readonly isValid: boolean;
   readonly #make: () => Item<unknown> | InvalidItem;
   readonly #onLend: () => void;
   #snapshot: Snapshot<Item<unknown> | InvalidItem>;
@@ -40,24 +63,28 @@ export class ItemCopy {
     this.#onLend = onLend;
     this.#snapshot = new Snapshot(make());
     const first = this.#snapshot.value;
-    const lend = () => this.#lend();
-    const item = {
-      id: first.id,
-      get value() {
-        return lend().value;
-      },
-      by: first.by,
-      get at() {
-        return lend().at;
-      },
-      ...("complaint" in first ? { complaint: first.complaint } : {}),
-    };
-    this.item = Object.freeze(Object.defineProperty(item, INSPECT, { value: withoutGetters }));
+    this.id = first.id;
+    this.by = first.by;
+    this.isValid = !("complaint" in first);
+    const item: Record<string, unknown> = { id: first.id };
+    Object.defineProperty(item, "value", ACCESSORS.value).by = first.by;
+    Object.defineProperty(item, "at", ACCESSORS.at);
+    if (!this.isValid) Object.defineProperty(item, "complaint", ACCESSORS.complaint);
+    Object.defineProperties(item, { [LEND]: { value: () => this.#lend() }, [INSPECT]: { value: withoutGetters } });
+    this.item = item as unknown as Item<unknown>;
   }
 
-  /** True if the application has read the copy and modified it. The modified copy must no longer be listed. */
+  /** True if the application has added a property to the item itself, deleted a property, or replaced `id` or `by`. */
+  get isMarked(): boolean {
+    const { item } = this;
+    let count = 0;
+    for (const _ in item) count += 1;
+    return count !== (this.isValid ? 4 : 5) || item.id !== this.id || item.by !== this.by;
+  }
+
+  /** True if the application has modified the copy. The modified copy must no longer be listed. */
   get isChanged(): boolean {
-    return this.#isLent && !this.#snapshot.isIntact;
+    return this.isMarked || (this.#isLent && !this.#snapshot.isIntact);
   }
 
   /** Notes that the copy was found unchanged. It needs no further check until it is read again. */

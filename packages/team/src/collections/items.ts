@@ -1,9 +1,10 @@
 import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
-import { compareTexts, SortedView, validate } from "@arctic/host/internal";
+import { validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { type Change, winnerOf } from "./change.ts";
 import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";
+import { ItemList } from "./item-list.ts";
 import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
 
 /** One device's record of an item. */
@@ -36,17 +37,18 @@ export class Items {
   readonly #winnerByItem = new Map<string, Entry>();
   /** The items whose copies the application has read since the last `list`. */
   readonly #lentKeys = new Set<string>();
-  readonly #valid = new SortedView<Item<unknown>>((key) => {
-    const item = this.#listed(key);
-    return item && "complaint" in item ? undefined : item;
-  }, compareItems);
-  readonly #invalid = new SortedView<InvalidItem>((key) => {
-    const item = this.#listed(key);
-    return item && "complaint" in item ? item : undefined;
-  }, compareItems);
+  /** The member and the right of each device with entries, when its first entry was added. */
+  readonly #writerByDevice = new Map<PeerId, string>();
+  readonly #valid = this.#listOf(true);
+  readonly #invalid = this.#listOf(false);
 
   constructor(options: ItemsOptions) {
     this.#options = options;
+  }
+
+  /** True if a device with entries now belongs to another member, or if its right to write has changed. */
+  get hasWritersChanged(): boolean {
+    return [...this.#writerByDevice].some(([device, writer]) => writer !== this.#writerOf(device));
   }
 
   /** Applies a record that became current. True if the items have changed. */
@@ -72,6 +74,7 @@ export class Items {
   reload(records: readonly LiveRecord[]): boolean {
     const before = this.#entriesByItem;
     this.#entriesByItem = new Map();
+    this.#writerByDevice.clear();
     for (const record of records) {
       const entry = this.#entryOf(record);
       if (entry === undefined) continue;
@@ -91,11 +94,11 @@ export class Items {
   get(id: string, member: string): unknown {
     const key = this.#keyOf(id, member);
     this.#dropChangedCopy(key);
-    const item = this.#listed(key);
-    return item === undefined || "complaint" in item ? undefined : item.value;
+    const copy = this.#copyOf(key);
+    return copy?.isValid ? copy.item.value : undefined;
   }
 
-  /** The items that fit the schema, in the order of their ids. Returns the same frozen array until something changes. */
+  /** The items that fit the schema, in the order of their ids. Returns the same array until something changes. */
   list(): readonly Item<unknown>[] {
     this.#checkLentCopies();
     return this.#valid.list();
@@ -104,7 +107,22 @@ export class Items {
   /** Like `list`, for the items that the schema rejects. */
   invalid(): readonly InvalidItem[] {
     this.#checkLentCopies();
-    return this.#invalid.list();
+    return this.#invalid.list() as readonly InvalidItem[];
+  }
+
+  #listOf(isValid: boolean): ItemList {
+    return new ItemList(
+      (key) => {
+        const copy = this.#copyOf(key);
+        return copy?.isValid === isValid ? copy : undefined;
+      },
+      ({ id, by }) => this.#dropChangedCopy(this.#keyOf(id, by)),
+    );
+  }
+
+  #writerOf(device: PeerId): string {
+    const member = this.#options.memberOf(device);
+    return `${member} ${this.#options.mayWrite(member)}`;
   }
 
   #checkLentCopies(): void {
@@ -142,14 +160,14 @@ export class Items {
     return true;
   }
 
-  #listed(key: string): Item<unknown> | InvalidItem | undefined {
+  #copyOf(key: string): ItemCopy | undefined {
     const winner = this.#winnerByItem.get(key);
     if (winner === undefined) return undefined;
     winner.given.copy ??= new ItemCopy(
       () => this.#itemOf(winner),
       () => this.#lentKeys.add(key),
     );
-    return winner.given.copy.item;
+    return winner.given.copy;
   }
 
   #itemOf({ id, by, record }: Entry): Item<unknown> | InvalidItem {
@@ -171,6 +189,8 @@ export class Items {
   }
 
   #add(entry: Entry): void {
+    const device = entry.device as PeerId;
+    if (!this.#writerByDevice.has(device)) this.#writerByDevice.set(device, this.#writerOf(device));
     const key = this.#keyOf(entry.id, entry.by);
     const others = this.#entriesByItem.get(key)?.filter((one) => !isSameKey(one, entry)) ?? [];
     this.#entriesByItem.set(key, [...others, entry]);
@@ -194,10 +214,6 @@ function isSameChange(a: Entry, b: Entry): boolean {
   if (!isSameKey(a, b) || a.by !== b.by) return false;
   if (a.record === b.record) return true;
   return "at" in a.record.body && a.count === b.count && canonicalJson(a.record.body) === canonicalJson(b.record.body);
-}
-
-function compareItems(a: Item<unknown>, b: Item<unknown>): number {
-  return compareTexts(a.id, b.id) || compareTexts(a.by, b.by);
 }
 
 /** True if the item with these entries is not deleted. */

@@ -31,6 +31,9 @@ export async function openTeamOn<C extends Collections, Listen>(
       const live = records.filter((record): record is LiveRecord => "body" in record);
       for (const { apply } of opened) apply(live);
     },
+    onMembers(dropped) {
+      for (const { review } of opened) review(dropped);
+    },
     onReset() {
       for (const { reload } of opened) reload();
     },
@@ -82,8 +85,8 @@ function collectionHostOf(device: Device): CollectionHost {
     isAdmin: (member) => isAdmin(device.node, member),
     records: (kind) => device.node.registry.live(kind),
     isHeld: (record) => device.holds(record),
-    sign: withTeamErrors((kind, id, body) => device.engine.feed({ type: "write", kind, id, body }) as LiveRecord),
-    saved: () => device.engine.saved(),
+    sign: withTeamErrors((kind, id, body) => device.writes.feed({ type: "write", kind, id, body }) as LiveRecord),
+    saved: () => device.writes.saved(),
   };
 }
 

@@ -131,6 +131,19 @@ describe.each([
 });
 
 describe("a team", () => {
+  it("lets a program sort and mark a list, without a change for its iterator", async () => {
+    const { notes } = await openForTest({ collections: { notes: z.number() } });
+    await Promise.all([notes.put("a", 2), notes.put("b", 1)]);
+    const iterator = notes[Symbol.asyncIterator]();
+    const list: { id: string; value: number; isSelected?: boolean }[] = (await iterator.next()).value;
+    Object.assign(list.sort((a, b) => a.value - b.value)[0] ?? {}, { isSelected: true });
+    const next = iterator.next();
+    expect(notes.list().map((item) => `${item.id} ${"isSelected" in item}`)).toEqual(["a false", "b false"]);
+    expect(list).toMatchObject([{ id: "b", isSelected: true }, { id: "a" }]);
+    await notes.put("c", 3);
+    expect((await next).value).toHaveLength(3);
+  });
+
   it("keeps its lists while members join, and its members while items change", async () => {
     const collections = { notes: z.string() };
     const anna = await openForTest({ collections, listen: LOOPBACK });

@@ -51,6 +51,10 @@ describe("a collection", () => {
       (value) => Reflect.deleteProperty(value, "more"),
       (value) => Object.assign(value.more, { added: 1 }),
       () => tasks.list()[0]?.at.setTime(0),
+      () => (tasks.list() as unknown[]).pop(),
+      () => Object.assign(tasks.list()[0] ?? {}, { isSelected: true }),
+      () => Object.assign(tasks.list()[0] ?? {}, { value: 1 }),
+      () => Object.assign(tasks.list()[0] ?? {}, { id: "other" }),
     ];
     const whole = structuredClone(tasks.list());
     for (const change of changes) {
@@ -59,7 +63,6 @@ describe("a collection", () => {
       change(tasks.get("t") ?? saved);
       expect([tasks.get("t"), tasks.list()]).toEqual([saved, whole]);
     }
-    expect(() => (tasks.list() as unknown[]).pop()).toThrow(TypeError);
 
     // A later list() does not undo the application's change to a listed item, so the application can still put the
     // item.

@@ -86,10 +86,12 @@ export type Input =
 /** Identifies one attempt to open a connection. */
 export type DialId = string;
 
-/** Optional attribution for an input that changes a record. */
+/** Optional fields of an input that changes a record. */
 export interface Authored {
   /** The caller that asked for the change. It is signed as the record's field `by`, and left out of renewals. */
   readonly by?: string | undefined;
   /** Identifies the command that this change is a step of. It is signed like `by`. */
   readonly batch?: string | undefined;
+  /** More changes follow at once. The node sends them together, at the next input without this field, such as `wake`. */
+  readonly hasMore?: boolean | undefined;
 }

@@ -10,12 +10,6 @@ import type { NodeState } from "../state/state.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { sendOffer } from "./offer.ts";
 
-/** A new record that is being spread: the links whose peers are known to hold it, and whether it was already pushed. */
-interface Spread {
-  readonly holders: Set<LinkId>;
-  isPushed: boolean;
-}
-
 /**
  * Forwards new records as Plumtree does: in full to a few neighbours (eager push), and shortly afterwards by key and
  * version to the others (lazy push), which request the records that they lack. Unlike Plumtree, it picks the eager
@@ -26,7 +20,11 @@ export class Gossip {
   readonly #state: NodeState;
   readonly #flowControl: FlowControl;
   readonly #heartbeats: Heartbeats;
-  readonly #spreadByKey = new Map<RecordKey, Spread>();
+  /** The new records, with the links whose peers are known to hold them. */
+  readonly #holdersByKey = new Map<RecordKey, Set<LinkId | undefined>>();
+  /** The new records that wait for the next push, and the urgent records among them. */
+  readonly #unpushed = new Set<RecordKey>();
+  readonly #urgent = new Set<RecordKey>();
 
   constructor(state: NodeState, flowControl: FlowControl, heartbeats: Heartbeats) {
     this.#state = state;
@@ -35,21 +33,23 @@ export class Gossip {
   }
 
   /** Queues a record that became current. `from` is the link on which it arrived, if any. */
-  add(key: RecordKey, from: LinkId | undefined): void {
-    this.#spreadByKey.set(key, { holders: new Set(from === undefined ? [] : [from]), isPushed: false });
+  add(key: RecordKey, from: LinkId | undefined, isUrgent: boolean): void {
+    this.#holdersByKey.set(key, new Set([from]));
+    this.#unpushed.add(key);
+    if (isUrgent) this.#urgent.add(key);
   }
 
   /**
    * Forwards the new records. The first records are sent at once. Records that follow within a tenth of a second are
    * batched, unless they are urgent.
    */
-  spread(isUrgent: boolean): void {
-    if (isUrgent || !this.#state.timers.has("push")) this.#push();
+  spread(): void {
+    if (this.#urgent.size > 0 || !this.#state.timers.has("push")) this.#push();
   }
 
   /** Notes that the other side of a link holds the current version of a record. */
   heldBy(link: LinkId, key: RecordKey): void {
-    this.#spreadByKey.get(key)?.holders.add(link);
+    this.#holdersByKey.get(key)?.add(link);
   }
 
   handleOffer(link: Link, { entries }: MessageOf<"offer">): void {
@@ -73,13 +73,13 @@ export class Gossip {
 
   #push(): void {
     const { timers, links } = this.#state;
-    const isNew = ({ isPushed }: Spread) => !isPushed;
-    if (![...this.#spreadByKey.values()].some(isNew)) return;
+    if (this.#unpushed.size === 0) return;
     // Include a peer whose membership has just ended, so that it learns of this before its link is closed.
     const members = links.inUse().filter((link) => this.#heartbeats.hasBegun(link));
     for (const link of this.#state.someOf(members, LIMITS.pushLinks))
-      this.#flowControl.push(link, this.#unknownTo(link, isNew));
-    for (const spread of this.#spreadByKey.values()) spread.isPushed = true;
+      this.#flowControl.push(link, this.#unknownTo(link, this.#unpushed));
+    this.#unpushed.clear();
+    this.#urgent.clear();
     timers.set("push", LIMITS.pushEveryMs, () => this.#push());
     // The random delay keeps the two ends of a link from offering each other the same records at once.
     const offerAfterMs = LIMITS.offerAfterMs * (0.5 + this.#state.random() / 2);
@@ -87,17 +87,17 @@ export class Gossip {
   }
 
   #offerPushed(): void {
-    const isPushed = (spread: Spread) => spread.isPushed;
+    const pushed = [...this.#holdersByKey.keys()].filter((key) => !this.#unpushed.has(key));
     for (const link of this.#state.links.inUse())
-      if (this.#state.isMember(link.peer)) sendOffer(this.#state.outbox, link, this.#unknownTo(link, isPushed));
-    for (const [key, spread] of this.#spreadByKey) if (spread.isPushed) this.#spreadByKey.delete(key);
+      if (this.#state.isMember(link.peer)) sendOffer(this.#state.outbox, link, this.#unknownTo(link, pushed));
+    for (const key of pushed) this.#holdersByKey.delete(key);
   }
 
   /** Returns the records that the other side of a link is not known to hold, and marks them as held there. */
-  #unknownTo(link: Link, isMeant: (spread: Spread) => boolean): RegistryEntry[] {
-    return [...this.#spreadByKey].flatMap(([key, spread]) => {
-      if (!isMeant(spread) || spread.holders.has(link.id)) return [];
-      spread.holders.add(link.id);
+  #unknownTo(link: Link, keys: Iterable<RecordKey>): RegistryEntry[] {
+    return [...keys].flatMap((key) => {
+      if (this.#holdersByKey.get(key)?.has(link.id)) return [];
+      this.heldBy(link.id, key);
       return this.#state.registry.entry(key) ?? [];
     });
   }

@@ -84,15 +84,16 @@ export class Heartbeats {
    * Answers a ping. The pong to a member includes this peer's hashes if they have changed since they were last sent, or
    * if the member has sent a heartbeat. The pong after a full window has no hashes: more records follow, and each
    * window would cost a pass over the whole registry.
+   * @param fields further fields of the pong
    */
-  handlePing(link: Link, { nonce }: MessageOf<"ping">): void {
+  handlePing(link: Link, { nonce }: MessageOf<"ping">, fields?: object): void {
     const { registry, outbox } = this.#state;
     const sent = this.#sent.of(link);
     const isAmidRecords = sent.receivedChars >= LIMITS.windowChars;
     sent.receivedChars = 0;
     const hasChanged = !isAmidRecords && this.#state.isMember(link.peer) && sent.hashes !== registry.hashes;
     if (hasChanged) sent.hashes = registry.hashes;
-    outbox.send(link.id, { type: "pong", nonce, ...(hasChanged ? { hashes: registry.hashes } : {}) });
+    outbox.send(link.id, { type: "pong", nonce, ...fields, ...(hasChanged && { hashes: registry.hashes }) });
   }
 
   /**

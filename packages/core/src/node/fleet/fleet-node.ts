@@ -1,4 +1,5 @@
 import type { ClusterNode, NodeOptions } from "../contract/cluster-node.ts";
+import { SyncChecks } from "../dissemination/sync-checks.ts";
 import { Node } from "../node.ts";
 import { recordsKindTable } from "../records-node.ts";
 import { checkpointKind } from "./checkpoint.ts";
@@ -10,5 +11,6 @@ import { leaseKind } from "./lease.ts";
  * members. So it does not suit kinds whose records outlast their owner's membership.
  */
 export function createFleetNode(options: NodeOptions): ClusterNode {
-  return new Node(options, recordsKindTable([...(options.kinds ?? []), leaseKind, checkpointKind]), undefined, Fleet);
+  const kinds = recordsKindTable([...(options.kinds ?? []), leaseKind, checkpointKind]);
+  return new Node(options, kinds, undefined, Fleet, SyncChecks);
 }

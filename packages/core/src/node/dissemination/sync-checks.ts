@@ -1,0 +1,181 @@
+/**
+ * Finds out whether this peer and its linked members have exchanged the records that they held at a given moment. Only
+ * the group `others` counts. Equal hashes cannot show this while members keep writing, so both sides compare bucket by
+ * bucket, and record by record in the buckets that differ.
+ */
+import { type Millis, SECOND_MS } from "../../base/time.ts";
+import { base64urlFromBytes } from "../../encoding/base64url.ts";
+import { hasShape, integer, listOf, object, type Shaped, text, tuple } from "../../encoding/shape.ts";
+import { bucketHashes } from "../../gossip/differences.ts";
+import type { MessageOf } from "../../gossip/message.ts";
+import type { OwnerId } from "../../identity/id.ts";
+import { BUCKETS, SHORT_HASH_BYTES } from "../../registry/digest.ts";
+import type { RecordKey } from "../../registry/record.ts";
+import type { RegistryEntry } from "../../registry/registry.ts";
+import { type Link, PerLink } from "../state/link.ts";
+import type { NodeState } from "../state/state.ts";
+import type { Heartbeats } from "./heartbeats.ts";
+import { sendOffer } from "./offer.ts";
+
+/** The most records that one round lists on each side. The remaining buckets wait for a later round. */
+const MOST_LISTED = 2048;
+
+const bucketShape = integer(0, BUCKETS - 1);
+const hashShape = text(11, 11);
+/** The key, version and short content hash of each record in a bucket. */
+const listingShape = listOf(tuple(text(1, 384), integer(1), hashShape), MOST_LISTED);
+const questionShape = object({ compare: listOf(tuple(bucketShape, hashShape), BUCKETS) });
+const answerShape = object({
+  same: listOf(bucketShape, BUCKETS),
+  listed: listOf(tuple(bucketShape, listingShape), BUCKETS),
+});
+
+type WantedKey = [kind: string, owner: OwnerId, id: string];
+
+/** One comparison with a member. It consists of rounds, each of which is a ping and its pong. Instants are monotonic. */
+interface Comparison {
+  /** The latest check that began before this comparison. */
+  readonly check: number;
+  readonly startedAt: Millis;
+  /**
+   * The buckets that are not settled. Once the member has listed a bucket, it has the keys that differed then, with the
+   * higher of both versions.
+   */
+  readonly open: Map<number, Map<RecordKey, number> | undefined>;
+  /** The nonce of the unanswered ping. */
+  nonce?: string | undefined;
+  nextRoundAt: Millis;
+}
+
+interface Progress {
+  /** The latest check that the member has passed. */
+  passed: number;
+  comparison?: Comparison | undefined;
+  /** True if the member's pongs have no listings, so that only equal hashes settle a comparison. */
+  hasOnlyHashes?: boolean;
+}
+
+/** Runs the checks of a node. Checks that overlap share their comparisons. */
+export class SyncChecks {
+  readonly #state: NodeState;
+  readonly #heartbeats: Heartbeats;
+  readonly #progress = new PerLink((): Progress => ({ passed: 0 }));
+  #checks = 0;
+
+  constructor(state: NodeState, heartbeats: Heartbeats) {
+    this.#state = state;
+    this.#heartbeats = heartbeats;
+  }
+
+  /**
+   * Begins a check. The returned function is true once there is a linked member, and each linked member and this peer
+   * hold what the other side held at this call, or later versions. The host calls it repeatedly, and then feeds `wake`,
+   * which sends the next rounds.
+   */
+  begin(): () => boolean {
+    const check = ++this.#checks;
+    return () => {
+      const state = this.#state;
+      const members = state.links.inUse().filter((link) => link.heartbeat && state.isMember(link.peer));
+      const waiting = members.filter((link) => this.#progress.of(link).passed < check);
+      for (const link of waiting) state.timers.set(`${link.id} compare`, 0, () => this.#ask(link));
+      return members.length > 0 && waiting.length === 0;
+    };
+  }
+
+  /** Returns the fields that the pong adds if a member's ping asks for a comparison. */
+  answer(link: Link, ping: unknown): Shaped<typeof answerShape> | undefined {
+    if (!hasShape(questionShape, ping) || !this.#state.isMember(link.peer)) return undefined;
+    const hashes = bucketHashes(this.#state.registry, "others");
+    const same: number[] = [];
+    const listed: [number, Shaped<typeof listingShape>][] = [];
+    let room = MOST_LISTED;
+    for (const [bucket, hash] of ping.compare) {
+      if (hash === hashes[bucket]) same.push(bucket);
+      else if (room > 0) {
+        const entries = this.#entriesIn(bucket);
+        room -= entries.length;
+        if (room >= 0) listed.push([bucket, entries.map((entry) => [entry.key, entry.record.version, hashOf(entry)])]);
+      }
+    }
+    return { same, listed };
+  }
+
+  handlePong(link: Link, pong: MessageOf<"pong">): void {
+    const { registry, now } = this.#state;
+    const progress = this.#progress.of(link);
+    const { comparison } = progress;
+    if (comparison?.nonce !== pong.nonce) return;
+    const { open, startedAt } = comparison;
+    progress.hasOnlyHashes = !hasShape(answerShape, pong);
+    if (pong.hashes?.others === registry.hashes.others) open.clear();
+    else if (hasShape(answerShape, pong)) this.#settle(link, open, pong);
+    comparison.nonce = undefined;
+    // Slow down during a long transfer, because each round hashes the buckets that have changed.
+    comparison.nextRoundAt = now.monotonic + Math.min(SECOND_MS, (now.monotonic - startedAt) / 4);
+    if (open.size > 0) return;
+    progress.passed = comparison.check;
+    progress.comparison = undefined;
+  }
+
+  #ask(link: Link): void {
+    const { registry, outbox, now } = this.#state;
+    const progress = this.#progress.of(link);
+    if (progress.passed === this.#checks) return;
+    progress.comparison ??= {
+      check: this.#checks,
+      startedAt: now.monotonic,
+      open: new Map(Array.from({ length: BUCKETS }, (_, bucket) => [bucket, undefined])),
+      nextRoundAt: 0,
+    };
+    const { comparison } = progress;
+    if (comparison.nonce !== undefined || now.monotonic < comparison.nextRoundAt) return;
+    comparison.nonce = this.#state.randomText();
+    // The pong that follows a heartbeat has the member's hashes, even if they have not changed.
+    if (progress.hasOnlyHashes) this.#heartbeats.send(link);
+    const hashes = bucketHashes(registry, "others");
+    const compare = [...comparison.open.keys()].map((bucket) => [bucket, hashes[bucket]]);
+    const ping = { type: "ping" as const, nonce: comparison.nonce, compare };
+    outbox.send(link.id, ping);
+  }
+
+  /** Closes the buckets that are settled, and requests or offers the records that keep the other buckets open. */
+  #settle(link: Link, open: Comparison["open"], { same, listed }: Shaped<typeof answerShape>): void {
+    const { registry, outbox } = this.#state;
+    const wanted: WantedKey[] = [];
+    const offered: RegistryEntry[] = [];
+    for (const bucket of same) open.delete(bucket);
+    for (const [bucket, listing] of listed) {
+      if (!open.has(bucket) || wanted.length + offered.length >= MOST_LISTED) continue;
+      const theirs = new Map(listing.map(([key, version, hash]) => [key, { version, hash }]));
+      const earlier = open.get(bucket);
+      const keys = earlier?.keys() ?? new Set([...theirs.keys(), ...registry.digest("others").keysIn(bucket)]);
+      const differing = new Map<RecordKey, number>();
+      for (const key of keys) {
+        const own = registry.entry(key);
+        const { version = 0, hash } = theirs.get(key) ?? {};
+        if (hash === (own && hashOf(own))) continue;
+        const ownVersion = own?.record.version ?? 0;
+        const target = earlier?.get(key) ?? Math.max(version, ownVersion);
+        // Both sides have reached the target, and differ only in a later write.
+        if (version !== ownVersion && Math.min(version, ownVersion) >= target) continue;
+        differing.set(key, target);
+        if (own !== undefined && ownVersion > version) offered.push(own);
+        else wanted.push(key.split("|") as WantedKey);
+      }
+      if (differing.size === 0) open.delete(bucket);
+      else open.set(bucket, differing);
+    }
+    if (wanted.length > 0) outbox.send(link.id, { type: "want", keys: wanted });
+    sendOffer(outbox, link, offered);
+  }
+
+  #entriesIn(bucket: number): RegistryEntry[] {
+    const { registry } = this.#state;
+    return [...registry.digest("others").keysIn(bucket)].flatMap((key) => registry.entry(key) ?? []);
+  }
+}
+
+function hashOf({ hash }: RegistryEntry): string {
+  return base64urlFromBytes(hash.subarray(0, SHORT_HASH_BYTES));
+}
