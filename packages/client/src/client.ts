@@ -35,6 +35,7 @@ import type { Peer } from "./schema/peer.ts";
 import type { Service } from "./schema/service.ts";
 import { createNamedClient } from "./signing/named-client.ts";
 import { createSecret } from "./signing/secret.ts";
+import { ticketMethods } from "./tickets.ts";
 
 /**
  * An API client with one method for each route. Methods throw ApiError (the agent refused), ConnectionError (no answer)
@@ -131,6 +132,7 @@ function clientOver(session: Session, extra: CallHeaders) {
   return {
     ...methods,
     ...mergeMethods(call, decided),
+    ...ticketMethods(call, decided),
 
     getLive: () => call("getLive"),
     /** Returns the readiness checks, even if the peer is not ready (503). */
@@ -201,17 +203,6 @@ function clientOver(session: Session, extra: CallHeaders) {
       if (name === undefined || name === peer.name) return peer;
       return clientOver(session, { peer: peer.id, idempotencyKey: undefined }).updatePeer(peer.id, { name });
     },
-    /** Creates a ticket, and signs the admission of the peer whose key is derived from it. */
-    createTicket: (body: BodyOf<"createTicket">) =>
-      decided("createTicket", { body }, (by) => admitPeer(by, body.peer_id as PeerId)),
-    /** Lists the open tickets of all peers, limited to the tickets that the caller may read. */
-    listTickets: () => call("listTickets"),
-    /**
-     * Withdraws the ticket for the peer or credential with this id. Also deletes the network prepared for the ticket.
-     */
-    deleteTicket: (id: string) =>
-      decided("deleteTicket", { params: { id } }, (by) => revoke(by, id as PeerId, "its ticket was withdrawn")),
-    redeemTicket: (body: BodyOf<"redeemTicket">) => call("redeemTicket", { body }),
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
     /**
@@ -392,6 +383,7 @@ const NEVER_RELAYED: ReadonlySet<OperationName> = new Set([
   "bootstrap",
   "join",
   "redeemTicket",
+  "redeemSharedTicket",
   "redeemLogin",
   "createDashboardLink",
   "getDiscovery",

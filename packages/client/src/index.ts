@@ -88,5 +88,5 @@ export {
   updateServiceSchema,
 } from "./schema/service.ts";
 export { sizeProblemOfNew } from "./schema/service-body.ts";
-export type { ListedTicket, Redeemed } from "./schema/ticket.ts";
+export { type ListedTicket, MAX_TICKET_USES, type Redeemed, type RedeemedShared } from "./schema/ticket.ts";
 export { createSecret } from "./signing/secret.ts";

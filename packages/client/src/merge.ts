@@ -3,8 +3,8 @@ import { admitPeer, type Decider, type PeerId, type SignedRecord } from "@arctic
 import type { Parts } from "./http/session.ts";
 import type { BodyOf, OperationName, ReplyOf } from "./schema/operations.ts";
 
-type Call = <N extends OperationName>(name: N, parts?: Parts) => Promise<ReplyOf<N>>;
-type Decided = <N extends OperationName>(
+export type Call = <N extends OperationName>(name: N, parts?: Parts) => Promise<ReplyOf<N>>;
+export type Decided = <N extends OperationName>(
   name: N,
   parts: Parts,
   sign: (by: Decider) => SignedRecord,

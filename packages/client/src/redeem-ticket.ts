@@ -14,7 +14,7 @@ import {
 import { systemClock } from "./base/clock.ts";
 import { createClient } from "./client.ts";
 import { ApiError } from "./http/error.ts";
-import { hostTagOf, invitedIdentity, proofOf, readTicket } from "./portable/ticket.ts";
+import { hostTagOf, invitedIdentity, proofOf, readSharedTicket, readTicket } from "./portable/ticket.ts";
 
 /** The data that core's `createClusterNode` needs to start as a member. `identity` contains a secret key. */
 export interface Membership {
@@ -47,6 +47,8 @@ const COMPLAINTS = {
  */
 export async function redeemTicket(text: string, hostKey: Uint8Array = randomBytes(32)): Promise<Membership> {
   const ticket = readTicket(text);
+  if (readSharedTicket(text) !== "missing")
+    throw new TypeError("only arctic join accepts a shared ticket: create a ticket without --uses and --expires");
   if (typeof ticket === "string") throw new TypeError(COMPLAINTS[ticket]);
   const { secret, addresses } = ticket;
   const client = createClient({

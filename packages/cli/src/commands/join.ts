@@ -1,18 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@arctic/agent/client";
-import { invitedIdentity, type Ticket } from "@arctic/agent/client/portable";
+import { invitedIdentity, type SharedTicket, type Ticket } from "@arctic/agent/client/portable";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { EXIT, Failure } from "../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
+import { flagReadBy } from "../oclif/read-flags.ts";
 import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
 import { isEnded, warnOfNamesakes } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { redeem } from "../ticket/redeem.ts";
-import { ticketFrom } from "../ticket/ticket.ts";
+import { identityFor, redeemShared } from "../ticket/redeem-shared.ts";
+import { sharedTicketFrom, ticketFrom } from "../ticket/ticket.ts";
 import { countText } from "../view/format.ts";
+import { say } from "../view/output.ts";
 
 const CONNECT_LIMIT_MS = 20_000;
 /** A member behind NAT either dials the new peer within this time or cannot reach it at all. */
@@ -27,8 +31,13 @@ export default class Join extends ClusterCommand {
   static override summary = "Add this host to a cluster, with a ticket.";
   static override description =
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
-    "is interrupted, run it again: within the hour, the ticket still works on this host.";
-  static override examples = ["arctic join arctic1:7Qk… --name site-b", "arctic join - --name site-b < ticket"];
+    "is interrupted, run it again: within the hour, the ticket still works on this host. On a host that has joined, the " +
+    "command changes nothing. Pass a shared ticket on standard input, because other users can read a command's arguments.";
+  static override examples = [
+    "arctic join arctic1:7Qk… --name site-b",
+    "arctic join - --name site-b < ticket",
+    "arctic join - --via hq.example.com:8080 < ticket",
+  ];
   // A line-wrapped ticket can arrive as several arguments.
   static override strict = false;
   static override args = {
@@ -36,13 +45,24 @@ export default class Join extends ClusterCommand {
   };
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
+    via: flagReadBy(hostPortReader(8080))({
+      helpValue: "HOST:PORT",
+      summary: "With a shared ticket: the member to ask, instead of those that the ticket names.",
+    }),
   };
 
   async run(): Promise<void> {
     const { args, argv, flags } = await this.parse(Join);
     // Hide the ticket, because other users on this host can read a process's command line.
     process.title = "arctic join";
-    const ticket = ticketFrom(args.ticket === "-" ? readText("-", "the ticket") : argv.join(" "));
+    const text = args.ticket === "-" ? readText("-", "the ticket") : argv.join(" ");
+    const ticket = sharedTicketFrom(text) ?? ticketFrom(text);
+    if (isShared(ticket) && args.ticket !== "-")
+      say(
+        "Warning: process lists and logs show arguments. Pass a shared ticket on standard input: arctic join - < FILE",
+      );
+    if (!isShared(ticket) && flags.via !== undefined)
+      throw usageFailure("--via needs a shared ticket: only the inviting host knows this ticket.", "Leave out --via.");
     const local = await openLocalAgent(flags);
     if (local.identity !== undefined) await requireNotRemoved(local);
     if (local.identity === undefined) await joinBy(ticket, local, flags);
@@ -54,10 +74,25 @@ export default class Join extends ClusterCommand {
   }
 }
 
-type JoinFlags = Pick<SessionFlags, "timeout"> & { readonly name?: string | undefined };
+type JoinFlags = Pick<SessionFlags, "timeout"> & {
+  readonly name?: string | undefined;
+  readonly via?: string | undefined;
+};
 
-async function joinBy(ticket: Ticket, local: LocalAgent, { name, timeout }: JoinFlags): Promise<void> {
-  const { redeemed, address } = await redeem(ticket, local.hostKey, (timeout ?? ADDRESS_LIMIT_SECONDS) * 1000);
+function isShared(ticket: Ticket | SharedTicket): ticket is SharedTicket {
+  return "id" in ticket;
+}
+
+async function joinBy(ticket: Ticket | SharedTicket, local: LocalAgent, flags: JoinFlags): Promise<void> {
+  const { name, via, timeout = ADDRESS_LIMIT_SECONDS } = flags;
+  if (isShared(ticket)) {
+    const identity = identityFor(ticket, local.hostKey);
+    const addresses = via === undefined ? ticket.addresses : [via];
+    const { redeemed, address } = await redeemShared({ ...ticket, addresses }, identity, timeout * 1000);
+    await local.client.join({ ...redeemed, secret_key: base64urlFromBytes(identity.secretKey), address, name });
+    return;
+  }
+  const { redeemed, address } = await redeem(ticket, local.hostKey, timeout * 1000);
   const { key_half, peer_id, ...rest } = redeemed;
   const half = bytesFromBase64url(key_half) ?? new Uint8Array();
   const { secretKey } = invitedIdentity(ticket.secret, half, mintedAt(peer_id));

@@ -1,4 +1,4 @@
-/** Serves agents of 0.2 to 0.4: explains what they lack, and omits the fields that they refuse. */
+/** Serves agents of 0.2 to 0.5: explains what they lack, and omits the fields that they refuse. */
 import {
   type AccessStatus,
   ApiError,
@@ -10,6 +10,11 @@ import {
 } from "@arctic/agent/client";
 import { isUnknownField, isUnknownRoute } from "@arctic/agent/client/portable";
 import { EXIT, Failure } from "../host/failure.ts";
+
+/** Throws a Failure for an agent before 0.6. Throws all other errors unchanged. */
+export function explainNoSharedTickets(error: unknown): never {
+  throw error instanceof ApiError && isUnknownRoute(error) ? outdatedPeer(error, "--uses and --expires") : error;
+}
 
 /** The warning if the agent does not list tickets. */
 export const NO_TICKET_LIST = "Open tickets are missing: the answering peer is older than 0.4.";

@@ -1,5 +1,6 @@
-import type { Client } from "@arctic/agent/client";
+import type { Client, Redeemed } from "@arctic/agent/client";
 import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable";
+import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 
@@ -10,7 +11,36 @@ import { EXIT, Failure } from "../host/failure.ts";
 export async function invite(client: Client, known: KnownCluster | undefined): Promise<IssuedTicket> {
   const prepared = prepareTicket(Date.now());
   const terms = await client.createTicket(prepared.body);
-  const { cluster_id, license_root } = terms;
+  requireKnown(client, known, terms);
+  return prepared.issue(terms);
+}
+
+/** Like {@link invite}, for a ticket that admits several hosts. */
+export async function inviteSeveral(
+  client: Client,
+  known: KnownCluster | undefined,
+  wanted: SharedTerms,
+): Promise<IssuedSharedTicket> {
+  const made = await client.createSharedTicket(wanted).catch(explainNoSharedTickets);
+  requireKnown(client, known, made);
+  return { ticket: made.ticket, id: made.id, ...wanted };
+}
+
+interface SharedTerms {
+  readonly uses: number;
+  readonly expires_at: string;
+}
+
+interface IssuedSharedTicket extends SharedTerms {
+  readonly ticket: string;
+  readonly id: string;
+}
+
+function requireKnown(
+  client: Client,
+  known: KnownCluster | undefined,
+  { cluster_id, license_root }: Pick<Redeemed, "cluster_id" | "license_root">,
+): void {
   const isKnown = known === undefined || known.cluster_id === cluster_id;
   if (!isKnown || (known?.license_root ?? license_root.public_key) !== license_root.public_key)
     throw new Failure(
@@ -19,7 +49,6 @@ export async function invite(client: Client, known: KnownCluster | undefined): P
       `${client.currentEndpoint()} reports a different cluster or license root from the configuration; no ticket was made.`,
       { next: "That host may be compromised. If you changed the license root yourself, delete license_root there." },
     );
-  return prepared.issue(terms);
 }
 
 /** Instructions for using the ticket. */

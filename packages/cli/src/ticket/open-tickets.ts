@@ -1,5 +1,6 @@
-/** Lists and withdraws the tickets that no host or operator has used yet. */
+/** Lists and withdraws open tickets. */
 import type { Client, ListedTicket } from "@arctic/agent/client";
+import { isId } from "@arctic/core";
 import { NO_TICKET_LIST } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import { confirm } from "../host/prompt.ts";
@@ -36,6 +37,7 @@ export function ticketsTable(tickets: readonly OpenTicket[]): string {
       { head: "name", cell: ({ name = "" }) => name },
       { head: "scopes", cell: ({ scopes = [] }) => roleOf(scopes) || scopesText(scopes) },
       { head: "network", cell: ({ networks }) => networks.join(",") },
+      { head: "uses left", cell: ({ uses, uses_left }) => (uses === undefined ? "" : `${uses_left} of ${uses}`) },
       { head: "created by", cell: ({ created_by }) => created_by },
       { head: "expires", cell: ({ expires_at }) => expires_at },
     ],
@@ -56,12 +58,20 @@ export function findTicket(tickets: readonly OpenTicket[], text: string): OpenTi
 }
 
 /** Asks for confirmation, withdraws the ticket, and returns the result to print. */
-export async function withdraw(client: Client, { id, name, networks }: OpenTicket, flags: { readonly yes: boolean }) {
-  const what = `the ticket for ${name === undefined ? id : `${name} (${id})`}`;
+export async function withdraw(
+  client: Client,
+  { id, type, name, networks }: Pick<OpenTicket, "id" | "type" | "name" | "networks">,
+  flags: { readonly yes: boolean },
+) {
+  const isShared = type === "peer" && isId("cli", id);
+  const what = isShared ? `the ticket ${id}` : `the ticket for ${name === undefined ? id : `${name} (${id})`}`;
   await confirm(
     `Withdraw ${what}${networks.length === 0 ? "" : `, and delete the network ${networks.join(", ")}`}?`,
     flags,
   );
   await client.deleteTicket(id);
-  return { value: { withdrawn: id }, text: `Withdrew ${what}.` };
+  return {
+    value: { withdrawn: id },
+    text: `Withdrew ${what}.${isShared ? " The hosts that have joined with it stay." : ""}`,
+  };
 }

@@ -64,17 +64,19 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
       next: `${next}. If you did not use it, look there for an unknown host: arctic peers list`,
     });
   if (error.code === "CONFLICT") return usedElsewhere(error);
-  const { time } = (error.details ?? {}) as { readonly time?: string };
-  if (error.code === "INVALID_REQUEST" && time !== undefined)
-    return new Failure(
-      EXIT.general,
-      "CLOCK_WRONG",
-      `this host's clock is wrong, or the inviting host's: the new host's clock shows ${rfc3339FromMs(Date.now())}, and that peer's ${time}.`,
-      {
-        next: "Set it (timedatectl set-ntp true), then run the same command again. The ticket is unused.",
-      },
-    );
-  return error;
+  return clockFailureOf(error) ?? error;
+}
+
+/** Returns the failure for a member's refusal of this host's clock, and `undefined` for any other refusal. */
+export function clockFailureOf({ code, details }: ApiError): Failure | undefined {
+  const { time } = (details ?? {}) as { readonly time?: string };
+  if (code !== "INVALID_REQUEST" || time === undefined) return undefined;
+  return new Failure(
+    EXIT.general,
+    "CLOCK_WRONG",
+    `this host's clock is wrong, or the inviting host's: the new host's clock shows ${rfc3339FromMs(Date.now())}, and that peer's ${time}.`,
+    { next: "Set it (timedatectl set-ntp true), then run the same command again. The ticket is unused." },
+  );
 }
 
 function usedElsewhere({ details }: ApiError): Failure {

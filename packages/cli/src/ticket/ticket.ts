@@ -1,4 +1,10 @@
-import { LOGIN_PREFIX, readTicket, type Ticket } from "@arctic/agent/client/portable";
+import {
+  LOGIN_PREFIX,
+  readSharedTicket,
+  readTicket,
+  type SharedTicket,
+  type Ticket,
+} from "@arctic/agent/client/portable";
 import { usageFailure } from "../host/failure.ts";
 
 const FAILURES = {
@@ -10,7 +16,7 @@ const FAILURES = {
 /** Finds an operator's ticket in a text. Throws a usage failure if there is none. */
 export function loginTicketFrom(text: string): Ticket {
   if (text.includes(LOGIN_PREFIX)) return ticketFrom(text.replaceAll(LOGIN_PREFIX, "arctic"));
-  if (readTicket(text) !== "missing")
+  if (readTicket(text) !== "missing" || readSharedTicket(text) !== "missing")
     throw usageFailure("this ticket is for a host.", "On that host, run: arctic join TICKET");
   throw usageFailure(
     `this is not a ticket: tickets begin with ${LOGIN_PREFIX}1:`,
@@ -22,7 +28,16 @@ export function loginTicketFrom(text: string): Ticket {
 export function ticketFrom(text: string): Ticket {
   if (text.includes(LOGIN_PREFIX))
     throw usageFailure("this ticket is for an operator.", "To use it, run: arctic login TICKET");
-  const found = readTicket(text);
+  return orFailure(readTicket(text));
+}
+
+/** Finds a shared ticket in a text. Returns `undefined` if there is none, and throws a usage failure if it is unusable. */
+export function sharedTicketFrom(text: string): SharedTicket | undefined {
+  const found = readSharedTicket(text);
+  return found === "missing" ? undefined : orFailure(found);
+}
+
+function orFailure<T extends object>(found: T | keyof typeof FAILURES): T {
   if (typeof found !== "string") return found;
   const [message, next] = FAILURES[found];
   throw usageFailure(message, next);

@@ -31,11 +31,15 @@ export async function startCompany(members: readonly string[], spares: readonly 
   const [first = "", ...others] = members;
   await admin.ok(`init ${on(first)} --license-key ${at("license.key")}`);
   for (const name of others) await admin.ok(`join ${(await admin.json("peers invite")).ticket} ${on(name)}`);
+  const stop = async (name: string) => agents.get(name)?.stop();
+  /** Starts a stopped agent again, on the same port. */
+  const restart = async (name: string) =>
+    agents.set(name, await startAgent(at(name), undefined, Number(addressOf(name).split(":")[1])));
   const remove = async () => {
     await Promise.all([...agents.values()].map((agent) => agent.stop()));
     rmSync(directory, { recursive: true, force: true });
   };
-  return { admin, person, at, on, addressOf, remove };
+  return { admin, person, at, on, addressOf, stop, restart, remove };
 }
 
 export type Company = Awaited<ReturnType<typeof startCompany>>;

@@ -1,7 +1,9 @@
 import {
   base64urlFromBytes,
   bytesFromBase64url,
+  type ClientId,
   type ClusterId,
+  type CustomerId,
   createIdentity,
   type Identity,
   isId,
@@ -29,6 +31,15 @@ export interface Ticket {
   readonly addresses: readonly string[];
 }
 
+/**
+ * A ticket for several hosts, which every member honours. Its secret is that of a client without scopes, whose key signs
+ * each host's admission. It stays secret until it has expired or was withdrawn.
+ */
+export interface SharedTicket extends Omit<Ticket, "tlsFingerprint"> {
+  readonly id: ClientId;
+  readonly customerId: CustomerId;
+}
+
 /** A ticket for the operator to pass on. */
 export interface IssuedTicket {
   readonly ticket: string;
@@ -45,6 +56,7 @@ interface PreparedTicket {
 }
 
 const PREFIX = "arctic1:";
+const SHARED_PREFIX = "arctic-shared1:";
 /** An operator's ticket has the same format as a host's, but starts with this prefix instead of `arctic`. */
 export const LOGIN_PREFIX = "arctic-login";
 const CHECK_BYTES = 4;
@@ -89,35 +101,67 @@ function drawSecrets() {
  * Encodes a ticket as `arctic1:` followed by the base64url of: expiry (u32, seconds), secret, license root, certificate
  * fingerprint, cluster ULID and addresses, checksum.
  */
-export function ticketText({ expiresAt, secret, licenseRoot, tlsFingerprint, clusterId, addresses }: Ticket): string {
+export function ticketText(ticket: Ticket): string {
+  const { tlsFingerprint, clusterId, addresses } = ticket;
+  const fingerprint = (tlsFingerprint.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16));
+  return PREFIX + encoded(ticket, fingerprint, [clusterId.slice(4), ...addresses]);
+}
+
+/**
+ * Encodes a shared ticket as `arctic-shared1:` followed by the base64url of: expiry (u32, seconds), secret, license
+ * root, the ids of the cluster, the customer and the ticket, addresses, checksum.
+ */
+export function sharedTicketText(ticket: SharedTicket): string {
+  return SHARED_PREFIX + encoded(ticket, [], [ticket.clusterId, ticket.customerId, ticket.id, ...ticket.addresses]);
+}
+
+type TicketHead = Pick<Ticket, "expiresAt" | "secret" | "licenseRoot">;
+
+function encoded({ expiresAt, secret, licenseRoot }: TicketHead, bytes: number[], texts: string[]): string {
   const expiry = new Uint8Array(4);
   new DataView(expiry.buffer).setUint32(0, Math.floor(expiresAt / 1000));
   const body = Uint8Array.of(
     ...expiry,
     ...secret,
     ...(bytesFromBase64url(licenseRoot) ?? []),
-    ...(tlsFingerprint.match(/../g) ?? []).map((digits) => Number.parseInt(digits, 16)),
-    ...new TextEncoder().encode([clusterId.slice(4), ...addresses].join(",")),
+    ...bytes,
+    ...new TextEncoder().encode(texts.join(",")),
   );
-  return PREFIX + base64urlFromBytes(Uint8Array.of(...body, ...checkSum(body)));
+  return base64urlFromBytes(Uint8Array.of(...body, ...checkSum(body)));
 }
 
 /** Finds the ticket in a text, even if a mail program has wrapped and quoted it. On failure, returns the reason. */
 export function readTicket(text: string): Ticket | "missing" | "newer" | "damaged" {
-  const [, version, rest = ""] = /arctic(\d+):(.{0,8192})/is.exec(text) ?? [];
-  if (version === undefined) return "missing";
-  if (version !== "1") return "newer";
-  const body = bodyAtStartOf(rest) ?? new Uint8Array();
+  const body = bodyIn(text, /arctic(\d+):(.{0,8192})/is);
+  if (typeof body === "string") return body;
   const [ulid, ...addresses] = new TextDecoder().decode(body.subarray(100)).split(",");
   const clusterId = `clu_${ulid}`;
   if (!isId("clu", clusterId)) return "damaged";
+  const tlsFingerprint = Array.from(body.subarray(68, 100), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return { ...headOf(body), tlsFingerprint, clusterId, addresses };
+}
+
+/** Like {@link readTicket}, for a shared ticket. */
+export function readSharedTicket(text: string): SharedTicket | "missing" | "newer" | "damaged" {
+  const body = bodyIn(text, /arctic-shared(\d+):(.{0,8192})/is);
+  if (typeof body === "string") return body;
+  const [clusterId, customerId, id, ...addresses] = new TextDecoder().decode(body.subarray(68)).split(",");
+  if (!isId("clu", clusterId) || !isId("cust", customerId) || !isId("cli", id)) return "damaged";
+  return { ...headOf(body), clusterId, customerId, id, addresses };
+}
+
+/** @param pattern captures the format's version, and the text after the prefix */
+function bodyIn(text: string, pattern: RegExp): Uint8Array | "missing" | "newer" | "damaged" {
+  const [, version, rest = ""] = pattern.exec(text) ?? [];
+  if (version === undefined) return "missing";
+  return version === "1" ? (bodyAtStartOf(rest) ?? "damaged") : "newer";
+}
+
+function headOf(body: Uint8Array): TicketHead {
   return {
     expiresAt: new DataView(body.buffer).getUint32(0) * 1000,
     secret: body.slice(4, 36),
     licenseRoot: base64urlFromBytes(body.subarray(36, 68)),
-    tlsFingerprint: Array.from(body.subarray(68, 100), (byte) => byte.toString(16).padStart(2, "0")).join(""),
-    clusterId,
-    addresses,
   };
 }
 
@@ -147,6 +191,11 @@ export function invitedIdentity(secret: Uint8Array, keyHalf: Uint8Array, now: nu
 /** Derives an invited credential's secret from the ticket's secret and the key half. */
 export function clientSecretOf(secret: Uint8Array, keyHalf: string): string {
   return `sec_${base64urlFromBytes(derived("client", secret, bytesFromBase64url(keyHalf)))}`;
+}
+
+/** Derives the text from which a shared ticket's key follows, as a client's key follows from its secret. */
+export function sharedSecretOf(secret: Uint8Array): string {
+  return `sec_${base64urlFromBytes(derived("shared", secret))}`;
 }
 
 /** Proves possession of the ticket to the inviting agent, which cannot compute the secret from the proof. */

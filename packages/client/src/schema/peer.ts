@@ -18,7 +18,17 @@ import {
 } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { faults } from "./health.ts";
-import { createTicketSchema, listedTicketSchema, redeemedSchema, redeemSchema, ticketSchema } from "./ticket.ts";
+import {
+  createSharedTicketSchema,
+  createTicketSchema,
+  listedTicketSchema,
+  redeemedSchema,
+  redeemedSharedSchema,
+  redeemSchema,
+  redeemSharedSchema,
+  sharedTicketSchema,
+  ticketSchema,
+} from "./ticket.ts";
 
 /** `server` is the primary. The field's name `entry` has nothing to do with the entry of a service. */
 const roleClaimSchema = z.object({ role: z.enum(["server", "fallback", "none"]), claimed_at: instant });
@@ -199,6 +209,27 @@ export const peerOperations = {
     summary: "Gives the first host that proves it has a ticket's secret the data that it needs to join",
     body: redeemSchema,
     reply: redeemedSchema,
+  },
+  createSharedTicket: {
+    ...base,
+    method: "POST",
+    path: "/v1/shared-tickets",
+    access: "peers.write",
+    effect: "write",
+    summary: "Creates a ticket with which several hosts can join through any member; also needs credentials.write",
+    body: createSharedTicketSchema,
+    reply: sharedTicketSchema,
+    status: 201,
+  },
+  redeemSharedTicket: {
+    ...base,
+    method: "POST",
+    path: "/v1/shared-tickets/redeem",
+    access: "own_rule",
+    effect: "write",
+    summary: "Admits a host whose admission a shared ticket has signed, and gives it the data that it needs to join",
+    body: redeemSharedSchema,
+    reply: redeemedSharedSchema,
   },
   updatePeer: {
     ...base,

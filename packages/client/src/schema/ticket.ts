@@ -4,6 +4,7 @@ import {
   bytes32,
   clientId,
   clusterId,
+  customerId,
   instant,
   licenseRoot,
   name,
@@ -33,18 +34,35 @@ export const ticketSchema = z.object({
 });
 export type TicketTerms = z.infer<typeof ticketSchema>;
 
+/** The most hosts that one ticket can admit. */
+export const MAX_TICKET_USES = 1000;
+
+export const createSharedTicketSchema = z.strictObject({
+  /** The ticket's id. Its key is derived from a secret that only the ticket contains. */
+  id: clientId,
+  uses: z.int().min(1).max(MAX_TICKET_USES),
+  expires_at: z.iso.datetime(),
+});
+
+/** A shared ticket's contents without its secret. The addresses belong to several members. */
+export const sharedTicketSchema = ticketSchema.omit({ tls_fingerprint: true }).extend({ customer_id: customerId });
+export type SharedTicketTerms = z.infer<typeof sharedTicketSchema>;
+
 /** An open ticket, without the data needed to redeem it. */
 export const listedTicketSchema = z.object({
-  /** The id that the new peer or client will have. */
+  /** The id that the new peer or client will have. A shared ticket has a `cli_` id of its own. */
   id: z.string(),
   type: z.enum(["peer", "client"]),
   /** The credential's name and scopes, if `type` is `client`. */
   name: z.string().optional(),
   scopes: z.array(z.string()).optional(),
   created_by: clientId,
-  /** The peer that stores the ticket. */
+  /** The peer that stores the ticket. Every member stores a shared ticket, so this is then the answering peer. */
   issued_by: peerId,
   expires_at: instant,
+  /** For a shared ticket: how many hosts it admits in all, and how many more. */
+  uses: z.int().optional(),
+  uses_left: z.int().optional(),
 });
 export type ListedTicket = z.infer<typeof listedTicketSchema>;
 
@@ -68,6 +86,14 @@ export const redeemedSchema = z.object({
   records,
 });
 export type Redeemed = z.infer<typeof redeemedSchema>;
+
+export const redeemSharedSchema = z.strictObject({
+  /** The new host's admission, which the ticket's key has just signed, and to which the host's key consents. */
+  admission: z.record(z.string(), z.unknown()),
+});
+
+export const redeemedSharedSchema = redeemedSchema.omit({ key_half: true });
+export type RedeemedShared = z.infer<typeof redeemedSharedSchema>;
 
 export const joinSchema = z.strictObject({
   peer_id: peerId,

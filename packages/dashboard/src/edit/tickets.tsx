@@ -6,7 +6,7 @@ import { Card, Table } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 
-/** Lists the tickets that have not been used yet. Renders nothing if there are none. */
+/** Lists the tickets that are open. Renders nothing if there are none. */
 export function OpenTickets({ state }: { readonly state: State }) {
   const [tickets, setTickets] = useState<readonly ListedTicket[]>([]);
   const read = async () => setTickets((await request<{ tickets: ListedTicket[] }>("GET", "/v1/tickets")).tickets);
@@ -14,12 +14,18 @@ export function OpenTickets({ state }: { readonly state: State }) {
   useEffect(() => void read().catch(() => undefined), [state.revision]);
   const waiting = (id: string) =>
     state.networks.flatMap(({ name, peer_ids }) => (peer_ids.every((one) => one === id) ? name : []));
-  const purposeOf = ({ type, id, name = id }: ListedTicket) =>
-    type === "client" ? `the credential ${name}` : ["a host", ...waiting(id)].join(" with the network ");
+  const purposeOf = ({ type, id, name = id, uses, uses_left }: ListedTicket) => {
+    if (uses !== undefined) return `${uses === 1 ? "a host" : `${uses} hosts`} (${uses_left} left)`;
+    return type === "client" ? `the credential ${name}` : ["a host", ...waiting(id)].join(" with the network ");
+  };
+  const mayWithdraw = ({ type, uses }: ListedTicket) =>
+    (type === "client" || hasScope(state, "peers.write")) &&
+    ((type === "peer" && uses === undefined) || hasScope(state, "credentials.write"));
   const question = (ticket: ListedTicket) => ({
     title: `Withdraw the ticket for ${purposeOf(ticket)}?`,
     lines: [
       "The ticket can then no longer be used.",
+      ...(ticket.uses === undefined ? [] : ["The hosts that have joined with it stay."]),
       ...waiting(ticket.id).map((name) => `Deletes the network ${name}.`),
     ],
     act: () => request("DELETE", `/v1/tickets/${ticket.id}`).then(read),
@@ -33,16 +39,19 @@ export function OpenTickets({ state }: { readonly state: State }) {
         keyOf={({ id }) => id}
         columns={[
           { head: "For", cell: purposeOf },
-          { head: "Expires", cell: ({ expires_at }) => new Date(expires_at).toLocaleTimeString() },
+          { head: "Expires", cell: expiryOf },
           {
             head: "Change",
-            cell: (ticket) =>
-              hasScope(state, ticket.type === "peer" ? "peers.write" : "credentials.write") && (
-                <Confirm verb="Withdraw" ask={() => question(ticket)} />
-              ),
+            cell: (ticket) => mayWithdraw(ticket) && <Confirm verb="Withdraw" ask={() => question(ticket)} />,
           },
         ]}
       />
     </Card>
   );
+}
+
+/** Only a shared ticket can last longer than an hour, so only its expiry has a date. */
+function expiryOf({ expires_at, uses }: ListedTicket): string {
+  const expiry = new Date(expires_at);
+  return uses === undefined ? expiry.toLocaleTimeString() : expiry.toLocaleString();
 }

@@ -1,6 +1,7 @@
 /** A client's name is a field of its credential record. Core does not know this field. */
 
 import { type ClientId, type ClusterNode, founderOf, type LiveRecord } from "@arctic/core";
+import { isSharedTicket } from "./shared-ticket.ts";
 
 const MAX_NAME_CHARS = 128;
 
@@ -12,11 +13,11 @@ export function clientNames(node: ClusterNode): Map<string, string> {
   return new Map([[founderOf(node.cluster.id), "founder"], ...named]);
 }
 
-/** Returns the record that created each client. Other records with the same id are ignored. */
+/** Returns the record that created each operator's client. Other records with the same id are ignored. */
 export function credentialsOf({ registry, cluster: { clients } }: ClusterNode): Map<string, LiveRecord> {
   const counting = registry.live("credential").filter(({ id, owner }) => {
     const client = clients.get(id as ClientId);
-    if (client === undefined) return false;
+    if (client === undefined || isSharedTicket(client)) return false;
     return owner === id || (client.madeBy !== undefined && clients.key(owner as ClientId)?.clientId === client.madeBy);
   });
   return new Map(counting.map((record) => [record.id, record]));

@@ -8,6 +8,7 @@ import {
   operatorKeyFrom,
 } from "@arctic/core";
 import { signInOldClient } from "../../compat/old-clients.ts";
+import { isSharedTicket } from "./shared-ticket.ts";
 
 /** The keys that a client id and its secret unlock. */
 export interface SignIn {
@@ -19,6 +20,7 @@ export interface SignIn {
 
 /** Returns `undefined` if the id or the secret is wrong. The key may no longer be valid: see `opensUntil`. */
 export function signIn(crypto: Crypto, node: ClusterNode, id: ClientId, secret: string): SignIn | undefined {
+  if (isSharedTicket(node.cluster.clients.get(id))) return undefined;
   const operator = operatorKeyFrom(crypto, secret, { clientId: id });
   const key = node.cluster.clients.key(operator.keyId);
   return key?.clientId === id ? { operator, key } : signInOldClient(crypto, node, id, secret);

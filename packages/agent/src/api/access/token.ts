@@ -21,6 +21,7 @@ import { readOldToken } from "../../compat/old-clients.ts";
 import { batchFrom } from "../../history/batch.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
+import { isSharedTicket } from "./shared-ticket.ts";
 import { type SignIn, signIn } from "./sign-in.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
@@ -113,7 +114,8 @@ export class TokenVerifier {
 }
 
 function validKey(clients: Clients, key: ClientKey | undefined, now: Millis): ClientKey {
-  if (key === undefined) throw unauthorized("this peer does not know its signer as a credential of this cluster");
+  if (key === undefined || isSharedTicket(clients.get(key.clientId)))
+    throw unauthorized("this peer does not know its signer as a credential of this cluster");
   if (now < key.opensUntil) return key;
   const { ended } = clients.get(key.clientId) ?? {};
   throw unauthorized(

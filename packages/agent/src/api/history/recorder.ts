@@ -23,6 +23,7 @@ import { isApproved } from "../../network/plan-from-registry.ts";
 import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
+import { operatorOf } from "../access/shared-ticket.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
 import { causeOf } from "./causes.ts";
 import { gapsRevealedBy } from "./missed.ts";
@@ -224,7 +225,7 @@ function timeOf({ owner, version }: SignedRecord, { peer, now }: Scene): Millis 
 function authorOf(cause: SignedRecord | undefined, scene: Scene): Pick<Change, "by" | "by_name"> {
   if (cause === undefined) return { by_name: "unknown" };
   const { owner, by: claimed } = cause as SignedRecord & { readonly by?: unknown };
-  const by = isOperatorKeyId(owner) ? scene.peer.node.cluster.clients.key(owner)?.clientId : claimed;
+  const by = isOperatorKeyId(owner) ? operatorOf(scene.peer.node.cluster.clients, owner) : claimed;
   if (isId("cli", by)) return { by, by_name: clientLabel(by, scene) };
   const host = peerName(owner, scene);
   return by === "root" ? { by, by_name: `root on ${host}` } : { by_name: `unknown on ${host}` };

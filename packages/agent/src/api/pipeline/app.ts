@@ -104,7 +104,7 @@ const WITH_ETAG: ReadonlySet<string> = new Set([
 ]);
 
 /** Operations with a body that need no token. */
-const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket", "redeemLogin"]);
+const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket", "redeemSharedTicket", "redeemLogin"]);
 
 const MAX_SHORT_BODY_BYTES = 32 * 1024;
 

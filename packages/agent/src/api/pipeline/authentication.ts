@@ -138,6 +138,7 @@ const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set([
   "getReady",
   "getIdentity",
   "redeemTicket",
+  "redeemSharedTicket",
   "surveyUpgrade",
   "upgradeCluster",
 ]);

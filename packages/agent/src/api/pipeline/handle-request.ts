@@ -42,6 +42,7 @@ import { sharedClientHandlers } from "../resources/shared-client.ts";
 import { openTicketHandlers } from "../tickets/handlers.ts";
 import { ticketHandlers } from "../tickets/hosts.ts";
 import { loginHandlers } from "../tickets/logins.ts";
+import { sharedTicketHandlers } from "../tickets/shared.ts";
 import { logWrite } from "./audit.ts";
 import {
   type AuthState,
@@ -65,6 +66,7 @@ const HANDLERS: Handlers = {
   ...licenseHandlers,
   ...peerHandlers,
   ...ticketHandlers,
+  ...sharedTicketHandlers,
   ...serviceHandlers,
   ...networkHandlers,
   ...deviceHandlers,

@@ -1,7 +1,7 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
 import type { ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval, type Capabilities, capabilitiesOf } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, needsWrite, type Signing } from "../access/enact.ts";
@@ -9,6 +9,7 @@ import { checkConditions } from "../http/conditions.ts";
 import type { Answer } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
+import { peersWithout } from "../resources/peer-state.ts";
 import { hasScope } from "../resources/report.ts";
 import { bodyOf, liveServices, serviceEtag, serviceRecord } from "../resources/service-records.ts";
 import { conflictFaults } from "./conflicts.ts";
@@ -83,11 +84,4 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
     peers_without_change_sets: peersWithout(peer, "knowsChangeSets"),
     faults: conflictFaults(peer),
   };
-}
-
-function peersWithout(peer: LocalPeer, capability: keyof Capabilities): AccessStatus["outdated_peers"] {
-  return peer.otherAgents().flatMap(({ peerId }) => {
-    const body = peer.bodyOf(peerId);
-    return body === undefined || capabilitiesOf(body)[capability] ? [] : [{ peer_id: peerId, name: body.name }];
-  });
 }

@@ -3,10 +3,20 @@ import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/c
 import { authorityAfter, endOfDevice, POLICY_FIELDS, Policy, type TrustChange } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
+import { isSharedTicket, openSharedTickets } from "../access/shared-ticket.ts";
 
 /** Something that an operator removed or restricted, and that would be back as it was before. */
 interface RestoredAccess {
-  readonly type: "credential" | "peer" | "network" | "device" | "rule" | "service" | "setting" | "decisions of";
+  readonly type:
+    | "credential"
+    | "ticket"
+    | "peer"
+    | "network"
+    | "device"
+    | "rule"
+    | "service"
+    | "setting"
+    | "decisions of";
   readonly name: string;
 }
 
@@ -19,8 +29,13 @@ export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustCha
   const after = new Policy({ registry, cluster: { id: cluster.id, clients: next.clients } }, now);
   const names = clientNames(node);
   const clients = [...next.clients.all()].filter(
-    ({ clientId, ended }) => ended === undefined && cluster.clients.get(clientId)?.ended !== undefined,
+    (client) =>
+      !isSharedTicket(client) &&
+      client.ended === undefined &&
+      cluster.clients.get(client.clientId)?.ended !== undefined,
   );
+  const open = new Set(openSharedTickets(cluster.clients, now).map(({ clientId }) => clientId));
+  const tickets = openSharedTickets(next.clients, now).flatMap(({ clientId }) => (open.has(clientId) ? [] : clientId));
   const members = new Set(authorityAfter(crypto, node, {}).members());
   const peers = next.members().filter((id) => !members.has(id));
   const devices = after.devices.filter((device) => endOfDevice(device) > now);
@@ -29,6 +44,7 @@ export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustCha
     .filter(({ id }) => before.approvalOf(id) === "ended" && after.approvalOf(id) !== "ended");
   const namesByType: [RestoredAccess["type"], string[]][] = [
     ["credential", clients.map(({ clientId }) => names.get(clientId) ?? clientId)],
+    ["ticket", tickets],
     ["peer", peers.map((id) => peer.bodyOf(id)?.name ?? id)],
     ["network", widened("network", before.networks, after.networks)],
     ["device", widened("device", before.devices, devices)],

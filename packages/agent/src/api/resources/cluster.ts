@@ -5,6 +5,7 @@ import { faultText } from "@arctic/core/faults";
 import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isSharedTicket } from "../access/shared-ticket.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
@@ -39,7 +40,9 @@ export const clusterHandlers: Pick<
   },
   getJwks: ({ peer, context }) => {
     const now = context.clock.now();
-    const keys = [...peer().node.cluster.clients.all()].flatMap((client) => client.keys);
+    const keys = [...peer().node.cluster.clients.all()].flatMap((client) =>
+      isSharedTicket(client) ? [] : client.keys,
+    );
     return reply({ keys: keys.filter(({ opensUntil }) => now < opensUntil).map(publicJwk) });
   },
   getDiscovery: ({ baseUrl }) =>

@@ -22,6 +22,7 @@ import { clientsWithShownIds } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
+import { isSharedTicket } from "../access/shared-ticket.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
@@ -62,7 +63,8 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const until = msFromRfc3339(call.query.decisions_until ?? "");
     if (ended !== undefined && until === undefined) return reply(undefined);
     const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
-    if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client)) throw notAboveProblem(peer, client);
+    if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client))
+      throw notAboveProblem(peer, client, `revoke ${labelOf(client)}`);
     const reason = `revoked by ${callerName(call.caller)}`;
     const record =
       until === undefined
@@ -95,7 +97,9 @@ type ShownClient = Client & { readonly shownId: ClientId; readonly name?: string
 
 function clientsOf({ node }: LocalPeer): ShownClient[] {
   const names = clientNames(node);
-  return clientsWithShownIds(node).map((client) => ({ ...client, name: names.get(client.shownId) }));
+  return clientsWithShownIds(node)
+    .filter((client) => !isSharedTicket(client))
+    .map((client) => ({ ...client, name: names.get(client.shownId) }));
 }
 
 function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
@@ -104,20 +108,23 @@ function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
   return client;
 }
 
+const labelOf = ({ name, shownId }: ShownClient): string => (name === undefined ? shownId : `${name} (${shownId})`);
+
 /**
  * Returns the refusal for a caller that is not above the client in the chain of creators. It names the clients that
  * are.
+ * @param action completes "only these clients can …"
  */
-function notAboveProblem(peer: LocalPeer, client: ShownClient): Problem {
+export function notAboveProblem(peer: LocalPeer, client: Client, action: string): Problem {
   const { clients } = peer.node.cluster;
   const above = clientsOf(peer).filter(
     ({ clientId, ended }) => ended === undefined && clients.isAbove(clientId, client),
   );
-  const label = ({ name, shownId }: ShownClient) => (name === undefined ? shownId : `${name} (${shownId})`);
-  const who = above.map(label).join(" or ") || "an operator listed in the license";
+  const who = above.map(labelOf).join(" or ") || "an operator listed in the license";
+  const what = isSharedTicket(client) ? "ticket" : "credential";
   return new Problem(
     "FORBIDDEN",
-    `only ${who} can revoke ${label(client)}: that right belongs to a credential's creator, and to that creator's creators`,
+    `only ${who} can ${action}: that right belongs to a ${what}'s creator, and to that creator's creators`,
     { revocable_by: above.map(({ shownId }) => shownId) },
   );
 }

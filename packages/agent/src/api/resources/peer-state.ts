@@ -1,5 +1,6 @@
-import type { Peer } from "@arctic/client/schema";
+import type { AccessStatus, Peer } from "@arctic/client/schema";
 import type { PeerBody, PeerId, PeerView } from "@arctic/core";
+import { type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { legNameInto } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -69,3 +70,11 @@ export function ownNetworkStates(peer: LocalPeer): NonNullable<StateReport["netw
 }
 
 export const BEST_FIRST = ["active", "degraded", "inactive"] as const;
+
+/** Returns the other agents whose records show that they lack a capability. */
+export function peersWithout(peer: LocalPeer, capability: keyof Capabilities): AccessStatus["outdated_peers"] {
+  return peer.otherAgents().flatMap(({ peerId }) => {
+    const body = peer.bodyOf(peerId);
+    return body === undefined || capabilitiesOf(body)[capability] ? [] : [{ peer_id: peerId, name: body.name }];
+  });
+}

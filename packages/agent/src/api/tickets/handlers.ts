@@ -5,18 +5,26 @@ import { Problem } from "../http/problem.ts";
 import { type Handlers, relayTo, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
 import { endTicket, openTickets } from "./open-tickets.ts";
+import { listedSharedTickets, sharedTicketOf, withdrawSharedTicket } from "./shared.ts";
 
 const TOPIC = { peer: "peers", client: "credentials" } as const;
 
 export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> = {
   listTickets: (call) => {
-    const { tickets, partial_at } = openTickets(call.peer(), call.context.tickets, call.context.clock.now());
-    return reply({ tickets: tickets.filter(({ type }) => hasScope(call, `${TOPIC[type]}.read`)), partial_at });
+    const now = call.context.clock.now();
+    const { tickets, partial_at } = openTickets(call.peer(), call.context.tickets, now);
+    const all = [...tickets, ...listedSharedTickets(call.peer(), now)];
+    return reply({ tickets: all.filter(({ type }) => hasScope(call, `${TOPIC[type]}.read`)), partial_at });
   },
   deleteTicket: (call) => {
     const peer = call.peer();
     const { tickets, clock } = call.context;
     const { id } = call.params;
+    const shared = sharedTicketOf(peer, id);
+    if (shared !== undefined) {
+      withdrawSharedTicket(call, shared);
+      return reply(undefined);
+    }
     const listed = openTickets(peer, tickets, clock.now()).tickets.find((ticket) => ticket.id === id);
     if (listed === undefined)
       throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or is no longer valid`);

@@ -1,9 +1,10 @@
-import type { TicketTerms } from "@arctic/client/schema";
+import type { RedeemedShared, TicketTerms } from "@arctic/client/schema";
 import {
   admitPeer,
   base64urlFromBytes,
   bytesFromBase64url,
   LIMITS,
+  type Millis,
   msFromRfc3339,
   rfc3339FromMs,
   type SignedRecord,
@@ -33,21 +34,12 @@ export const ticketHandlers: Pick<Handlers, "createTicket" | "redeemTicket"> = {
   redeemTicket: (call) => {
     const peer = call.peer();
     const { body, context } = call;
-    checkClock(call);
+    checkClock("body.time", msFromRfc3339(body.time) ?? 0, context.clock.now());
     const ticket = openTicketFor(call);
     const records = recordsFor(peer, ticket.admission);
     if (ticket.host === undefined) context.tickets.bind(ticket, body.host);
     const { peer_id, key_half } = ticket;
-    const redeemed = {
-      peer_id,
-      key_half,
-      invited_by: peer.identity.peerId,
-      cluster_id: peer.node.cluster.id,
-      license: peer.node.cluster.license as Record<string, unknown>,
-      license_root: licenseRootOf(peer),
-      records: records as unknown as Record<string, unknown>[],
-    };
-    return reply(redeemed, { peer_id });
+    return reply({ peer_id, key_half, ...membershipOf(peer, records) }, { peer_id });
   },
 };
 
@@ -66,6 +58,17 @@ export function ticketTerms(
   };
 }
 
+/** Returns what a new host needs to start as a member, apart from its identity. */
+export function membershipOf(peer: LocalPeer, records: readonly SignedRecord[]): Omit<RedeemedShared, "peer_id"> {
+  return {
+    invited_by: peer.identity.peerId,
+    cluster_id: peer.node.cluster.id,
+    license: peer.node.cluster.license as Record<string, unknown>,
+    license_root: licenseRootOf(peer),
+    records: records as unknown as Record<string, unknown>[],
+  };
+}
+
 function openTicketFor({ context, body, peer }: Call<"redeemTicket">): OpenTicket {
   const { clock, crypto, tickets } = context;
   const hash = crypto.sha256(bytesFromBase64url(body.proof) ?? new Uint8Array());
@@ -80,25 +83,22 @@ function openTicketFor({ context, body, peer }: Call<"redeemTicket">): OpenTicke
 }
 
 /** Refuses a joining host whose clock is wrong, before its ticket is used up. */
-function checkClock({ context, body }: Call<"redeemTicket">): void {
-  const aheadMs = (msFromRfc3339(body.time) ?? 0) - context.clock.now();
-  if (Math.abs(aheadMs) <= LIMITS.clockToleranceMs) return;
-  throw new Problem(
-    "INVALID_REQUEST",
-    `body.time: the new host's clock shows ${body.time}, and this peer's ${rfc3339FromMs(context.clock.now())}`,
-    { time: rfc3339FromMs(context.clock.now()) },
-  );
+export function checkClock(field: string, hostTime: Millis, now: Millis): void {
+  if (Math.abs(hostTime - now) <= LIMITS.clockToleranceMs) return;
+  const time = rfc3339FromMs(now);
+  const message = `${field}: the new host's clock shows ${rfc3339FromMs(hostTime)}, and this peer's ${time}`;
+  throw new Problem("INVALID_REQUEST", message, { time });
 }
 
 /** Returns the records that make the admitted peer a member. Throws Problem if it cannot join now. */
-function recordsFor(peer: LocalPeer, admission: SignedRecord): readonly SignedRecord[] {
+export function recordsFor(peer: LocalPeer, admission: SignedRecord): readonly SignedRecord[] {
   const records = peer.node.cluster.recordsFor(admission);
   if (records.ok) return records.value;
   throw problemFromRejection(records.rejection);
 }
 
 /** Returns the root that signed this peer's license, limited to this customer for use by a joining host. */
-function licenseRootOf({ roots, node }: LocalPeer): TicketTerms["license_root"] {
+export function licenseRootOf({ roots, node }: LocalPeer): TicketTerms["license_root"] {
   const { key_id, customer_id } = node.cluster.license;
   const named = roots.filter((root) => root.key_id === key_id);
   const root = named.find((one) => one.customer_id === customer_id) ?? named[0];

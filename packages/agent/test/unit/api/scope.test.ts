@@ -29,6 +29,7 @@ describe("the access table", () => {
       "surveyUpgrade",
       "upgradeCluster",
       "redeemTicket",
+      "redeemSharedTicket",
       "redeemLogin",
     ]);
   });

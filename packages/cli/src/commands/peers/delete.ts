@@ -1,3 +1,4 @@
+import { isId } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { oldPeersDeleteFlags } from "../../compat/deprecated.ts";
@@ -35,7 +36,9 @@ export default class PeersDelete extends ClusterCommand {
     const { client } = session;
     const peers = await client.allPeers();
     const isPeer = peers.some(({ id }) => id === args.peer) || withName(peers, args.peer).length > 0;
-    const ticket = isPeer ? undefined : findTicket(await openTickets(client, "peer"), args.peer);
+    // A shared ticket is not listed once it has expired, but can still be withdrawn.
+    const shared = isId("cli", args.peer) ? ({ id: args.peer, type: "peer", networks: [] } as const) : undefined;
+    const ticket = isPeer ? undefined : (shared ?? findTicket(await openTickets(client, "peer"), args.peer));
     if (ticket !== undefined) {
       const { value, text } = await withdraw(client, ticket, flags);
       return this.print(flags, value, () => oneLine(text));

@@ -1,8 +1,13 @@
-import type { PeerId } from "@arctic/core";
+import { MAX_TICKET_USES } from "@arctic/agent/client";
+import { type PeerId, rfc3339FromMs } from "@arctic/core";
+import * as Flags from "@oclif/core/flags";
 import { addSite } from "../../access/changes.ts";
-import { siteFlags } from "../../access/flags.ts";
+import { futureTime, siteFlags } from "../../access/flags.ts";
+import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { invite, joinInstructions } from "../../ticket/invite.ts";
+import { integerFlag } from "../../oclif/read-flags.ts";
+import { invite, inviteSeveral, joinInstructions } from "../../ticket/invite.ts";
+import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 
 export default class PeersInvite extends ClusterCommand {
@@ -10,12 +15,40 @@ export default class PeersInvite extends ClusterCommand {
   static override description =
     "Run arctic join TICKET on the new host. It must be able to reach the answering peer. The ticket works once, within " +
     "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that the answering peer " +
-    "announces. To change them, use arctic peers update --address.";
-  static override examples = ["arctic peers invite", "arctic peers invite --network 10.2.0.0/24 --group branches"];
-  static override flags = siteFlags;
+    "announces. To change them, use arctic peers update --address.\n\n" +
+    "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Every member honours it. " +
+    "arctic peers list --all shows its remaining uses, and arctic peers delete withdraws it.";
+  static override examples = [
+    "arctic peers invite",
+    "arctic peers invite --network 10.2.0.0/24 --group branches",
+    "arctic peers invite --uses 20 --expires 30d > ticket",
+  ];
+  static override flags = {
+    uses: integerFlag({
+      min: 1,
+      max: MAX_TICKET_USES,
+      helpValue: "N",
+      summary: "How many hosts can join. Default: 1.",
+    }),
+    expires: Flags.string({
+      helpValue: "TIME",
+      summary:
+        "When the ticket ends: after a duration such as 30d, after a day such as 2027-03-31, or at a local time. Default: 1h.",
+    }),
+    ...siteFlags,
+  };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeersInvite);
+    if ((flags.uses ?? 1) > 1 || flags.expires !== undefined) {
+      const terms = sharedTermsFrom(flags);
+      const { client, cluster } = await this.connect(flags);
+      const shared = await inviteSeveral(client, cluster, terms);
+      this.print(flags, shared, () => shared.ticket);
+      say(`This ticket admits ${countText(shared.uses, "host")} until ${shared.expires_at}. Keep it secret.`);
+      say("On each host, pass it on standard input:  arctic join - < FILE");
+      return say(`To withdraw it:  arctic peers delete ${shared.id}`);
+    }
     const session = await this.connect(flags);
     if (flags.network !== undefined) await this.watchDeviceFiles(session.client);
     const invited = await invite(session.client, session.cluster);
@@ -28,4 +61,21 @@ export default class PeersInvite extends ClusterCommand {
     if (network !== undefined)
       say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);
   }
+}
+
+interface SharedFlags {
+  readonly uses?: number | undefined;
+  readonly expires?: string | undefined;
+  readonly network?: string | undefined;
+}
+
+function sharedTermsFrom({ uses = 1, expires = "1h", network }: SharedFlags): { uses: number; expires_at: string } {
+  if (network !== undefined)
+    throw usageFailure(
+      "--network names the LAN of one host that joins within an hour, so it cannot be combined with --uses or --expires.",
+      "Add each host's LAN after the host has joined: arctic networks add CIDR --peer PEER",
+    );
+  if (/^\s*(never)?\s*$/i.test(expires))
+    throw usageFailure("a ticket has to expire.", "Give a time, such as --expires 365d.");
+  return { uses, expires_at: rfc3339FromMs(Date.parse(futureTime(expires, "a duration such as 30d"))) };
 }

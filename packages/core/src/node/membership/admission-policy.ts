@@ -54,7 +54,8 @@ export function checkAdmission(state: NodeState, admission: SignedRecord): Rejec
   if (!proven.ok) return proven.rejection;
   const licensed = checkLicensed(state, "admission");
   if (!licensed.ok) return licensed.rejection;
-  if (state.authority.clients.deciderOf(admission, "peers.write") === undefined)
+  const { clients } = state.authority;
+  if (clients.deciderOf(admission, "peers.write") === undefined && !clients.deciderOf(admission)?.invite)
     return rejectionOf("decision_without_right", `the admission of ${admission.id}`);
   return checkRoom(state, admission.id as PeerId);
 }
