@@ -16,8 +16,8 @@ const EXPECTED = /id: ["']drill["'].*name: ["']Drill["'],\s+count: 2/s;
 const WAIT_MS = 60_000;
 
 /**
- * `npm run runtimes`: installs the packed packages as a user does. Runs the quick start of packages/team and the registry in Node, Bun and
- * Deno, and the React example in Chromium.
+ * `npm run runtimes`: installs the packed packages as a user does. Runs the quick start of packages/team, the registry and its fleet in
+ * Node, Bun and Deno, and the React example in Chromium.
  */
 await main(async () => {
   await setup({ debian: ["chromium"] });
@@ -30,7 +30,7 @@ await main(async () => {
     for (const [name, command] of Object.entries(RUNTIMES))
       for (const start of ["first", "second"]) await step(`${name}, ${start} start`, () => run(folder, command));
     for (const [name, command] of Object.entries(RUNTIMES))
-      await step(`${name}, the registry`, () => playExample(folder, "registry", command));
+      await step(`${name}, the registry and its fleet`, () => playExample(folder, "registry", command));
     await step("Chromium, the React example", () => playExample(folder, "react", []));
   } finally {
     await rm(folder, { recursive: true, force: true });
