@@ -93,6 +93,7 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
     }
     case "stopped":
       return [{ type: "closed", code: "STOPPED", error: "the agent is stopping: open the stream again in a moment" }];
+    case "not_admitted":
     case "joined":
     case "join_failed":
     case "refused":
