@@ -51,6 +51,7 @@ export const emulatorPackages = ["e2fsprogs", "openssh-client", "qemu-system-x86
 /** The competing programs that benchmarks run beside Arctic, and the load generators for both. */
 export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
+  fleet: ["serf"],
   pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
   dashboard: ["chromium"],
   "team-scale": ["chromium"],

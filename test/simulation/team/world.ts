@@ -26,6 +26,8 @@ export interface Computer {
 /** One run of the application on a computer. */
 export class Process {
   isKilled = false;
+  /** Processes on different sides of a partition do not reach each other. */
+  side = 0;
   readonly computer: Computer;
   readonly pipes = new Set<Pipe>();
 
@@ -43,15 +45,21 @@ interface Event {
 type Accept = (pipe: Pipe, remoteHost: string) => void;
 
 const STARTS_AT = Date.UTC(2030, 0, 1);
+const DIAL_TIMEOUT_MS = 4_000;
 
 /** Loads the sources from a checkout of this repository, which may be an older version. */
 export async function loadLibrary(checkout: string): Promise<Library> {
-  const channel = new URL("plain-channel.ts", import.meta.url).href;
-  registerHooks({ resolve: (name, context, next) => next(name === "@arctic/core/channel" ? channel : name, context) });
+  usePlainChannel();
   const load = (file: string) => import(pathToFileURL(join(checkout, "packages", file)).href);
   const hasHost = existsSync(join(checkout, "packages/host"));
   const clockFile = hasHost ? "host/src/base/clock.ts" : "team/src/team/platform.ts";
   return { ...(await load("team/src/team/open-team.ts")), ...(await load(clockFile)) };
+}
+
+/** Call it before the library is loaded. */
+export function usePlainChannel(): void {
+  const channel = new URL("plain-channel.ts", import.meta.url).href;
+  registerHooks({ resolve: (name, context, next) => next(name === "@arctic/core/channel" ? channel : name, context) });
 }
 
 export class World {
@@ -63,7 +71,7 @@ export class World {
   /** The process that is currently running. Its promises settle before the next event. */
   #running: Process | undefined;
 
-  constructor({ clock }: Library, random: Random) {
+  constructor({ clock }: Pick<Library, "clock">, random: Random) {
     this.#random = random;
     clock.now = () => STARTS_AT + this.elapsedMs + (this.#running?.computer.clockOffsetMs ?? 0);
     clock.elapsedMs = () => this.elapsedMs;
@@ -105,6 +113,10 @@ export class World {
         await new Promise<void>((resolve) => this.#schedule(process, 1, resolve));
         const listener = this.#listenerByAddress.get(address);
         if (listener === undefined || listener.process.isKilled) throw new Error("connection refused");
+        if (listener.process.side !== process.side) {
+          await new Promise<void>((resolve) => this.#schedule(process, DIAL_TIMEOUT_MS, resolve));
+          throw new Error("no answer in time");
+        }
         const [near, far] = this.#pipesBetween(process, listener.process);
         this.#schedule(listener.process, 0, () => listener.accept(far, process.computer.name));
         return near;
@@ -139,13 +151,21 @@ export class World {
     const endOf = (process: Process) => ({ process, onMessage: (_: Uint8Array) => {}, onClose: () => {} });
     const ends = [endOf(a), endOf(b)] as const;
     let isOpen = true;
+    /** A connection that has lost a message stays silent. Each end has to notice that by itself. */
+    let isCut = false;
     const pipeOf = (near: (typeof ends)[0], far: (typeof ends)[0]) => {
       const pipe: Pipe = {
         start: (onMessage, onClose) => void Object.assign(near, { onMessage, onClose }),
-        send: (message) => void (isOpen && this.#schedule(far.process, delayMs, () => far.onMessage(message))),
+        send: (message) => {
+          isCut ||= a.side !== b.side;
+          if (isOpen && !isCut) this.#schedule(far.process, delayMs, () => far.onMessage(message));
+        },
         close: () => {
-          if (isOpen) for (const end of ends) this.#schedule(end.process, delayMs, () => end.onClose());
-          isOpen = false;
+          isCut ||= a.side !== b.side;
+          for (const end of isCut ? [near] : isOpen ? ends : [])
+            this.#schedule(end.process, delayMs, () => end.onClose());
+          isOpen &&= isCut;
+          near.process.pipes.delete(pipe);
         },
         bufferedBytes: 0,
       };

@@ -33,7 +33,10 @@ export function dialSeeds(device: Device, seeds: readonly string[], lookUp: Plat
     if (isStopped) return;
     const isAlone = device.linked().length === 0;
     const own = announcedBy(device.node, device.id);
-    const others = shuffled(found.filter((address) => !own.includes(address)));
+    const others = shuffled(
+      found.filter((address) => !own.includes(address)),
+      device.signer().crypto,
+    );
     const known = isAlone ? new Set() : addressesOfMembers(device.node);
     const unknown = others.filter((address) => !known.has(address)).slice(0, DIALS_AT_ONCE);
     const chosen = unknown.length === 0 && count % KNOWN_EVERY === 0 ? others.slice(0, 1) : unknown;
@@ -68,7 +71,10 @@ function announcedBy(node: ClusterNode, peer: Device["id"]): readonly string[] {
   return record !== undefined && "body" in record ? (record.body as PeerBody).addresses : [];
 }
 
-function shuffled(items: readonly string[]): string[] {
-  const drawn = [...new Set(items)].map((item) => ({ item, order: Math.random() }));
+function shuffled(items: readonly string[], crypto: Platform["crypto"]): string[] {
+  const drawn = [...new Set(items)].map((item) => ({
+    item,
+    order: crypto.randomBytes(4).reduce((sum, byte) => sum * 256 + byte),
+  }));
   return drawn.sort((a, b) => a.order - b.order).map(({ item }) => item);
 }

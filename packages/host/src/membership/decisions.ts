@@ -56,7 +56,8 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device", 
     const clients = me !== founder && holdsFoundersKey(signer) ? [me, founder] : [me];
     return { client: me, secret, records: clients.map(keyOf) };
   }
-  const by = deciderOf(signer, me);
+  // An invite for many nodes ends with the member that created it. That member may be the invite that it replaces.
+  const by = deciderOf(signer, terms !== undefined && actsAsFounder(signer) ? founder : me);
   const key = operatorKeyFrom(crypto, secret, { now: by.now });
   const credential = createClient(by, key, as === "admin" ? ["admin"] : ["peers.own"], terms);
   const twins = as === "admin" && actsAsFounder(signer) ? [keyOf(founder)] : [];

@@ -65,6 +65,19 @@ describe("an invite for many nodes", () => {
     expect(await refusalOf(server({ invite, seeds: addressOf(first) }))).toBe("withdrawn");
   });
 
+  test("outlasts the invite that it replaces", async () => {
+    const founder = await server();
+    const old = founder.invite({ uses: 9, as: "admin" });
+    const replica = await server({ invite: old });
+    await founder.leave();
+    const invite = replica.invite({ uses: 9, as: "admin" });
+    await replica.remove(old);
+    expect([
+      await refusalOf(server({ invite: old, seeds: addressOf(replica) })),
+      await refusalOf(server({ invite })),
+    ]).toEqual(["withdrawn", "joined"]);
+  });
+
   test("outlasts the removal of its creator and of a node that used it", async () => {
     const seed = await server();
     const invite = seed.invite({ uses: 9, as: "admin" });

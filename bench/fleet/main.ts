@@ -1,0 +1,101 @@
+/** `npm run bench -- fleet [--replacements N]`: ten processes of @arctic/host, beside serf and hypercore. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { createSecret } from "@arctic/host";
+import { median, report, row } from "../support/report.ts";
+import { call, cpuMsOf, type Member, nextEvent, spreadMs, startMember } from "./members.ts";
+import { measureSerf } from "./serf.ts";
+
+const SIZE = 10;
+const ROUNDS = 3;
+const SINGLE_WRITES = 11;
+const BURST = 1_000;
+/** The medians of this many replacements stand for the tenth and for the last. */
+const WINDOW = 15;
+const RIVALS = join(import.meta.dirname, "../../build/rivals");
+const HYPERCORE = "hypercore@11.39.5";
+
+const { values } = parseArgs({
+  options: { replacements: { type: "string", default: "1000" }, json: { type: "boolean" } },
+});
+
+/** Runs a job on members that have all met. `settingsOf` gets the first member, once there is one. */
+async function withMembers<T>(
+  settingsOf: (at: number, first: Member | undefined) => object,
+  job: (members: readonly Member[]) => Promise<T>,
+): Promise<T> {
+  const members: Member[] = [];
+  try {
+    while (members.length < SIZE) members.push(await startMember(settingsOf(members.length, members[0])));
+    while ((await call<number>(members[0] as Member, "links")) < SIZE - 1) await sleep(100);
+    await sleep(5_000);
+    return await job(members);
+  } finally {
+    for (const member of members) member.process.kill("SIGKILL");
+  }
+}
+
+function withArctic<T>(job: (members: readonly Member[]) => Promise<T>): Promise<T> {
+  const settings = { system: "arctic", secret: createSecret(), victim: `n${SIZE - 1}` };
+  return withMembers((at, first) => ({ ...settings, name: `n${at}`, seed: first?.address }), job);
+}
+
+async function repeated(times: number, job: () => Promise<number>): Promise<number[]> {
+  const results: number[] = [];
+  while (results.length < times) results.push(await job());
+  return results;
+}
+
+/** The CPU time for each write and member, in microseconds. */
+async function burstCost(members: readonly Member[], method: string): Promise<number> {
+  const times = await repeated(ROUNDS, () => cpuMsOf(members, () => spreadMs(members, method, BURST)));
+  return (1_000 * median(times)) / BURST / SIZE;
+}
+
+const startCost = (members: readonly Member[]): number => median(members.map(({ startCpuMs }) => startCpuMs));
+
+async function measureArctic(members: readonly Member[]) {
+  const spreads = await repeated(SINGLE_WRITES, () => sleep(500).then(() => spreadMs(members, "write", 1)));
+  const burstUs = await burstCost(members, "write");
+  const batchUs = await burstCost(members, "batch");
+  const notices = Promise.all(members.slice(0, -1).map((member) => nextEvent(member.process, "noticed")));
+  const killedAt = performance.now();
+  members.at(-1)?.process.kill("SIGKILL");
+  await notices;
+  const noticeMs = performance.now() - killedAt;
+  return { spreadMs: median(spreads), noticeMs, burstUs, batchUs, startMs: startCost(members) };
+}
+
+async function measureHypercore() {
+  if (!existsSync(join(RIVALS, "node_modules/hypercore")))
+    execFileSync("npm", ["install", "--prefix", RIVALS, "--ignore-scripts", "--no-audit", HYPERCORE]);
+  // Hypercore needs a folder. This file system is in memory, as Arctic's store is.
+  const folder = mkdtempSync("/dev/shm/arctic-bench-fleet-");
+  const settings = { system: "hypercore", rivals: RIVALS };
+  return withMembers(
+    (at, first) => ({ ...settings, folder: join(folder, `${at}`), seed: first?.address, key: first?.key }),
+    async (members) => ({ burstUs: await burstCost(members, "write"), startMs: startCost(members) }),
+  ).finally(() => rmSync(folder, { recursive: true, force: true }));
+}
+
+const ours = await withArctic(measureArctic);
+const serf = await measureSerf(SIZE, SINGLE_WRITES);
+const hypercore = await measureHypercore();
+const costs = await withArctic((members) =>
+  repeated(Number(values.replacements), () => cpuMsOf(members, () => call(members[1] as Member, "replace"))),
+);
+const early = median(costs.slice(2, 2 + WINDOW));
+const late = median(costs.slice(-WINDOW));
+report([
+  row(`CPU time of replacement ${costs.length.toLocaleString("en-US")}`, "ms", late, "the 10th", early, {
+    atMost: 1.5,
+  }),
+  row("a write reaches all nodes", "ms", ours.spreadMs, "serf", serf.spreadMs, { atMost: 0.3 }),
+  row("all nodes notice a killed node", "ms", ours.noticeMs, "serf", serf.noticeMs, { atMost: 0.5 }),
+  row("CPU time per write and node, in a burst", "µs", ours.burstUs, "hypercore", hypercore.burstUs, { atMost: 0.7 }),
+  row("the same in a batch", "µs", ours.batchUs, "hypercore's burst", hypercore.burstUs, { atMost: 0.25 }),
+  row("start-up CPU time", "ms", ours.startMs, "hypercore", hypercore.startMs, { atMost: 1.5 }),
+]);

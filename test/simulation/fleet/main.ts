@@ -1,0 +1,29 @@
+/** `npm run simulate:fleet -- [--replacements N] [--seeds N] [--from SEED]` */
+import { parseArgs } from "node:util";
+import { usePlainChannel } from "../team/world.ts";
+
+const { values } = parseArgs({
+  options: {
+    replacements: { type: "string", default: "1000" },
+    seeds: { type: "string", default: "1" },
+    from: { type: "string", default: "1" },
+  },
+});
+usePlainChannel();
+const { Churn } = await import("./churn.ts");
+
+const replacements = numberOf("replacements");
+for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); seed += 1) {
+  const churn = new Churn(seed);
+  const failure = await churn.run(replacements).catch((error: Error) => error.message);
+  const events = [...churn.counts].map(([event, count]) => `${event} ${count}`).sort();
+  console.log(`seed ${seed}: ${failure ?? "as the model"}; ${events.join(", ")}`);
+  if (failure !== undefined) process.exitCode = 1;
+}
+
+function numberOf(flag: keyof typeof values): number {
+  const number = Number(values[flag]);
+  if (Number.isInteger(number) && number > 0) return number;
+  console.error(`--${flag} ${values[flag]} is not a positive whole number`);
+  return process.exit(2);
+}
