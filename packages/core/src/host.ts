@@ -12,6 +12,7 @@ export {
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
 export type { JoinRefusal } from "./node/contract/effect.ts";
+export { withPresence } from "./node/failure-detection/presence.ts";
 export { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "./node/fleet/checkpoint.ts";
 export { createFleetNode } from "./node/fleet/fleet-node.ts";
 export { leaseIn, signLease } from "./node/fleet/lease.ts";

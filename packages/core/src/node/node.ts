@@ -38,6 +38,8 @@ import { clusterView, peersView, registryView } from "./views.ts";
 
 type InputOf<T extends Input["type"]> = Extract<Input, { type: T }>;
 type Outcome = Omit<Step, "effects">;
+/** `withPresence` adds `Reports`. */
+type OptionsWithParts = NodeOptions & { readonly Reports?: typeof ReachabilityReports };
 type FleetClass = new (state: NodeState, apply: Apply, dialer: Dialer) => FleetRules;
 
 /**
@@ -74,7 +76,7 @@ export class Node implements ClusterNode {
   readonly #antiEntropy: AntiEntropy;
 
   constructor(
-    options: NodeOptions,
+    options: OptionsWithParts,
     kinds: KindTable,
     WithExtras?: typeof Extras,
     WithFleet?: FleetClass,
@@ -121,7 +123,7 @@ export class Node implements ClusterNode {
       onFailed: (peer) => this.#extras?.calls.unreachable(peer),
     });
     state.fleet = WithFleet && new WithFleet(state, this.#apply, this.#dialer);
-    this.#reports = new ReachabilityReports(state, {
+    this.#reports = new (options.Reports ?? ReachabilityReports)(state, {
       onSuspected: (peer) => this.#failureDetector.probe(peer),
       onRefuted: (peer) => this.#dialer.reportedReachable(peer),
       onChange: (peer, isDead, reportedBy) => {

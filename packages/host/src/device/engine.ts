@@ -42,7 +42,8 @@ export interface EngineOptions {
   readonly onStorage: (failure: HostError | undefined) => void;
 }
 
-const HEARTBEAT_MS = 60_000;
+/** Proxies and load balancers commonly close a connection after 60 s of silence. Core adds up to 10% jitter. */
+const HEARTBEAT_MS = 45_000;
 /** The redial interval without any connection. A user sees a returning member within three seconds. */
 const RETRY_MS = 1_000;
 /** The redial interval for unreachable members while the device has a connection. */

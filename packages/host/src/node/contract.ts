@@ -85,7 +85,7 @@ export interface Peer {
   readonly id: string;
   readonly name: string;
   readonly isSelf: boolean;
-  /** True for this node, for a connected node, and for a node that other nodes report as connected to them. */
+  /** True for this node, for a connected node, and for a node that a connected node reports as connected. */
   readonly isAlive: boolean;
 }
 

@@ -1,3 +1,4 @@
+import { withPresence } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
 import { openDevice } from "../device/open-device.ts";
@@ -39,7 +40,7 @@ export async function openNodeOn<K extends Kinds, Listen>(
 ): Promise<HostNode<K>> {
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
-  const rules = { kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS };
+  const rules = withPresence({ kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS });
   // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
   const given = { ...options, invite: options.invite || undefined };
   const device = await openDevice(platform, fleetLibrary(platform, { terms: TERMS, rules }, given), given);

@@ -49,7 +49,7 @@ interface ReceivedReport {
   readonly entryByPeer: ReadonlyMap<string, ConnectivityBody["peers"][number]>;
 }
 
-interface ReachabilityEvents {
+export interface ReachabilityEvents {
   /** Another member suspects a linked peer. */
   onSuspected(peer: PeerId): void;
   /** Another member reports that a peer answers. */
@@ -193,7 +193,7 @@ export class ReachabilityReports {
     const isOld = this.#own === undefined || this.#state.now.monotonic >= this.#own.madeAt + 5 * SECOND_MS;
     // Issue no record while changes wait for `#publish`. The record would consume them, and only this link would
     // receive them.
-    if (isOld && this.#isOutdated && !this.#state.timers.has(REPORT_TIMER)) this.#issue();
+    if (isOld && this.#isOutdated && !this.#state.timers.has(REPORT_TIMER)) this.issue();
     if (this.#own === undefined || sent.version === this.#own.version) return [];
     sent.version = this.#own.version;
     return [this.#own];
@@ -289,12 +289,12 @@ export class ReachabilityReports {
     for (const [peer, report] of this.#ownByPeer)
       if (report.change === "loss" && this.#suspicionOf(peer) > LIMITS.suspicionThreshold) report.change = undefined;
     if (![...this.#ownByPeer.values()].some(({ change }) => change !== undefined)) return;
-    this.#issue();
+    this.issue();
     if (this.#own !== undefined) this.#relay.add(this.#state.self, { text: this.#own.text, from: undefined });
   }
 
   /** Creates this peer's current record. */
-  #issue(): void {
+  protected issue(): void {
     const { crypto, identity, self, customerId, now } = this.#state;
     if (!this.#state.isMember(self)) return;
     const linked = this.#state.links.inUse().map(({ peer }) => ({ peer_id: peer, reachable: true }));

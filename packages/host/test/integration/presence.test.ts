@@ -1,0 +1,31 @@
+import { expect, it } from "vitest";
+import { LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
+
+const aliveAt = (node: TestNode) => node.peers().flatMap(({ name, isAlive }) => (isAlive ? [name] : []));
+const linksOf = (node: TestNode) => node.core.node.peers.list().filter(({ link }) => link !== undefined).length;
+
+it("does not show a closed client as alive because a stopped server has reported it", async () => {
+  const a = await openForTest({ name: "a", listen: LOOPBACK });
+  const b = await openForTest({ name: "b", listen: LOOPBACK, invite: a.invite() });
+  const ann = await openForTest({ name: "ann", invite: a.invite() });
+  const ben = await openForTest({ name: "ben", invite: a.invite() });
+  await expect.poll(() => [a, b].map(linksOf)).toEqual([3, 3]);
+  const reportsAboutBen = () => [a, ann].map(({ core }) => core.node.peers.get(ben.id as never)?.reachedBy);
+  await expect.poll(reportsAboutBen).toEqual([2, 2]);
+
+  await b.close();
+  await expect.poll(reportsAboutBen).toEqual([1, 1]);
+  expect(aliveAt(ann)).toContain("ben");
+  await ben.close();
+  for (const node of [a, ann]) await expect.poll(() => aliveAt(node)).toEqual(["a", "ann"]);
+});
+
+it("follows a client that goes offline and returns, through a server", async () => {
+  const hub = await openForTest({ name: "hub", listen: LOOPBACK });
+  const watcher = await openForTest({ name: "watcher", invite: hub.invite() });
+  const far = await openForTest({ name: "far", invite: hub.invite() });
+  for (const isOnline of [true, false, true, false]) {
+    far.setOnline(isOnline);
+    await expect.poll(() => aliveAt(watcher).includes("far")).toBe(isOnline);
+  }
+});
