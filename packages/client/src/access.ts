@@ -5,6 +5,7 @@ import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRe
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import { capabilitiesOfAgent, emptyIfUnknown, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
+import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { CallHeaders, Parts, Session } from "./http/session.ts";
 import { allPages } from "./pages.ts";
 import { issuedFileOf } from "./portable/issued-file.ts";
@@ -163,10 +164,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (page) => page.networks,
       ),
     /** Creates or replaces the network with this name. `body.name` renames the network, and its rules follow. */
-    putNetwork: (name: string, body: NetworkInput) =>
-      signed("putNetwork", { params: { name }, body }, (facts) =>
+    putNetwork: (name: string, network: NetworkInput) => {
+      const body = withoutReadOnlyFields(OPERATIONS.putNetwork, network);
+      return signed("putNetwork", { params: { name }, body }, (facts) =>
         networkStatements(nameOf(name), OPERATIONS.putNetwork.body.parse(body), facts),
-      ),
+      );
+    },
     deleteNetwork: (name: string) =>
       signed("deleteNetwork", { params: { name } }, ({ typed }) =>
         networkStatements(nameOf(name), undefined, { typed }),
@@ -186,9 +189,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
      */
     putDevice: async (
       name: string,
-      body: DeviceInput,
+      device: DeviceInput,
       { reinstate }: { readonly reinstate?: boolean | undefined } = {},
     ) => {
+      const body = withoutReadOnlyFields(OPERATIONS.putDevice, device, nameOf(name));
       // An agent that does not track revoked keys refuses the parameter.
       const query = reinstate !== undefined && (await agentCapabilities()).enforcesRevocations ? { reinstate } : {};
       return signed("putDevice", { params: { name }, query, body }, (facts) =>
@@ -216,10 +220,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     },
     getDeviceDefaults: () => call("getDeviceDefaults"),
     /** Replaces all device defaults. Files that were already issued do not change: see each device's `file_status`. */
-    putDeviceDefaults: (body: DeviceSettings) =>
-      signed("putDeviceDefaults", { body }, () =>
+    putDeviceDefaults: (defaults: DeviceSettings) => {
+      const body = withoutReadOnlyFields(OPERATIONS.putDeviceDefaults, defaults);
+      return signed("putDeviceDefaults", { body }, () =>
         just(DEVICE_DEFAULTS, valueOfDefaults(OPERATIONS.putDeviceDefaults.body.parse(body))),
-      ),
+      );
+    },
     putDeviceRange: (cidr: string) =>
       signed("putDeviceRange", { body: { cidr } }, () =>
         just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),
@@ -232,10 +238,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
      * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent
      * refuses if a gateway's existing devices would need new files.
      */
-    putFailover: (name: string, body: FailoverInput, { force = false }: { readonly force?: boolean } = {}) =>
-      signed("putFailover", { params: { name }, query: { force }, body }, ({ public_key }) =>
+    putFailover: (name: string, failover: FailoverInput, { force = false }: { readonly force?: boolean } = {}) => {
+      const body = withoutReadOnlyFields(OPERATIONS.putFailover, failover, nameOf(name));
+      return signed("putFailover", { params: { name }, query: { force }, body }, ({ public_key }) =>
         just(`failover:${nameOf(name)}`, valueOfFailover(OPERATIONS.putFailover.body.parse(body), public_key)),
-      ),
+      );
+    },
     /** Returns each gateway to its own key and its own devices. The gateways may have kept the shared key. */
     deleteFailover: (name: string) =>
       signed("deleteFailover", { params: { name } }, () => just(`failover:${nameOf(name)}`, undefined)),
@@ -248,8 +256,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         (page) => page.rules,
       ),
     /** Creates or replaces the access rule with this name. */
-    putRule: (name: string, body: RuleInput) =>
-      signed("putRule", { params: { name }, body }, (facts) => ruleStatements(nameOf(name), ruleBody(body), facts)),
+    putRule: (name: string, rule: RuleInput) => {
+      const body = withoutReadOnlyFields(OPERATIONS.putRule, rule, nameOf(name));
+      return signed("putRule", { params: { name }, body }, (facts) =>
+        ruleStatements(nameOf(name), ruleBody(body), facts),
+      );
+    },
     deleteRule: (name: string) =>
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Checks whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */

@@ -64,6 +64,12 @@ export interface CallHeaders {
   readonly ifNoneMatch?: string | undefined;
 }
 
+/** Removes the white space around ids, secrets and tokens, because a file usually ends with a newline. */
+function trimmed(auth: ClientAuth): ClientAuth {
+  const fields = Object.entries(auth).map(([name, value]) => [name, typeof value === "string" ? value.trim() : value]);
+  return Object.fromEntries(fields) as ClientAuth;
+}
+
 /** @throws TypeError for a malformed client id. */
 function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "credentials" }>, batch?: string): Signer {
   if (!isId("cli", clientId)) throw new TypeError(`"${clientId}" is not a client id, such as cli_01KB…`);
@@ -83,9 +89,9 @@ export class Session {
 
   constructor(options: ClientOptions) {
     if (options.endpoints.length === 0) throw new TypeError("a client needs at least one endpoint");
-    this.#options = options;
+    const auth = options.auth && trimmed(options.auth);
+    this.#options = auth === undefined ? options : { ...options, auth };
     this.#timeoutMs = options.timeoutMs ?? 30_000;
-    const { auth } = options;
     this.#signer = auth?.type === "credentials" ? signerOf(auth, options.batch) : undefined;
     this.#connections = options.endpoints.map(
       (text) => new ConnectionPool(parseEndpoint(text), options.trust, this.#timeoutMs),

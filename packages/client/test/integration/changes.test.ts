@@ -110,3 +110,39 @@ it("ends with its signal, and throws once its caller is revoked", async () => {
   expectTypeOf(error.code).toEqualTypeOf<ErrorCode>();
   expectTypeOf<"NO_SUCH_CODE">().not.toExtend<ErrorCode>();
 });
+
+it("works with an id and a secret that were read from files", async () => {
+  const { client_id, client_secret } = cluster.at(0).made;
+  const client = clientAs({ client_id: `${client_id}\r\n`, client_secret: `${client_secret}\n` });
+  expect(await client.allNetworks()).toEqual([]);
+  await client.getToken();
+});
+
+it("writes back what it has read, and still refuses a misspelt field", async () => {
+  cluster.dataplane(0).devicePort = 51_830;
+  await cluster.at(0).agent.restart();
+  const { client, made } = cluster.at(0);
+  const { peer_id } = made;
+  const description = "changed";
+  const network = await client.putNetwork("office", { cidr: "10.1.0.0/24", peer_ids: [peer_id] });
+  const laptop = { peer_id, public_key: Buffer.alloc(32, 4).toString("base64url") };
+  await until("the gateway serves devices", () => client.putDevice("laptop", laptop).catch(() => undefined));
+  const device = await client.getDevice("laptop");
+  const rule = await client.putRule("ssh", { from: ["laptop"], to: ["office"], ports: ["tcp/22"] });
+  const written = [
+    await client.ifMatch(network.etag).putNetwork(network.name, { ...network, description }),
+    await client.ifMatch(device.etag).putDevice(device.name, { ...device, description }),
+    await client.ifMatch(rule.etag).putRule(rule.name, { ...rule, description }),
+  ];
+  expect(written).toMatchObject([
+    { description },
+    { description, address: device.address },
+    { description, ports: rule.ports },
+  ]);
+  expect(await client.putDeviceDefaults({ ...(await client.getDeviceDefaults()), mtu: 1300 })).toMatchObject({
+    mtu: 1300,
+  });
+
+  for (const wrong of [{ port: ["tcp/80"] }, { name: "renamed" }])
+    await expect(client.putRule(rule.name, { ...rule, ...wrong })).rejects.toBeInstanceOf(ApiError);
+});
