@@ -11,6 +11,7 @@ export {
   type TransportEvent,
 } from "./host/ports.ts";
 export { SignatureChecks, type SignatureChecksOptions } from "./host/signature-checks.ts";
+export { identityFromText, textFromIdentity } from "./identity/identity-text.ts";
 export type { JoinRefusal } from "./node/contract/effect.ts";
 export { withPresence } from "./node/failure-detection/presence.ts";
 export { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "./node/fleet/checkpoint.ts";
