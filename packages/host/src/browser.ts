@@ -6,6 +6,8 @@ import type { ListenOptions } from "./transport/web-socket-server.ts";
 export * from "./types.ts";
 
 /** Opens a node in this page. `listen` accepts connections from other pages of this origin. */
-export function openNode<const K extends Kinds>(options: NodeOptions<K, number | ListenOptions>): Promise<HostNode<K>> {
+export function openNode<const K extends Kinds>(
+  options: NodeOptions<K, number | string | ListenOptions>,
+): Promise<HostNode<K>> {
   return openNodeOn(pagePlatform, options);
 }

@@ -15,6 +15,8 @@ export * from "./types.ts";
  * await node.services.put("web", { host: "10.0.0.5", port: 443 });
  * ```
  */
-export function openNode<const K extends Kinds>(options: NodeOptions<K, number | ListenOptions>): Promise<HostNode<K>> {
+export function openNode<const K extends Kinds>(
+  options: NodeOptions<K, number | string | ListenOptions>,
+): Promise<HostNode<K>> {
   return openNodeOn(serverPlatform, options);
 }

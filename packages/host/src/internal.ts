@@ -8,6 +8,7 @@ export { compareTexts, SortedView } from "./base/sorted-view.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { Device } from "./device/device.ts";
 export { openDevice } from "./device/open-device.ts";
+export { checkedOptions } from "./device/options.ts";
 export type { Platform } from "./device/platform.ts";
 export { isAdmin } from "./membership/keys.ts";
 export { nameOf } from "./node/peers.ts";

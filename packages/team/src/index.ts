@@ -1,8 +1,9 @@
-import type { ListenOptions } from "@arctic/host/internal";
+import { checkedOptions, type ListenOptions } from "@arctic/host/internal";
 import { serverPlatform } from "@arctic/host/internal/server";
+import { withTeamErrors } from "./base/team-error.ts";
 import type { Collections } from "./collections/schema.ts";
 import type { Team, TeamOptions } from "./team/contract.ts";
-import { openTeamOn } from "./team/open-team.ts";
+import { openTeamOn, TERMS } from "./team/open-team.ts";
 
 export * from "./types.ts";
 
@@ -16,8 +17,10 @@ export * from "./types.ts";
  * const ben = await openTeam({ store: "ben.db", collections, invite: anna.invite() });
  * ```
  */
-export function openTeam<const C extends Collections>(
-  options: TeamOptions<C, number | ListenOptions>,
+export async function openTeam<const C extends Collections>(
+  options: TeamOptions<C, number | string | ListenOptions>,
 ): Promise<Team<C>> {
-  return openTeamOn(serverPlatform, options);
+  // Only a server checks the options: they may come from its environment, and a page has a size limit.
+  const checked = withTeamErrors(() => checkedOptions(options, TERMS, "collections"))();
+  return openTeamOn(serverPlatform, checked as TeamOptions<C, number | ListenOptions>);
 }

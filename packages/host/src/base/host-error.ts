@@ -49,6 +49,8 @@ export interface Terms {
   readonly device: string;
   /** All nodes together: "cluster" or "team". */
   readonly team: string;
+  /** What to do so that a device without its store joins its cluster again. Default: restore a backup. */
+  readonly replacement?: string;
 }
 
 export function errorFrom({ code, message }: Rejection): HostError {

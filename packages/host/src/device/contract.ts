@@ -13,11 +13,11 @@ export interface HostOptions<Listen = never> {
    * invite.
    */
   readonly invite?: string | undefined;
-  /** Accepts connections from other members on a port. At least one member must listen. */
+  /** Accepts connections from other members on a port, or at a local `host:port`. At least one member must listen. */
   readonly listen?: Listen | undefined;
   /** A display name. Later starts may omit it. */
   readonly name?: string | undefined;
-  /** A member's `host:port`, or an open connection to a member, besides the addresses that are known already. */
+  /** A member's `host:port` or WebSocket URL, or an open connection to a member, besides the addresses that are known already. */
   readonly connection?: Connection | string | undefined;
   /** Called for a problem that a person has to fix. Default: prints the message with `console.warn`. */
   readonly onWarning?: ((warning: HostWarning) => void) | undefined;
@@ -27,9 +27,10 @@ export interface HostOptions<Listen = never> {
 export interface HostWarning {
   /**
    * `clock_differs`: the clock differs from the connected members' clocks. `duplicate_device`: a copy of this store is
-   * also running.
+   * also running. `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
+   * this address. `option_unknown`: an option has no effect.
    */
-  readonly code: "clock_differs" | "duplicate_device" | "store_failed";
+  readonly code: "clock_differs" | "duplicate_device" | "store_failed" | "other_cluster" | "option_unknown";
   /** What is wrong, and what to do. */
   readonly message: string;
 }
@@ -59,8 +60,8 @@ export interface HostMethods {
    */
   remove(id: string, reason?: string): Promise<void>;
   /**
-   * Connects to a member at `host:port`, for example after a server has moved. Or uses an open connection to a member: a MessagePort, a
-   * WebSocket or a WebRTC data channel, whose other end is passed to `accept`.
+   * Connects to a member at `host:port` or a WebSocket URL, for example after a server has moved. Or uses an open connection
+   * to a member: a MessagePort, a WebSocket or a WebRTC data channel, whose other end is passed to `accept`.
    * @example
    * ```ts
    * node.connect("new.example.com:7946");

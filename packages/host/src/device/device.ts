@@ -61,12 +61,12 @@ export class Device {
   readonly writes: Writes;
   readonly transport: ChannelTransport;
   readonly methods: HostMethods;
+  readonly warnings: Warnings;
   /** When this run began, by the monotonic clock. */
   readonly startedAt = clock.elapsedMs();
   /** Why a member has last refused this device. */
   refusal: JoinFailure | undefined;
   readonly #parts: DeviceParts;
-  readonly #warnings: Warnings;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
   #isOnline = true;
@@ -78,7 +78,7 @@ export class Device {
     this.profile = profile;
     const identity = identityOf(crypto, profile);
     this.id = identity.peerId;
-    this.#warnings = new Warnings({
+    this.warnings = new Warnings({
       terms,
       storeName: store.name,
       node: () => this.node,
@@ -87,7 +87,7 @@ export class Device {
     const transport = new ChannelTransport({
       crypto,
       clock,
-      connect: (address) => platform.connect(address, profile.cluster),
+      connect: (address, peer) => platform.connect(address, profile.cluster, !(peer && this.node.peers.isMember(peer))),
     });
     this.transport = transport;
     const engine = new Engine({
@@ -100,7 +100,7 @@ export class Device {
       transport: checks ? new CheckedTransport(transport, checks, (record) => this.holds(record)) : transport,
       onNotice: (notice) => this.#onNotice(notice),
       onStorage: (failure) => {
-        if (failure !== undefined) this.#warnings.warn("store_failed", failure.message);
+        if (failure !== undefined) this.warnings.warn("store_failed", failure.message);
         // Reset in a microtask, because the node is about to drop its unsaved changes.
         queueMicrotask(() => this.#reset());
       },
@@ -198,11 +198,11 @@ export class Device {
     this.#observer?.onStop();
     this.writes.send();
     await this.engine.stop();
-    this.#warnings.stop();
+    this.warnings.stop();
   }
 
   #onNotice(notice: Notice): void {
-    this.#warnings.onNotice(notice);
+    this.warnings.onNotice(notice);
     if (notice.type === "not_admitted") this.refusal = notice.refusal === "removed" ? "withdrawn" : notice.refusal;
     if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
     if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
@@ -228,7 +228,7 @@ export class Device {
       this.engine.mergeSaved(records.filter((record) => !this.holds(record)));
       return;
     }
-    this.#warnings.warn("duplicate_device", `another tab has joined the ${terms.team} again: reload this page`);
+    this.warnings.warn("duplicate_device", `another tab has joined the ${terms.team} again: reload this page`);
     void close();
   }
 

@@ -90,6 +90,7 @@ class Opening<Listen> {
   readonly #crypto: Crypto;
   #listener: Listener | undefined;
   #device: Device | undefined;
+  #hasFounded = false;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -142,6 +143,7 @@ class Opening<Listen> {
   }
 
   #found(): Promise<Device> {
+    this.#hasFounded = true;
     return this.#startNew(foundingProfile(this.#crypto, clock.now()));
   }
 
@@ -228,6 +230,9 @@ class Opening<Listen> {
       cluster,
       sharedStore: this.#tabs && this.#store.name,
       isAnswering: () => this.#tabs?.isLeader ?? true,
+      onOtherCluster: (describe) => {
+        if (this.#hasFounded) this.#device?.warnings.warn("other_cluster", describe(this.#library.terms));
+      },
       accept: (pipe, host) => {
         // Newcomers with the same invite would otherwise admit each other.
         const isWaiting = this.#library.joining?.mayBeFirst === false && isJoinUnfinished(this.#store);

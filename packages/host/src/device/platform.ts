@@ -10,7 +10,8 @@ export interface Platform<Listen = never> {
   openBackend(name: string): Promise<Backend>;
   /** Opens the named store for shared use with the browser's other tabs. */
   openTabs?(name: string): Promise<Tabs>;
-  connect(address: string, cluster: string): Promise<Pipe>;
+  /** @param isSearch true unless the caller expects a certain member at the address */
+  connect(address: string, cluster: string, isSearch?: boolean): Promise<Pipe>;
   /** Returns all IP addresses of a name. Absent if the runtime cannot look them up. */
   lookUp?(name: string): Promise<readonly string[]>;
   /** Accepts connections. Absent if the runtime cannot. */

@@ -18,6 +18,13 @@ const CLOCK_SETTLES_MS = 3_000;
 /** The minimum interval between two warnings with the same code. */
 const WARNED_EVERY_MS = 600_000;
 
+/** Returns the function that passes a warning to the application, or else to the console. */
+export function warnerOf(terms: Terms, onWarning: WarningsOptions["onWarning"]): (warning: HostWarning) => void {
+  const warn = onWarning ?? (({ message }) => console.warn(`${terms.library}: ${message}`));
+  // Defer the callback, because the node may be in the middle of a step.
+  return (warning) => queueMicrotask(() => warn(warning));
+}
+
 /** Reports problems that a person has to fix to the application. */
 export class Warnings {
   readonly #options: WarningsOptions;
@@ -44,12 +51,11 @@ export class Warnings {
   }
 
   warn(code: HostWarning["code"], message: string): void {
-    const { terms, onWarning = () => console.warn(`${terms.library}: ${message}`) } = this.#options;
+    const { terms, onWarning } = this.#options;
     const now = clock.elapsedMs();
     if (now < (this.#warnedAtByCode.get(code) ?? Number.NEGATIVE_INFINITY) + WARNED_EVERY_MS) return;
     this.#warnedAtByCode.set(code, now);
-    // Defer the callback, because the node may be in the middle of a step.
-    queueMicrotask(() => onWarning({ code, message }));
+    warnerOf(terms, onWarning)({ code, message });
   }
 
   stop(): void {

@@ -2,6 +2,7 @@ import { withPresence } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
 import { openDevice } from "../device/open-device.ts";
+import { checkedOptions } from "../device/options.ts";
 import type { Platform } from "../device/platform.ts";
 import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { forgetterOf } from "../fleet/forgetting.ts";
@@ -13,7 +14,12 @@ import { PeerWatch } from "./peers.ts";
 import { openRecords } from "./records.ts";
 import { WriteQueue } from "./write-queue.ts";
 
-const TERMS: Terms = { library: "@arctic/host", device: "node", team: "cluster" };
+const TERMS: Terms = {
+  library: "@arctic/host",
+  device: "node",
+  team: "cluster",
+  replacement: "give all nodes the same option secret, so that any of them can start with an empty disk",
+};
 
 /** The property names that a kind cannot use. A node with a `then` property would be treated as a promise. */
 const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
@@ -36,8 +42,9 @@ const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
 /** Opens a node on a platform. */
 export async function openNodeOn<K extends Kinds, Listen>(
   platform: Platform<Listen>,
-  options: NodeOptions<K, Listen>,
+  unchecked: NodeOptions<K, Listen | string>,
 ): Promise<HostNode<K>> {
+  const options = checkedOptions(unchecked, TERMS, "kinds", ["secret", "seeds", "ephemeral"]) as NodeOptions<K, Listen>;
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
   const rules = withPresence({ kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS });

@@ -11,7 +11,7 @@ export const pagePlatform: Platform<number | ListenOptions> = {
   crypto: nobleCrypto,
   openBackend: indexedDbBackend,
   openTabs: Tabs.open,
-  connect: (address, cluster) => (isPageAddress(address) ? connectPage(address) : connectWebSocket(address, cluster)),
+  connect: (address, ...rest) => (isPageAddress(address) ? connectPage(address) : connectWebSocket(address, ...rest)),
   listen: (options, acceptor) => listenPages((typeof options === "number" ? options : options.port) ?? 0, acceptor),
   pause() {
     // Yield through a message, because browsers throttle the timers of background pages, but not their messages.

@@ -6,8 +6,8 @@ import type { Pipe } from "./pipe.ts";
 export interface ChannelTransportOptions {
   readonly crypto: Pick<Crypto, "randomBytes">;
   readonly clock: Clock;
-  /** Opens a connection to `host:port`. Rejects with an Error that has a human-readable message. */
-  readonly connect: (address: string) => Promise<Pipe>;
+  /** Opens a connection to an address, where it may expect a peer. Rejects with an Error that has a readable message. */
+  readonly connect: (address: string, peer: DialRequest["peer"]) => Promise<Pipe>;
 }
 
 /** The placeholder address for a connection that the application has opened. */
@@ -105,7 +105,7 @@ export class ChannelTransport implements Transport {
 
   async #connect({ address, peer }: DialRequest): Promise<Pipe> {
     if (!this.#isOnline) throw new Error("this device is offline");
-    if (address !== GIVEN) return this.#options.connect(address);
+    if (address !== GIVEN) return this.#options.connect(address, peer);
     const pipe = peer === undefined ? this.#given.shift() : undefined;
     if (pipe === undefined) throw new Error("the application's connection has ended");
     return pipe;

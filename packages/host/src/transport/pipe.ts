@@ -1,3 +1,5 @@
+import type { Terms } from "../base/host-error.ts";
+
 /** A connection that delivers messages whole and in order, or ends. */
 export interface Pipe {
   /** Call this once. It also delivers the messages that arrived before the call. */
@@ -37,6 +39,11 @@ export interface Acceptor {
   readonly sharedStore?: string | undefined;
   /** False while another tab answers for this node. */
   isAnswering?(): boolean;
+  /**
+   * Another cluster's member has dialled this address, and expected one of its peers. Nothing proves that claim.
+   * @param describe returns the warning for a node that has just founded its cluster
+   */
+  onOtherCluster?(describe: (terms: Terms) => string): void;
   /** `remoteHost`: the address of the other end, as far as it is known. */
   accept(pipe: Pipe, remoteHost: string): void;
 }

@@ -1,12 +1,13 @@
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server } from "node:http";
-import { isIPv6 } from "node:net";
+import type { IncomingMessage, Server } from "node:http";
 import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
-import { WebSocketServer } from "ws";
-import { HostError } from "../base/host-error.ts";
+import { clock } from "../base/clock.ts";
+import { HostError, type Terms } from "../base/host-error.ts";
 import { guessCluster } from "../compat/old-nodes.ts";
+import { announcedFormOf } from "./address.ts";
 import { type Acceptor, type Listener, pipeOf, type SocketLike } from "./pipe.ts";
+import { createSocketServer } from "./server-sockets.ts";
 import { SUBPROTOCOL } from "./web-socket.ts";
 
 /** Where to accept connections. */
@@ -20,29 +21,30 @@ export interface ListenOptions {
    * `address`, opening the node waits until the server is listening.
    */
   readonly server?: Server | undefined;
-  /** The `host:port` at which other nodes reach this node, if it differs: a public name, or a proxy. */
+  /** The `host:port` or the `ws://` or `wss://` URL at which other nodes reach this node, if it differs, as behind a proxy. */
   readonly address?: string | undefined;
 }
 
 type Upgrade = (request: IncomingMessage, stream: Duplex, head: Buffer) => void;
 
-const MESSAGE_BYTES = 65_535;
+/** How long the application may take to open the next cluster on its server. */
+const NEXT_CLUSTER_MS = 10_000;
 
 /** Accepts WebSockets that offer the subprotocol and ask for the acceptor's cluster. Rejects with HostError. */
 export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor): Promise<Listener> {
   const { port = 0, host, server: shared, address } = options;
-  const server = shared ?? createServer((_, response) => response.writeHead(426).end());
-  const sockets = new WebSocketServer({
-    noServer: true,
-    maxPayload: MESSAGE_BYTES,
-    perMessageDeflate: false,
-    handleProtocols: () => SUBPROTOCOL,
-  });
-  const removeRoute = addRoute(server, acceptor.cluster, (request, stream, head) =>
+  const announced = address === undefined ? undefined : announcedFormOf(address);
+  const server = shared ?? (await loadHttp()).createServer((_, response) => response.writeHead(426).end());
+  const sockets = await createSocketServer(SUBPROTOCOL);
+  const upgrade: Upgrade = (request, stream, head) =>
     sockets.handleUpgrade(request, stream, head, (socket) =>
       acceptor.accept(pipeOf(socket as unknown as SocketLike), request.socket.remoteAddress ?? ""),
-    ),
-  );
+    );
+  const quietUntil = clock.elapsedMs() + (shared === undefined ? 0 : NEXT_CLUSTER_MS);
+  const onOtherCluster = () => {
+    if (clock.elapsedMs() >= quietUntil) acceptor.onOtherCluster?.(describeOtherCluster);
+  };
+  const removeRoute = addRoute(server, acceptor.cluster, { upgrade, onOtherCluster });
   if (shared === undefined) {
     // Ignore errors, so that a failed accept does not end the process.
     server.on("error", () => undefined);
@@ -57,7 +59,7 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
   const bound = server.address();
   const boundPort = typeof bound === "object" && bound !== null ? bound.port : port;
   return {
-    addresses: address === undefined ? ownAddresses(host).map((one) => hostPort(one, boundPort)) : [address],
+    addresses: announced === undefined ? ownAddresses(host).map((one) => hostPort(one, boundPort)) : [announced],
     async close() {
       removeRoute();
       for (const socket of sockets.clients) socket.terminate();
@@ -71,34 +73,51 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
   };
 }
 
+function describeOtherCluster({ device, team, replacement = "restore its store from a backup" }: Terms): string {
+  return `this ${device} has founded a new ${team}, but another ${team} expects a member at its address. If it replaces that member, ${replacement}`;
+}
+
+/** An `import` evaluates all lazy exports of the module, which makes Node load its whole HTTP client. */
+async function loadHttp(): Promise<typeof import("node:http")> {
+  return process.getBuiltinModule?.("node:http") ?? import("node:http");
+}
+
+interface Route {
+  readonly upgrade: Upgrade;
+  readonly onOtherCluster: () => void;
+}
+
 /** The single `upgrade` listener that all nodes on an HTTP server share. */
 interface Router {
-  readonly upgradeByCluster: Map<string, Upgrade>;
+  readonly routeByCluster: Map<string, Route>;
+  /** Whether several clusters have shared the server. It is then usual that one of them is closed. */
+  isShared: boolean;
   readonly listener: Upgrade;
 }
 
 const routerByServer = new WeakMap<Server, Router>();
 
 /**
- * Passes a cluster's upgrades to `upgrade` until the returned function is called. Throws HostError if the cluster
+ * Passes a cluster's upgrades to its route until the returned function is called. Throws HostError if the cluster
  * already has a route.
  */
-function addRoute(server: Server, cluster: string, upgrade: Upgrade): () => void {
+function addRoute(server: Server, cluster: string, route: Route): () => void {
   const router = routerByServer.get(server) ?? createRouter(server);
-  const { upgradeByCluster, listener } = router;
-  if (upgradeByCluster.has(cluster))
+  const { routeByCluster, listener } = router;
+  if (routeByCluster.has(cluster))
     throw new HostError("option_invalid", `a member of ${cluster} listens on this server already: use another server`);
   routerByServer.set(server, router);
-  if (upgradeByCluster.size === 0) server.on("upgrade", listener);
-  upgradeByCluster.set(cluster, upgrade);
+  if (routeByCluster.size === 0) server.on("upgrade", listener);
+  else router.isShared = true;
+  routeByCluster.set(cluster, route);
   return () => {
-    upgradeByCluster.delete(cluster);
-    if (upgradeByCluster.size === 0) server.off("upgrade", listener);
+    routeByCluster.delete(cluster);
+    if (routeByCluster.size === 0) server.off("upgrade", listener);
   };
 }
 
 function createRouter(server: Server): Router {
-  const upgradeByCluster = new Map<string, Upgrade>();
+  const routeByCluster = new Map<string, Route>();
   const listener: Upgrade = (request, stream, head) => {
     const offered = request.headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim());
     if (!offered?.includes(SUBPROTOCOL)) {
@@ -106,12 +125,14 @@ function createRouter(server: Server): Router {
       if (server.listenerCount("upgrade") === 1) stream.destroy();
       return;
     }
-    const asked = new URLSearchParams(request.url?.split("?")[1]).get("cluster");
-    const upgrade = upgradeByCluster.get(asked ?? guessCluster([...upgradeByCluster.keys()]));
-    if (upgrade === undefined) stream.destroy();
-    else upgrade(request, stream, head);
+    const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
+    const route = routeByCluster.get(query.getAll("cluster").at(-1) ?? guessCluster([...routeByCluster.keys()]));
+    if (route !== undefined) return route.upgrade(request, stream, head);
+    stream.destroy();
+    if (!router.isShared && !query.has("search")) for (const only of routeByCluster.values()) only.onOtherCluster();
   };
-  return { upgradeByCluster, listener };
+  const router: Router = { routeByCluster, listener, isShared: false };
+  return router;
 }
 
 /** The addresses of this host that other nodes may reach, followed by loopback for programs on the same host. */
@@ -123,5 +144,5 @@ function ownAddresses(host: string | undefined): string[] {
 }
 
 function hostPort(host: string, port: number): string {
-  return isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

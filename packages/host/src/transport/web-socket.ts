@@ -1,18 +1,30 @@
+import { readableFormOf, urlOf } from "./address.ts";
 import { type Pipe, pipeOf, type SocketLike } from "./pipe.ts";
 
 export const SUBPROTOCOL = "arctic.team.v1";
 const DIAL_MS = 4_000;
 
+export type OpenSocket = (url: string, subprotocol: string) => WebSocket;
+
 /**
- * Opens a WebSocket to `host:port` with the runtime's own client. The inner channel is encrypted, so plain `ws:` is
- * enough. It uses `wss:` for port 443, which implies a TLS proxy, and in secure pages, which may not open `ws:`.
+ * Opens a WebSocket to an address. A secure page uses `wss:` for `host:port`,
+ * because it may not open `ws:`.
  * @param cluster lets a server that several clusters share find the right node
+ * @param isSearch tells the server that the caller would not be surprised to find another cluster
+ * @param open default: the runtime's own client
  */
-export function connectWebSocket(address: string, cluster: string): Promise<Pipe> {
+export function connectWebSocket(
+  announced: string,
+  cluster: string,
+  isSearch = false,
+  open: OpenSocket = (...args) => new WebSocket(...args),
+): Promise<Pipe> {
   const isSecurePage = (globalThis as { location?: { protocol?: string } }).location?.protocol === "https:";
-  const scheme = address.endsWith(":443") || isSecurePage ? "wss" : "ws";
   return new Promise((resolve, reject) => {
-    const socket = new WebSocket(`${scheme}://${address}/?cluster=${cluster}`, SUBPROTOCOL);
+    const address = readableFormOf(announced);
+    const url = urlOf(address, isSecurePage);
+    url.search += `${url.search && "&"}cluster=${cluster}${isSearch ? "&search" : ""}`;
+    const socket = open(url.href, SUBPROTOCOL);
     const fail = (reason: string) => {
       clearTimeout(timer);
       reject(new Error(`${address}: ${reason}`));

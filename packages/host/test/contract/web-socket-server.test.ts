@@ -1,8 +1,10 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { WebSocketServer } from "ws";
+import { clock } from "../../src/base/clock.ts";
+import { announcedFormOf, readableFormOf } from "../../src/transport/address.ts";
 import type { Pipe } from "../../src/transport/pipe.ts";
 import { connectWebSocket, SUBPROTOCOL } from "../../src/transport/web-socket.ts";
 import { type ListenOptions, listenWebSocket } from "../../src/transport/web-socket-server.ts";
@@ -116,8 +118,46 @@ describe("a node on the application's own HTTP server", () => {
     while (new Set(accepted).size < 2) await once(new WebSocket(`ws://${address}/`, SUBPROTOCOL), "open");
   });
 
+  it("hears of another cluster only once it has long been the server's only cluster, and not from a search", async () => {
+    const server = createServer().listen(0, "127.0.0.1");
+    ends.push(() => server.close());
+    const onOtherCluster = vi.fn();
+    const node = await listenWebSocket(
+      { server, host: "127.0.0.1" },
+      { cluster: CLUSTER, accept: vi.fn(), onOtherCluster },
+    );
+    ends.push(node.close);
+    const callsAfterDial = async (isSearch: boolean) => {
+      await connectWebSocket(node.addresses[0] ?? "", "clu_2", isSearch).catch(() => undefined);
+      return onOtherCluster.mock.calls.length;
+    };
+    expect(await callsAfterDial(false)).toBe(0);
+    const later = vi.spyOn(clock, "elapsedMs").mockReturnValue(Number.MAX_SAFE_INTEGER);
+    ends.push(() => later.mockRestore());
+    expect([await callsAfterDial(true), await callsAfterDial(false)]).toEqual([0, 1]);
+    await (await listenWebSocket({ server }, { cluster: "clu_2", accept: vi.fn() })).close();
+    expect(await callsAfterDial(false)).toBe(1);
+  });
+
   it("closes WebSockets that have no handler", async () => {
     const { address } = await serve();
     await once(upgrade(address, "other").resume(), "close");
+  });
+});
+
+describe("a URL in a peer record", () => {
+  it.each(["ws://example.com:443/", "wss://my-site.example/A_b/%20c?tenant=1", "ws://[::1]:80/sync"])(
+    "keeps %s",
+    (url) => {
+      expect(announcedFormOf(url)).toMatch(/^[A-Za-z0-9.-]+:1$/);
+      expect(readableFormOf(announcedFormOf(url))).toBe(new URL(url).href);
+    },
+  );
+
+  it("is host:port if that means the same", () => {
+    expect(["wss://example.com", "ws://example.com/"].map(announcedFormOf)).toEqual([
+      "example.com:443",
+      "example.com:80",
+    ]);
   });
 });

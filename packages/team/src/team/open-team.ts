@@ -8,7 +8,7 @@ import type { HideableMethod } from "../compat/old-devices.ts";
 import type { Team, TeamMethods, TeamOptions } from "./contract.ts";
 import { memberOf, membersOf } from "./members.ts";
 
-const TERMS = { library: "@arctic/team", device: "device", team: "team" };
+export const TERMS = { library: "@arctic/team", device: "device", team: "team" };
 
 /** How long after its first connection a restored device may take to recover the changes that it has lost. */
 const CATCHES_UP_MS = 5_000;

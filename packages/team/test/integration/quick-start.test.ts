@@ -45,6 +45,23 @@ describe("the host and the team, in the same project", () => {
     expect(stderr + stdout).toBe("{ host: '10.0.0.5', port: 443 } 2\n");
   });
 
+  it.each(["esm", "cjs"] as const)("run when they are bundled as one %s file", async (format) => {
+    const contents = `import { openNode } from "@arctic/host";
+      import { openTeam } from "@arctic/team";
+      (async () => {
+        const listen = "127.0.0.1:0";
+        const node = await openNode({ store: "${format}.db", listen, kinds: {} });
+        const team = await openTeam({ listen, collections: {} });
+        const all = [node, team, await openNode({ invite: node.invite(), kinds: {} })];
+        console.log(node.peers().length);
+        for (const one of all) await one.close();
+      })();`;
+    const outfile = project.write(format === "esm" ? "app.mjs" : "app.cjs", "");
+    await build({ stdin: { contents, resolveDir: project.folder }, bundle: true, platform: "node", format, outfile });
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile], { cwd: project.folder });
+    expect(stderr + stdout).toBe("2\n");
+  });
+
   it("compile under exactOptionalPropertyTypes, with values that are declared as interfaces", () => {
     const inRepository = (path: string) => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
     const compilerOptions = {

@@ -14,7 +14,6 @@ const LIBRARIES = [
   "@stablelib/chacha20poly1305",
   "@standard-schema/spec",
   "ulid",
-  "ws",
   "zod",
 ];
 
