@@ -201,7 +201,8 @@ export class Clients {
     const key = this.#keys.get(owner);
     if (key === undefined || version > key.decidesUntil || this.#keys.has(id)) return;
     const decider = this.deciderOf(rotation, "credentials.write");
-    const isByItself = key.clientId === client.clientId;
+    // The holder of an invite without scopes could otherwise backdate the key's end, and void the admissions of others.
+    const isByItself = key.clientId === client.clientId && !(client.invite && client.scopes.length === 0);
     if (!isByItself && (decider === undefined || !this.isAbove(decider.clientId, client))) return;
     const until = msFromRfc3339(body.replaced_until) ?? 0;
     // If a key is replaced without a grace period, use 0, so that it is also invalid on a host with a slow clock.

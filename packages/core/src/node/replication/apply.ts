@@ -201,8 +201,8 @@ export class Apply {
     const link = from === undefined ? undefined : links.get(from);
     const decided = fleet?.check(record, link);
     if (decided !== undefined || owner === self) return decided ?? ok(record);
-    const isGated = record.kind === "admission" && link !== undefined && isGatekeeperOn(this.#state, link);
-    if (isGated && endOfInvite(this.#state.authority, owner, now.wall)) return err("record_owner_ended", owner);
+    if (link && isGatekeeperOn(this.#state, link) && endOfInvite(this.#state.latestAuthority, owner, now.wall))
+      return err("record_owner_ended", owner);
     const sender = link?.peer;
     const validateWith = (authority: Authority): Result<SignedRecord> => {
       const isHeld = authority.isHeld(record, isDurableRecord);
