@@ -4,7 +4,7 @@ import { clock } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
 import type { Device } from "../device/device.ts";
 import type { Platform } from "../device/platform.ts";
-import { checkAddress } from "../transport/address.ts";
+import { checkAddress, readableFormOf } from "../transport/address.ts";
 
 /** The pause between two rounds doubles from the first to the longest. It is short while the node has no link. */
 const PAUSES_MS = { first: 500, alone: 2_000, longest: 10_000 } as const;
@@ -21,7 +21,7 @@ export function seedsFrom(option: unknown = []): readonly string[] {
   if (!Array.isArray(items) || items.some((item) => typeof item !== "string"))
     throw new HostError("option_invalid", "seeds: pass a list of addresses, or one text with commas between them");
   const seeds = items.map((item: string) => item.trim()).filter((item) => item !== "");
-  for (const seed of seeds) checkAddress(seed);
+  for (const seed of seeds) checkAddress(seed, "seeds");
   return seeds;
 }
 
@@ -68,7 +68,7 @@ function addressesOfMembers(node: ClusterNode): ReadonlySet<string> {
 
 function announcedBy(node: ClusterNode, peer: Device["id"]): readonly string[] {
   const record = node.registry.get("peer", peer, peer);
-  return record !== undefined && "body" in record ? (record.body as PeerBody).addresses : [];
+  return record !== undefined && "body" in record ? (record.body as PeerBody).addresses.map(readableFormOf) : [];
 }
 
 function shuffled(items: readonly string[], crypto: Platform["crypto"]): string[] {

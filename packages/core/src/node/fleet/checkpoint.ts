@@ -11,6 +11,7 @@ import { issueRecord, type SignedRecord, VERSION_PER_MS } from "../../registry/r
 import { scopeName } from "../../trust/scope.ts";
 import type { Decider } from "../../trust/sign-decision.ts";
 
+/** The number of ids that fit into a checkpoint. */
 export const MOST_KEPT = 1_500;
 
 const checkpointShape = object({
@@ -30,11 +31,13 @@ export interface Checkpoint {
   readonly keeps: readonly ClientId[];
 }
 
+/** Returns the contents of a checkpoint, or `undefined` for any other record. Checks no signature. */
 export function checkpointIn(record: SignedRecord): Checkpoint | undefined {
   const isCheckpoint = record.kind === checkpointKind.name && "body" in record;
   return isCheckpoint && hasShape(checkpointShape, record.body) ? record.body : undefined;
 }
 
+/** Signs a checkpoint. It replaces the key's earlier checkpoints, so `until` must not be lower than theirs. */
 export function signCheckpoint({ crypto, operator, customerId, now }: Decider, content: Checkpoint): SignedRecord {
   const head = { kind: checkpointKind.name, id: `${now}`, version: now * VERSION_PER_MS, customerId };
   return issueRecord(crypto, operator, head, { body: { ...content } as unknown as JsonObject });
