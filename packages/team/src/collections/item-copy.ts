@@ -26,18 +26,20 @@ const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 /** An item's hidden method that lends its contents. */
 const LEND = Symbol("lend");
 
-/** All items share these accessors, and therefore their hidden class. That makes `isMarked` fast. */
+/** All items share these accessors, and therefore their hidden class. */
 const ACCESSORS = { value: accessorOf("value"), at: accessorOf("at"), complaint: accessorOf("complaint") };
 
-function accessorOf(name: string): PropertyDescriptor & ThisType<{ [LEND](): Record<string, unknown> }> {
+function accessorOf(
+  name: string,
+): PropertyDescriptor & ThisType<{ [LEND](toAssign: boolean): Record<string, unknown> }> {
   return {
     enumerable: true,
     configurable: true,
     get() {
-      return this[LEND]()[name];
+      return this[LEND](false)[name];
     },
     set(value: unknown) {
-      this[LEND]()[name] = value;
+      this[LEND](true)[name] = value;
     },
   };
 }
@@ -50,19 +52,25 @@ export class ItemCopy {
   readonly by: string;
   readonly isValid: boolean;
   readonly #make: () => Item<unknown> | InvalidItem;
-  readonly #onLend: () => void;
-  #snapshot: Snapshot<Item<unknown> | InvalidItem>;
+  readonly #onLend: (copy: ItemCopy) => void;
+  #contents: Item<unknown> | InvalidItem;
+  /** The state in which `#contents` was made: its value, and the time in its date. */
+  #snapshot: Snapshot;
+  readonly #atMs: number;
+  #isAssigned = false;
   #isLent = false;
 
   /**
    * @param make returns a new copy of the saved item.
    * @param onLend is called at the first read, and at the first read after each `takeBack`.
    */
-  constructor(make: () => Item<unknown> | InvalidItem, onLend: () => void) {
+  constructor(make: () => Item<unknown> | InvalidItem, onLend: (copy: ItemCopy) => void) {
     this.#make = make;
     this.#onLend = onLend;
-    this.#snapshot = new Snapshot(make());
-    const first = this.#snapshot.value;
+    const first = make();
+    this.#contents = first;
+    this.#snapshot = new Snapshot(first.value);
+    this.#atMs = first.at.getTime();
     this.id = first.id;
     this.by = first.by;
     this.isValid = !("complaint" in first);
@@ -70,21 +78,22 @@ export class ItemCopy {
     Object.defineProperty(item, "value", ACCESSORS.value).by = first.by;
     Object.defineProperty(item, "at", ACCESSORS.at);
     if (!this.isValid) Object.defineProperty(item, "complaint", ACCESSORS.complaint);
-    Object.defineProperties(item, { [LEND]: { value: () => this.#lend() }, [INSPECT]: { value: withoutGetters } });
+    Object.defineProperties(item, {
+      [LEND]: { value: (toAssign: boolean) => this.#lend(toAssign) },
+      [INSPECT]: { value: withoutGetters },
+    });
     this.item = item as unknown as Item<unknown>;
   }
 
   /** True if the application has added a property to the item itself, deleted a property, or replaced `id` or `by`. */
   get isMarked(): boolean {
     const { item } = this;
-    let count = 0;
-    for (const _ in item) count += 1;
-    return count !== (this.isValid ? 4 : 5) || item.id !== this.id || item.by !== this.by;
+    return Object.keys(item).length !== (this.isValid ? 4 : 5) || item.id !== this.id || item.by !== this.by;
   }
 
-  /** True if the application has modified the copy. The modified copy must no longer be listed. */
+  /** True if the application has read the copy and modified it. The modified copy must no longer be listed. */
   get isChanged(): boolean {
-    return this.isMarked || (this.#isLent && !this.#snapshot.isIntact);
+    return this.#isLent && !this.#isIntact();
   }
 
   /** Notes that the copy was found unchanged. It needs no further check until it is read again. */
@@ -92,14 +101,22 @@ export class ItemCopy {
     this.#isLent = false;
   }
 
-  #lend(): Item<unknown> {
+  #isIntact(): boolean {
+    return !this.#isAssigned && Object.is(this.#contents.at.getTime(), this.#atMs) && this.#snapshot.isIntact;
+  }
+
+  #lend(toAssign: boolean): Item<unknown> {
     if (!this.#isLent) {
       // An earlier reader may have kept the value and modified it since, so check it before lending it again.
-      if (!this.#snapshot.isIntact) this.#snapshot = new Snapshot(this.#make());
+      if (!this.#isIntact()) {
+        this.#contents = this.#make();
+        this.#snapshot = new Snapshot(this.#contents.value);
+      }
       this.#isLent = true;
-      this.#onLend();
+      this.#onLend(this);
     }
-    return this.#snapshot.value;
+    this.#isAssigned ||= toAssign;
+    return this.#contents;
   }
 }
 

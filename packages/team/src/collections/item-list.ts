@@ -1,6 +1,9 @@
 import { compareTexts, SortedView } from "@arctic/host/internal";
 import type { Item, ItemCopy } from "./item-copy.ts";
 
+/** Looking for marks takes time, so the items of a longer list keep their marks. */
+const MOST_CHECKED = 1_000;
+
 /**
  * The application's copy of a list of items. The application may sort the array or mark its items. The next `list`
  * notices that, and returns a new array.
@@ -8,9 +11,9 @@ import type { Item, ItemCopy } from "./item-copy.ts";
 export class ItemList {
   readonly #view: SortedView<ItemCopy>;
   readonly #onMarked: (copy: ItemCopy) => void;
-  /** The copies that `#given` was made from, in an array that is not frozen and therefore faster to read. */
   #copies: readonly ItemCopy[] = [];
-  #listed: readonly ItemCopy[] | undefined;
+  /** The items of `#copies`: in a private array, and in the application's array. */
+  #items: readonly Item<unknown>[] = [];
   #given: readonly Item<unknown>[] = [];
 
   /** @param onMarked must replace the copy, and invalidate its key */
@@ -24,19 +27,18 @@ export class ItemList {
   }
 
   list(): readonly Item<unknown>[] {
-    const copies = this.#copies;
-    const given = this.#given;
-    let isIntact = given.length === copies.length;
-    for (let at = 0; at < copies.length; at += 1) {
-      const copy = copies[at] as ItemCopy;
-      if (copy.isMarked) this.#onMarked(copy);
-      isIntact &&= given[at] === copy.item;
-    }
-    const listed = this.#view.list();
-    if (listed === this.#listed && isIntact) return given;
-    this.#listed = listed;
-    this.#copies = [...listed];
-    this.#given = this.#copies.map(({ item }) => item);
+    if (this.#copies.length <= MOST_CHECKED) for (const copy of this.#copies) if (copy.isMarked) this.#onMarked(copy);
+    const copies = this.#view.list();
+    if (copies !== this.#copies) this.#items = copies.map(({ item }) => item);
+    else if (isSameList(this.#given, this.#items)) return this.#given;
+    this.#copies = copies;
+    this.#given = this.#items.slice();
     return this.#given;
   }
+}
+
+function isSameList(a: readonly unknown[], b: readonly unknown[]): boolean {
+  // `Object.is` is much faster than `===` here, because V8 then need not read the objects.
+  for (let at = 0; at < a.length; at += 1) if (!Object.is(a[at], b[at])) return false;
+  return a.length === b.length;
 }

@@ -35,8 +35,9 @@ export class Items {
   #entriesByItem = new Map<string, Entry[]>();
   /** The winning entries that are not deletions. */
   readonly #winnerByItem = new Map<string, Entry>();
-  /** The items whose copies the application has read since the last `list`. */
-  readonly #lentKeys = new Set<string>();
+  /** The copies that the application has read since the last `list`. */
+  readonly #lent = new Set<ItemCopy>();
+  readonly #onLend = (copy: ItemCopy) => this.#lent.add(copy);
   /** The member and the right of each device with entries, when its first entry was added. */
   readonly #writerByDevice = new Map<PeerId, string>();
   readonly #valid = this.#listOf(true);
@@ -93,7 +94,8 @@ export class Items {
   /** An item's value, if it fits the schema. */
   get(id: string, member: string): unknown {
     const key = this.#keyOf(id, member);
-    this.#dropChangedCopy(key);
+    const lent = this.#winnerByItem.get(key)?.given.copy;
+    if (lent?.isChanged) this.#dropCopy(lent);
     const copy = this.#copyOf(key);
     return copy?.isValid ? copy.item.value : undefined;
   }
@@ -116,7 +118,7 @@ export class Items {
         const copy = this.#copyOf(key);
         return copy?.isValid === isValid ? copy : undefined;
       },
-      ({ id, by }) => this.#dropChangedCopy(this.#keyOf(id, by)),
+      (copy) => this.#dropCopy(copy),
     );
   }
 
@@ -126,16 +128,18 @@ export class Items {
   }
 
   #checkLentCopies(): void {
-    for (const key of this.#lentKeys) {
-      this.#dropChangedCopy(key);
-      this.#winnerByItem.get(key)?.given.copy?.takeBack();
-    }
-    this.#lentKeys.clear();
+    for (const copy of this.#lent)
+      if (copy.isChanged) this.#dropCopy(copy);
+      else copy.takeBack();
+    this.#lent.clear();
   }
 
-  #dropChangedCopy(key: string): void {
+  /** Makes the next reader get a new copy of an item, unless this copy is outdated already. */
+  #dropCopy(copy: ItemCopy): void {
+    const key = this.#keyOf(copy.id, copy.by);
     const given = this.#winnerByItem.get(key)?.given;
-    if (!given?.copy?.isChanged) return;
+    this.#lent.delete(copy);
+    if (given?.copy !== copy) return;
     delete given.copy;
     this.#invalidate(key);
   }
@@ -154,8 +158,8 @@ export class Items {
     if (after === undefined) this.#winnerByItem.delete(key);
     else this.#winnerByItem.set(key, after);
     // Drop the old winner's copy. That entry may win again, and its copy may be modified in the meantime.
+    if (before?.given.copy) this.#lent.delete(before.given.copy);
     delete before?.given.copy;
-    this.#lentKeys.delete(key);
     this.#invalidate(key);
     return true;
   }
@@ -163,10 +167,7 @@ export class Items {
   #copyOf(key: string): ItemCopy | undefined {
     const winner = this.#winnerByItem.get(key);
     if (winner === undefined) return undefined;
-    winner.given.copy ??= new ItemCopy(
-      () => this.#itemOf(winner),
-      () => this.#lentKeys.add(key),
-    );
+    winner.given.copy ??= new ItemCopy(() => this.#itemOf(winner), this.#onLend);
     return winner.given.copy;
   }
 
