@@ -110,6 +110,8 @@ export const unpacedRecords = 8;
 export const windowPingMs = 2 * SECOND_MS;
 /** New records are pushed to this many links, and offered to the others. */
 export const pushLinks = 6;
+/** More new records than this in one push are a burst. */
+export const burstRecords = 16;
 export const pushEveryMs = 100;
 export const offerAfterMs = 100;
 export const offerEntries = 1024;

@@ -20,6 +20,8 @@ interface Turn {
 export class Writes {
   readonly #engine: Engine;
   #turn: Turn | undefined;
+  /** True if a writer has paused in the last turn. Its burst then continues in the next turn. */
+  #hasPaused = false;
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -35,13 +37,15 @@ export class Writes {
   /** Returns a promise for the end of this turn if the turn has lasted long enough. A writer then awaits it. */
   pause(): Promise<void> | undefined {
     this.#turn ??= this.#beginTurn();
-    return clock.elapsedMs() - this.#turn.startedAt < TURN_MS ? undefined : this.#turn.ended;
+    this.#hasPaused = clock.elapsedMs() - this.#turn.startedAt >= TURN_MS;
+    return this.#hasPaused ? this.#turn.ended : undefined;
   }
 
   /** Like `Engine.saved`, but also pauses, because a store in memory resolves without a turn of the event loop. */
   async saved(): Promise<void> {
+    const turn = this.#turn;
     await this.#engine.saved();
-    await this.pause();
+    if (this.#turn === turn) await this.pause();
   }
 
   /** Sends the records that wait for the end of the turn. */
@@ -57,6 +61,6 @@ export class Writes {
         this.#turn = undefined;
       }),
     );
-    return { startedAt: clock.elapsedMs(), ended, writes: 0 };
+    return { startedAt: clock.elapsedMs(), ended, writes: this.#hasPaused ? SENT_AT_ONCE : 0 };
   }
 }

@@ -72,12 +72,14 @@ export class Gossip {
   }
 
   #push(): void {
-    const { timers, links } = this.#state;
+    const { timers, links, fleet } = this.#state;
     if (this.#unpushed.size === 0) return;
     // Include a peer whose membership has just ended, so that it learns of this before its link is closed.
     const members = links.inUse().filter((link) => this.#heartbeats.hasBegun(link));
-    for (const link of this.#state.someOf(members, LIMITS.pushLinks))
-      this.#flowControl.push(link, this.#unknownTo(link, this.#unpushed));
+    // In a fleet's burst, the writer pushes to all its links and the others only offer, which avoids most duplicates.
+    const isBurst = fleet && this.#unpushed.size > LIMITS.burstRecords;
+    for (const link of isBurst ? members : this.#state.someOf(members, LIMITS.pushLinks))
+      this.#flowControl.push(link, this.#unknownTo(link, isBurst ? this.#urgent : this.#unpushed));
     this.#unpushed.clear();
     this.#urgent.clear();
     timers.set("push", LIMITS.pushEveryMs, () => this.#push());
