@@ -1,10 +1,10 @@
 /** The internals on which @arctic/team is built. They are not for applications, and may change in any version. */
 export { clock } from "./base/clock.ts";
-export { stable } from "./base/frozen.ts";
 export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-error.ts";
 export { Listeners } from "./base/listeners.ts";
 export { checkedJson, validate } from "./base/schema.ts";
 export { compareTexts, SortedView } from "./base/sorted-view.ts";
+export { stable } from "./base/stable.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { Device } from "./device/device.ts";
 export { openDevice } from "./device/open-device.ts";

@@ -98,7 +98,7 @@ export class AfterApply {
         this.#ended.add(peer);
         this.#parts.dialer.ended(peer);
         const ending = authority.endingOf(peer);
-        outbox.notify({ type: "peer_ended", peer, how, ...(ending === undefined ? {} : { ending }) });
+        outbox.notify({ type: "peer_ended", peer, how, ...(ending && { ending }) });
       }
     }
     for (const link of links.inUse()) {
@@ -123,7 +123,7 @@ export class AfterApply {
         type: "applied",
         records,
         dropped: [],
-        ...(from === undefined ? {} : { from }),
+        ...(from && { from }),
       });
     }
     this.#applied = [];

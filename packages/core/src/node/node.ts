@@ -219,7 +219,7 @@ export class Node implements ClusterNode {
   #open(input: InputOf<"opened">): Rejection | undefined {
     if (input.direction === "in") {
       const { link, binding, remoteHost, voucher } = input;
-      const origin = { direction: "in" as const, remoteHost, ...(voucher === undefined ? {} : { voucher }) };
+      const origin = { direction: "in" as const, remoteHost, ...(voucher && { voucher }) };
       return this.#handshakes.opened(link, origin, binding);
     }
     const dial = this.#dialer.redeem(input.dial);

@@ -35,12 +35,10 @@ export function createRecordsNode(options: NodeOptions): ClusterNode {
 
 /**
  * Begins to check whether a node and its linked members hold what the other side holds now. Call the returned function
- * until it is true, and feed `wake` after each call. The node comes from `createRecordsNode` or `createFleetNode`.
+ * until it is true, and feed `wake` after each call. The node must come from `createRecordsNode` or `createFleetNode`.
  */
 export function beginSyncCheck(node: ClusterNode): () => boolean {
-  const { syncChecks } = node as Node;
-  if (syncChecks === undefined) throw new TypeError("this node has no sync checks: create it with createRecordsNode");
-  return syncChecks.begin();
+  return ((node as Node).syncChecks as SyncChecks).begin();
 }
 
 export function recordsKindTable(kinds: NodeOptions["kinds"] = []): KindTable {

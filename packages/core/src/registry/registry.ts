@@ -184,9 +184,8 @@ export class Registry {
     return entryOf(this.#liveByKind, kind, () =>
       Object.freeze(
         [...this.ofKind(kind)]
-          .filter(({ isUnderstood }) => isUnderstood)
           .sort((a, b) => (a.key < b.key ? -1 : 1))
-          .flatMap(({ record }) => (isTombstone(record) ? [] : [record])),
+          .flatMap(({ record, isUnderstood }) => (isTombstone(record) || !isUnderstood ? [] : [record])),
       ),
     );
   }

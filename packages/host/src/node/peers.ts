@@ -1,7 +1,8 @@
 import type { ClusterNode, PeerBody, PeerId } from "@arctic/core";
 import { clock } from "../base/clock.ts";
-import { frozen, stable } from "../base/frozen.ts";
+import { frozen } from "../base/frozen.ts";
 import { Listeners } from "../base/listeners.ts";
+import { stable } from "../base/stable.ts";
 import type { Device } from "../device/device.ts";
 import type { Peer } from "./contract.ts";
 import { subscribeTo } from "./subscribe.ts";

@@ -104,8 +104,8 @@ export class Outbox {
       records: [...this.#recordByKey.values()],
       drop: [...this.#erased],
       book: [...this.#bookByPeer.values()],
-      ...(this.#license === undefined ? {} : { license: this.#license }),
-      ...(this.#flags === undefined ? {} : { flags: this.#flags }),
+      ...(this.#license && { license: this.#license }),
+      ...(this.#flags && { flags: this.#flags }),
     };
   }
 }
