@@ -93,7 +93,9 @@ it("admits exactly as many hosts as the ticket allows, even if they ask at once 
 
 it("refuses a host for which the license has no seat, and keeps its use", async () => {
   const ticket = await ticketFor(10);
-  for (let count = 1; count < SEATS; count += 1) await redeem(ticket);
+  const { records } = await redeem(ticket);
+  for (let count = 2; count < SEATS; count += 1) await redeem(ticket);
+  await refusedOverGossip(ticket, records);
   await expect(redeem(ticket)).rejects.toMatchObject({ code: "NODE_LIMIT_EXCEEDED" });
   expect((await founder.listTickets()).tickets).toMatchObject([{ uses_left: 10 - (SEATS - 1) }]);
 });

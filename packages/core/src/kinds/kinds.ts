@@ -17,13 +17,14 @@ export function kindTable(embedded: readonly KindDefinition[] = []): KindTable {
 /** Like `kindTable`, with this definition of services, and without policy records. */
 export function kindTableWith(service: KindDefinition, embedded: readonly KindDefinition[] = []): KindTable {
   for (const kind of embedded) {
+    // Peers that do not know the kind treat it by these rules.
     if (
       kind.retention === "ephemeral" ||
       (kind.retention === "durable") !== kind.name.endsWith("!") ||
       kind.group !== "others"
     ) {
       throw new TypeError(
-        `${kind.name}: a durable kind's name ends in !, and an embedder's kind is in the group others, because peers that do not know it treat it so`,
+        `${kind.name}: a durable kind's name ends in !, and an embedder's kind is in the group others`,
       );
     }
     if ((kind.recordBytes ?? 0) > LIMITS.largestRecordBytes)

@@ -129,7 +129,7 @@ describe("the life cycle", () => {
   test("a partitioned node is forgotten, and returns with its records although its invite has expired", async () => {
     const founder = await server();
     const invite = founder.invite({ uses: 2, expiresInMs: 3_000 });
-    const [a, b] = await Promise.all(["a", "b"].map((name) => server({ invite, name, ephemeral: SHORT })));
+    const [a, b] = await Promise.all([server({ invite, ephemeral: SHORT }), server({ invite, ephemeral: SHORT })]);
     await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
     for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
     await founder.leave();

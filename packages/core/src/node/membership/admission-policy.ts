@@ -4,6 +4,7 @@ import { type ClusterId, type PeerId, ulidOf } from "../../identity/id.ts";
 import { checkRecordProof, type SignedRecord } from "../../registry/record.ts";
 import type { Authority } from "../../trust/authority.ts";
 import type { Greeting } from "../../trust/handshake.ts";
+import { endOfInvite } from "../../trust/invites.ts";
 import type { Dial } from "../state/dial.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -18,8 +19,8 @@ export function checkAnswering(state: NodeState, theirs: Greeting, { cause }: Di
   // In a fleet, the address may belong to a member that this peer has not heard of.
   if (state.fleet || state.isMember(theirs.peer_id)) return undefined;
   if (cause.admission === undefined) return rejectionOf("admission_needed", theirs.peer_id);
-  if (state.authority.clients.deciderOf(cause.admission, "peers.write") === undefined)
-    return rejectionOf("decision_without_right", `the admission of ${cause.admission.id}`);
+  const withoutRight = checkRight(state, cause.admission);
+  if (withoutRight !== undefined) return withoutRight;
   if (cause.admission.id !== theirs.peer_id) return rejectionOf("handshake_wrong_peer", theirs.peer_id);
   // The cluster may have changed since the dial began.
   return checkRoom(state, theirs.peer_id);
@@ -54,10 +55,13 @@ export function checkAdmission(state: NodeState, admission: SignedRecord): Rejec
   if (!proven.ok) return proven.rejection;
   const licensed = checkLicensed(state, "admission");
   if (!licensed.ok) return licensed.rejection;
-  const { clients } = state.authority;
-  if (clients.deciderOf(admission, "peers.write") === undefined && !clients.deciderOf(admission)?.invite)
-    return rejectionOf("decision_without_right", `the admission of ${admission.id}`);
-  return checkRoom(state, admission.id as PeerId);
+  return checkRight(state, admission) ?? checkRoom(state, admission.id as PeerId);
+}
+
+function checkRight({ authority }: NodeState, admission: SignedRecord): Rejection | undefined {
+  if (authority.clients.deciderOf(admission, "peers.write") || authority.clients.deciderOf(admission)?.invite)
+    return undefined;
+  return rejectionOf("decision_without_right", `the admission of ${admission.id}`);
 }
 
 /**
@@ -82,6 +86,14 @@ export function checkRoom(state: NodeState, newcomer: PeerId | undefined): Rejec
 export function isGatekeeperOn(state: NodeState, { peer, direction }: Link): boolean {
   const standing = state.latestAuthority.standingOf(peer) ?? state.standingOf(peer);
   return standing === undefined ? direction === "in" : standing !== "member";
+}
+
+/** True if an invite signed the record, and its terms or the license allow no further peer. */
+export function isInviteClosed(state: NodeState, record: SignedRecord): boolean {
+  return !!(
+    endOfInvite(state.latestAuthority, record.owner, state.now.wall) ||
+    (state.latestAuthority.clients.deciderOf(record)?.invite && checkRoom(state, undefined))
+  );
 }
 
 /** True for a peer that left or was revoked. Another admission does not bring it back. */

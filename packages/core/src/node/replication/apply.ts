@@ -15,10 +15,9 @@ import type { RegistryEntry } from "../../registry/registry.ts";
 import { isAhead, isDurable, isExpired } from "../../registry/retention.ts";
 import { checkKindRules } from "../../registry/validation.ts";
 import type { Authority } from "../../trust/authority.ts";
-import { endOfInvite } from "../../trust/invites.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
-import { isGatekeeperOn } from "../membership/admission-policy.ts";
+import { isGatekeeperOn, isInviteClosed } from "../membership/admission-policy.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
 
@@ -201,7 +200,7 @@ export class Apply {
     const link = from === undefined ? undefined : links.get(from);
     const decided = fleet?.check(record, link);
     if (decided !== undefined || owner === self) return decided ?? ok(record);
-    if (link && isGatekeeperOn(this.#state, link) && endOfInvite(this.#state.latestAuthority, owner, now.wall))
+    if (link && isGatekeeperOn(this.#state, link) && isInviteClosed(this.#state, record))
       return err("record_owner_ended", owner);
     const sender = link?.peer;
     const validateWith = (authority: Authority): Result<SignedRecord> => {

@@ -8,7 +8,9 @@ import { by, crypto, foundingOf, identityOf, NOW, operatorOf } from "../../suppo
 
 const founder = operatorOf("founder");
 const ticket = operatorOf("ticket");
-const [a, b, c] = ["a", "b", "c"].map(identityOf);
+const a = identityOf("a");
+const b = identityOf("b");
+const c = identityOf("c");
 const START = NOW - 10 * HOUR_MS;
 const terms = { uses: 2, expires_at: rfc3339FromMs(NOW + HOUR_MS) };
 const founding = foundingOf(founder, a.peerId);
