@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { MessageChannel } from "node:worker_threads";
 import { type Change, memoryBackend, type Operation, openNode } from "@arctic/host";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";

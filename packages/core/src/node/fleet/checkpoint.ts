@@ -26,6 +26,7 @@ export const checkpointKind = {
   recordBytes: 64 * 1024,
 };
 
+/** The contents of a checkpoint. Of its credentials up to the version `until`, the key keeps only the listed ones. */
 export interface Checkpoint {
   readonly until: number;
   readonly keeps: readonly ClientId[];

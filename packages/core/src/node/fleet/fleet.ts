@@ -1,7 +1,7 @@
 import { err, ok, type Result } from "../../base/result.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import { pagesOf } from "../../gossip/pages.ts";
-import { type ClientId, isId, type OwnerId, type PeerId } from "../../identity/id.ts";
+import { type ClientId, isId, type OperatorKeyId, type OwnerId, type PeerId } from "../../identity/id.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
 import { checkRecordProof, isTombstone, type SignedRecord } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
@@ -124,8 +124,9 @@ export class Fleet implements FleetRules {
 
   #checkFirstLease(record: SignedRecord, { admission }: Lease, link: Link | undefined): Result<SignedRecord> {
     const state = this.#state;
-    const { clients } = state.latestAuthority.clients.key(admission.owner) ? state.latestAuthority : state.authority;
-    const key = clients.key(admission.owner);
+    const keyId = admission.owner as OperatorKeyId;
+    const { clients } = state.latestAuthority.clients.key(keyId) ? state.latestAuthority : state.authority;
+    const key = clients.key(keyId);
     if (key === undefined || clients.get(key.clientId)?.invite === undefined)
       return err("record_owner_unknown", admission.owner);
     const proven = checkRecordProof(state.crypto, admission);

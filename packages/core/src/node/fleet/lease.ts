@@ -10,7 +10,6 @@ import type { Identity } from "../../identity/identity.ts";
 import { kindOf } from "../../kinds/define.ts";
 import { checkRecordShape, issueRecord, type SignedRecord, VERSION_PER_MS, versionAt } from "../../registry/record.ts";
 import { isOwnAdmission } from "../../trust/authority.ts";
-import type { OwnAdmission } from "../../trust/decision.ts";
 
 export const LONGEST_LEASE_MS = 40 * DAY_MS;
 
@@ -30,8 +29,9 @@ export const leaseKind = kindOf({
   shape: leaseShape,
 });
 
+/** The contents of a lease. */
 export interface Lease {
-  readonly admission: OwnAdmission;
+  readonly admission: SignedRecord;
   readonly durationMs: number;
   readonly endsAt: Millis;
 }
@@ -39,7 +39,7 @@ export interface Lease {
 /** Returns the contents of a lease, or `undefined` for any other record. Checks no signature. */
 export function leaseIn(record: SignedRecord | undefined): Lease | undefined {
   if (record?.kind !== leaseKind.name || !("body" in record) || !hasShape(leaseShape, record.body)) return undefined;
-  const admission = record.body.admission as unknown as OwnAdmission;
+  const admission = record.body.admission as unknown as SignedRecord;
   const durationMs = record.body.duration_ms;
   if (admission.id !== record.owner || admission.customer_id !== record.customer_id) return undefined;
   return { admission, durationMs, endsAt: versionAt(record.version) + durationMs };
