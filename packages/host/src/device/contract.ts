@@ -27,10 +27,17 @@ export interface HostOptions<Listen = never> {
 export interface HostWarning {
   /**
    * `clock_differs`: the clock differs from the connected members' clocks. `duplicate_device`: a copy of this store is
-   * also running. `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
+   * also running. `not_admitted`: the cluster has forgotten this ephemeral node, and does not let it join again.
+   * `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
    * this address. `option_unknown`: an option has no effect.
    */
-  readonly code: "clock_differs" | "duplicate_device" | "store_failed" | "other_cluster" | "option_unknown";
+  readonly code:
+    | "clock_differs"
+    | "duplicate_device"
+    | "store_failed"
+    | "other_cluster"
+    | "option_unknown"
+    | "not_admitted";
   /** What is wrong, and what to do. */
   readonly message: string;
 }

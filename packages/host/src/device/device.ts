@@ -66,6 +66,10 @@ export class Device {
   readonly startedAt = clock.elapsedMs();
   /** Why a member has last refused this device. */
   refusal: JoinFailure | undefined;
+  /** A library replaces this once the device has opened. */
+  onRefusal = (refusal: JoinFailure): void => {
+    this.refusal = refusal;
+  };
   readonly #parts: DeviceParts;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
@@ -203,7 +207,7 @@ export class Device {
 
   #onNotice(notice: Notice): void {
     this.warnings.onNotice(notice);
-    if (notice.type === "not_admitted") this.refusal = notice.refusal === "removed" ? "withdrawn" : notice.refusal;
+    if (notice.type === "not_admitted") this.onRefusal(notice.refusal === "removed" ? "withdrawn" : notice.refusal);
     if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
     if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
     if (notice.type === "applied") {

@@ -41,8 +41,6 @@ export class Warnings {
       this.#cancelClockCheck?.();
       this.#cancelClockCheck = clock.after(CLOCK_SETTLES_MS, () => this.#checkClock());
     }
-    if (notice.type === "not_admitted" && notice.refusal === "clock")
-      this.warn("clock_differs", `another ${terms.device}'s clock differs too much from this one's: set the clocks`);
     if (notice.type === "duplicate_identity")
       this.warn(
         "duplicate_device",

@@ -1,6 +1,7 @@
 import { founderOf, isId } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
 import { membersWithoutFleets } from "../compat/fleets.ts";
+import { isGreeted, joinError } from "../device/admission.ts";
 import type { HostMethods } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
 import { endKey, invitationBy } from "../membership/decisions.ts";
@@ -37,6 +38,19 @@ export function fleetMethods(device: Device): FleetMethods & Pick<HostMethods, "
   };
 }
 
+/** Tells the application if a running node cannot join its cluster again. */
+export function warnOfRefusals(device: Device): void {
+  device.onRefusal = (refusal) => {
+    const { message } = joinError(device.signer().terms, refusal);
+    if (refusal === "clock") device.warnings.warn("clock_differs", message);
+    else if (!isGreeted(device)) device.warnings.warn("not_admitted", message);
+  };
+}
+
+function isLinkedToMember(device: Device): boolean {
+  return device.linked().some((peer) => device.node.peers.isMember(peer as Device["id"]));
+}
+
 function hasOtherMembers({ node }: Device): boolean {
   return node.peers.list().some(({ standing }) => standing === "member");
 }
@@ -63,9 +77,8 @@ function invite(device: Device, options: SharedInviteOptions): string {
 async function leave(device: Device): Promise<boolean> {
   const { engine } = device;
   try {
-    const isMember = device.node.cluster.standing === "member";
-    const isHeard = device.linked().some((peer) => device.node.peers.isMember(peer as Device["id"]));
-    if (!isMember) return true;
+    if (device.node.cluster.standing !== "member") return true;
+    const isHeard = isLinkedToMember(device);
     endOwnKeys(device);
     engine.feed({ type: "leave" });
     await engine.saved();

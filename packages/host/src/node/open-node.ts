@@ -7,7 +7,7 @@ import type { Platform } from "../device/platform.ts";
 import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { forgetterOf } from "../fleet/forgetting.ts";
 import { fleetLibrary } from "../fleet/library.ts";
-import { fleetMethods } from "../fleet/methods.ts";
+import { fleetMethods, warnOfRefusals } from "../fleet/methods.ts";
 import type { HostNode, Kinds, NodeMethods, NodeOptions } from "./contract.ts";
 import { definitionOf, RECORD_LIMITS } from "./kind.ts";
 import { PeerWatch } from "./peers.ts";
@@ -51,6 +51,7 @@ export async function openNodeOn<K extends Kinds, Listen>(
   // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
   const given = { ...options, invite: options.invite || undefined };
   const device = await openDevice(platform, fleetLibrary(platform, { terms: TERMS, rules }, given), given);
+  warnOfRefusals(device);
   const forgetSoon = forgetterOf(device);
   const queue = new WriteQueue(device);
   const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) }));

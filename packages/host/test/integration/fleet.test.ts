@@ -140,6 +140,23 @@ describe("the life cycle", () => {
     for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
   });
 
+  test("a forgotten node is warned if no member remembers it, and its invite has ended", async () => {
+    const store = memoryBackend();
+    const seed = await server({ store });
+    const invite = seed.invite({ uses: 1 });
+    const warnings: string[] = [];
+    const node = await openForTest({ invite, ephemeral: SHORT, onWarning: ({ code }) => warnings.push(code) });
+    node.setOnline(false);
+    await expect.poll(() => seed.peers(), WITHIN).toHaveLength(1);
+    await seed.remove(invite);
+    await seed.close();
+    const restarted = await server({ store });
+    node.setOnline(true);
+    node.connect(addressOf(restarted));
+    await expect.poll(() => warnings, WITHIN).toEqual(["not_admitted"]);
+    expect(restarted.peers()).toHaveLength(1);
+  });
+
   test("a store whose node has left joins as a new node", async () => {
     const seed = await server();
     const options = { invite: seed.invite({ uses: 2 }), store: memoryBackend() };
