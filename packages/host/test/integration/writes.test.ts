@@ -1,5 +1,4 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { MessageChannel } from "node:worker_threads";
 import { type Change, memoryBackend, type Operation, openNode } from "@arctic/host";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
@@ -14,8 +13,8 @@ function putsOf(count: number, value: unknown): Operation<unknown>[] {
 async function distantNodes(): Promise<readonly [TestNode, TestNode]> {
   const near = new MessageChannel();
   const far = new MessageChannel();
-  near.port2.on("message", (data) => setTimeout(() => far.port2.postMessage(data), 30));
-  far.port2.on("message", (data) => setTimeout(() => near.port2.postMessage(data), 30));
+  near.port2.onmessage = ({ data }) => setTimeout(() => far.port2.postMessage(data), 30);
+  far.port2.onmessage = ({ data }) => setTimeout(() => near.port2.postMessage(data), 30);
   onTestFinished(() => {
     near.port2.close();
     far.port2.close();
