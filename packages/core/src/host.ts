@@ -22,6 +22,7 @@ export {
   signCheckpoint,
 } from "./node/fleet/checkpoint.ts";
 export { createFleetNode } from "./node/fleet/fleet-node.ts";
+export { signForgotten } from "./node/fleet/forgotten.ts";
 export { type Lease, leaseIn, signLease } from "./node/fleet/lease.ts";
 export { RENEWED_AFTER } from "./node/fleet/leases.ts";
 export { beginSyncCheck, createRecordsNode } from "./node/records-node.ts";

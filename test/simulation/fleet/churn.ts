@@ -13,10 +13,11 @@ import { createRandom, type Random } from "../random.ts";
 import { Process, World } from "../team/world.ts";
 
 const kinds = { services: defineKind("service", z.number()) };
-const REPLICAS = 5;
 const FORGOTTEN_AFTER_MS = 15_000;
 /** A dead replica is forgotten after a third more than its time, and the sides of a partition dial within a minute. */
 const SETTLES_WITHIN_MS = 90_000;
+/** The news of a crash crosses three hops within this time. */
+const NOTICED_WITHIN_MS = 3_000;
 const CHECKED_EVERY = 25;
 /** The founder's credential; a lease, a peer record and a service for each replica; and what an invite leaves. */
 const RECORDS = { fixed: 1, perReplica: 3, perInvite: 5 } as const;
@@ -30,6 +31,7 @@ interface Replica {
 export class Churn {
   /** How often each event has happened. */
   readonly counts = new Map<string, number>();
+  readonly #replicas: number;
   readonly #random: Random;
   readonly #world: World;
   readonly #running: Replica[] = [];
@@ -37,7 +39,8 @@ export class Churn {
   #credential: { readonly secret: string } | { readonly invite: string };
   #started = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, replicas: number) {
+    this.#replicas = replicas;
     this.#random = createRandom(seed);
     this.#world = new World({ clock }, this.#random.fork());
     this.#credential = { secret: createHash("sha256").update(`${seed}`).digest("hex") };
@@ -45,8 +48,8 @@ export class Churn {
 
   /** Rejects at the first difference from the model. */
   async run(replacements: number): Promise<void> {
-    while (this.#running.length < REPLICAS) await this.#add(0);
-    for (let step = 1; this.#started < REPLICAS + replacements; step += 1) {
+    while (this.#running.length < this.#replicas) await this.#add(0);
+    for (let step = 1; this.#started < this.#replicas + replacements; step += 1) {
       const draw = this.#random.next();
       if (draw < 0.06) await this.#partition();
       else if (draw < 0.08) await this.#replaceInvite();
@@ -54,6 +57,18 @@ export class Churn {
       if (step % CHECKED_EVERY === 0) await this.#expectModel();
     }
     await this.#expectModel();
+    await this.#expectCrashNoticed();
+  }
+
+  async #expectCrashNoticed(): Promise<void> {
+    const crashed = this.#running.pop() as Replica;
+    this.#world.kill(crashed.process);
+    await this.#world.pass(NOTICED_WITHIN_MS);
+    for (const { name, node } of this.#running) {
+      const dead = node.peers().flatMap((peer) => (peer.isAlive ? [] : [peer.name]));
+      if (!isDeepStrictEqual(dead, [crashed.name]))
+        throw new Error(`${name} lists [${dead}] as dead, not ${crashed.name}`);
+    }
   }
 
   async #open(side: number): Promise<Replica> {
@@ -132,7 +147,7 @@ export class Churn {
   #difference(): string | undefined {
     const names = this.#running.map(({ name }) => name).sort();
     const most =
-      RECORDS.fixed + RECORDS.perReplica * REPLICAS + RECORDS.perInvite * (this.counts.get("withdrawal") ?? 0);
+      RECORDS.fixed + RECORDS.perReplica * this.#replicas + RECORDS.perInvite * (this.counts.get("withdrawal") ?? 0);
     for (const { name, node } of this.#running) {
       const peers = node.peers().map((peer) => (peer.isAlive ? peer.name : `${peer.name} (dead)`));
       const services = node.services.list().map(({ id }) => id);

@@ -1,9 +1,10 @@
-/** `npm run simulate:fleet -- [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet -- [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
 import { parseArgs } from "node:util";
 import { usePlainChannel } from "../team/world.ts";
 
 const { values } = parseArgs({
   options: {
+    replicas: { type: "string", default: "5" },
     replacements: { type: "string", default: "1000" },
     seeds: { type: "string", default: "1" },
     from: { type: "string", default: "1" },
@@ -14,7 +15,7 @@ const { Churn } = await import("./churn.ts");
 
 const replacements = numberOf("replacements");
 for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); seed += 1) {
-  const churn = new Churn(seed);
+  const churn = new Churn(seed, numberOf("replicas"));
   const failure = await churn.run(replacements).catch((error: Error) => error.message);
   const events = [...churn.counts].map(([event, count]) => `${event} ${count}`).sort();
   console.log(`seed ${seed}: ${failure ?? "as the model"}; ${events.join(", ")}`);

@@ -1,6 +1,6 @@
-/** Makes the cluster forget the former members that this node has invited, so that newcomers need not check them. */
-import type { ClientId, LiveRecord, SignedRecord } from "@arctic/core";
-import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint } from "@arctic/core/host";
+/** Makes the cluster forget the former members that this node's key has let in, so that newcomers need not check them. */
+import type { ClientId, Decider, LiveRecord, PeerId, SignedRecord } from "@arctic/core";
+import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint, signForgotten } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { membersWithoutFleets } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
@@ -18,29 +18,55 @@ export function forgetterOf(device: Device): () => void {
   return () => {
     cancel ??= clock.after(0, () => {
       cancel = undefined;
-      const checkpoint = checkpointBy(device.signer());
+      const checkpoint = checkpointBy(device.signer(), device.id);
       if (checkpoint !== undefined) device.engine.tryFeed({ type: "merge", records: [checkpoint] });
     });
   };
 }
 
-function checkpointBy(signer: Signer): SignedRecord | undefined {
+function checkpointBy(signer: Signer, self: PeerId): SignedRecord | undefined {
   const { node, profile } = signer;
-  if (node.registry.live("credential").length < FORGOTTEN_FROM || node.cluster.standing !== "member") return undefined;
+  const decisions = node.registry.live("credential").length + node.registry.live("admission").length;
+  if (decisions < FORGOTTEN_FROM || node.cluster.standing !== "member") return undefined;
   const by = deciderOf(signer, profile.member.clientId);
   const key = node.cluster.clients.key(by.operator.keyId);
-  // No node knows all that the other holders of a shared key have signed.
-  if (key === undefined || !isValid(key) || sharedKeysOf(node).has(key.publicKey)) return undefined;
-  const own = (kind: string) => node.registry.live(kind).filter(({ owner }) => owner === key.keyId);
-  const credentials = own("credential").filter(isPlainCredential);
+  if (key === undefined || !isValid(key) || membersWithoutFleets(node, true).length > 0) return undefined;
+  // No node knows all that the other holders of a shared key have signed, so it cannot list who remains.
+  return sharedKeysOf(node).has(key.publicKey) ? listOfEnded(signer, by, self) : listOfRemaining(signer, by);
+}
+
+function listOfRemaining(signer: Signer, by: Decider): SignedRecord | undefined {
+  const credentials = signedBy(signer, by, "credential").filter(isPlainCredential);
   const ended = endedAmong(signer, credentials).sort((a, b) => a.version - b.version);
-  if (ended.length < FORGOTTEN_FROM || membersWithoutFleets(node, true).length > 0) return undefined;
+  if (ended.length < FORGOTTEN_FROM) return undefined;
   const forgotten = new Set(ended.slice(0, -STILL_KNOWN));
-  const earlier = own("checkpoint!").map((record) => checkpointIn(record)?.until ?? 0);
+  const earlier = signedBy(signer, by, "checkpoint!").map((record) => checkpointIn(record)?.until ?? 0);
   const until = Math.max(...earlier, ...[...forgotten].map(({ version }) => version));
   const kept = credentials.filter((record) => record.version <= until && !forgotten.has(record));
   if (kept.length > MOST_KEPT) return undefined;
   return signCheckpoint(by, { until, keeps: kept.map(({ id }) => id as ClientId) });
+}
+
+function listOfEnded(signer: Signer, by: Decider, self: PeerId): SignedRecord | undefined {
+  const { peers, cluster } = signer.node;
+  const { clientId } = signer.profile.member;
+  // The admissions of an invite with a count stay, because they are the count.
+  const isCounted = cluster.clients.get(clientId)?.invite?.uses !== undefined;
+  const admissions = isCounted ? [] : signedBy(signer, by, "admission");
+  const ended = [
+    ...admissions.filter(({ id }) => !peers.isMember(id as PeerId) && id !== self),
+    ...endedAmong(signer, signedBy(signer, by, "credential").filter(isPlainCredential)),
+  ].sort((a, b) => a.version - b.version);
+  // The holder with the lowest id writes the list. The other holders step in if it does not.
+  const isFirst = !peers
+    .list()
+    .some(({ peerId, link }) => link && peerId < self && cluster.ownerOf(peerId) === clientId);
+  if (ended.length < (isFirst ? FORGOTTEN_FROM : 2 * FORGOTTEN_FROM)) return undefined;
+  return signForgotten(by, ended.slice(0, -STILL_KNOWN), signedBy(signer, by, "forgotten!"));
+}
+
+function signedBy({ node }: Signer, by: Decider, kind: string): LiveRecord[] {
+  return node.registry.live(kind).filter(({ owner }) => owner === by.operator.keyId);
 }
 
 /** Returns the credentials of members that have neither a device nor a key whose secret anybody knows. */

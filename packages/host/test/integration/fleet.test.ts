@@ -202,6 +202,43 @@ describe("the life cycle", () => {
     expect(await refusalOf(server({ invite: used, seeds: addressOf(late) }))).toBe("refused");
     expect(namesAt(late)).toEqual(["", "lasting", "late"]);
   }, 90_000);
+
+  test.each(["the secret", "an invite"])(
+    "a fleet forgets the lasting nodes that joined with %s, and a member that missed their end does not bring them back",
+    async (way) => {
+      const secret = createSecret();
+      const seed = await server({ secret, name: "seed" });
+      const seeds = addressOf(seed);
+      const join = (store = memoryBackend()) =>
+        openNode({ kinds, store, seeds, ...(way === "the secret" ? { secret } : { invite: seed.invite() }) });
+      const store = memoryBackend();
+      const first = await join(store);
+      await first.synced();
+      await first.close();
+      const absent = await server({ secret, seeds, name: "absent", store: memoryBackend() });
+      await absent.synced();
+      absent.setOnline(false);
+      await seed.remove(first.id);
+      const sizes: number[] = [];
+      for (let count = 0; count < 21; count += 1) {
+        const node = await join();
+        await node.synced();
+        if (count % 2 === 0) await node.leave();
+        else await node.close().then(() => seed.remove(node.id));
+        sizes.push(heldBy(seed));
+      }
+      expect(Math.max(...sizes.slice(12))).toBeLessThanOrEqual(Math.max(...sizes.slice(0, 12)) + 1);
+      expect(seed.core.node.registry.live("forgotten!")).toHaveLength(1);
+
+      absent.setOnline(true);
+      for (const node of [absent, seed]) await expect.poll(() => namesAt(node), WITHIN).toEqual(["absent", "seed"]);
+      const again = await openNode({ kinds, store, seeds });
+      onTestFinished(() => again.close());
+      await expect.poll(() => refusalOf(again.services.put("web", WEB)), WITHIN).toContain("was removed");
+      expect(namesAt(seed)).toEqual(["absent", "seed"]);
+    },
+    90_000,
+  );
 });
 
 test.each([

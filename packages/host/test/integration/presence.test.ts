@@ -29,3 +29,14 @@ it("follows a client that goes offline and returns, through a server", async () 
     await expect.poll(() => aliveAt(watcher).includes("far")).toBe(isOnline);
   }
 });
+
+it("shows all clients of a server as alive, although a report names only 64 of them", async () => {
+  const hub = await openForTest({ name: "hub", listen: LOOPBACK });
+  const invite = hub.invite({ uses: 70 });
+  const clients: TestNode[] = [];
+  while (clients.length < 70) clients.push(await openForTest({ name: `client ${clients.length}`, invite }));
+  const [first, last] = [clients[0], clients[69]] as [TestNode, TestNode];
+  await expect.poll(() => aliveAt(first), { timeout: 60_000 }).toHaveLength(71);
+  await last.close();
+  await expect.poll(() => aliveAt(first), { timeout: 60_000 }).toHaveLength(70);
+}, 180_000);

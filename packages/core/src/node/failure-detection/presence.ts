@@ -11,6 +11,7 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
 import type { NodeState } from "../state/state.ts";
 import { type ReachabilityEvents, ReachabilityReports } from "./reachability-reports.ts";
+import { WidePresence } from "./wide-presence.ts";
 
 const TIMER = "presence";
 /** Links often open or close in groups, which one report can announce together. */
@@ -35,28 +36,32 @@ export function withPresence<Options extends object>(options: Options): Options 
 class Presence extends ReachabilityReports {
   readonly #state: NodeState;
   readonly #exchange = new PerLink((): Exchange => ({ hasBegun: false, version: 0, reached: new Set() }));
+  readonly #wide: WidePresence;
   /** When this peer last issued a report. Monotonic. */
   #issuedAt: Millis = Number.NEGATIVE_INFINITY;
 
   constructor(state: NodeState, events: ReachabilityEvents) {
     super(state, events);
     this.#state = state;
+    this.#wide = new WidePresence(state, (link) => this.#exchange.of(link).hasBegun);
   }
 
   override about(peer: PeerId): ReturnType<ReachabilityReports["about"]> {
-    const reaches = (link: Link) =>
-      link.peer === peer || (this.#exchange.of(link).reached.has(peer) && this.#state.isMember(link.peer));
+    const isReported = (link: Link) => this.#exchange.of(link).reached.has(peer) || this.#wide.reaches(link, peer);
+    const reaches = (link: Link) => link.peer === peer || (isReported(link) && this.#state.isMember(link.peer));
     return { ...super.about(peer), reachedBy: this.#state.links.inUse().filter(reaches).length };
   }
 
   override receive(value: unknown, from: LinkId): Rejection | undefined {
     const link = this.#state.links.get(from);
+    if (link !== undefined && this.#wide.receive(value, link)) return undefined;
     if (link !== undefined) this.#keep(value, link);
     return super.receive(value, from);
   }
 
   override unlinked(peer: PeerId): void {
     super.unlinked(peer);
+    this.#wide.sendSoon();
     this.#announceSoon();
   }
 
@@ -65,6 +70,7 @@ class Presence extends ReachabilityReports {
     const exchange = this.#exchange.of(link);
     if (!exchange.hasBegun) this.#announceSoon();
     exchange.hasBegun = true;
+    this.#wide.sendSoon();
     return records;
   }
 

@@ -4,6 +4,7 @@ import { Node } from "../node.ts";
 import { recordsKindTable } from "../records-node.ts";
 import { checkpointKind } from "./checkpoint.ts";
 import { Fleet } from "./fleet.ts";
+import { forgottenKind } from "./forgotten.ts";
 import { leaseKind } from "./lease.ts";
 
 /**
@@ -11,6 +12,6 @@ import { leaseKind } from "./lease.ts";
  * members. So it does not suit kinds whose records outlast their owner's membership.
  */
 export function createFleetNode(options: NodeOptions): ClusterNode {
-  const kinds = recordsKindTable([...(options.kinds ?? []), leaseKind, checkpointKind]);
+  const kinds = recordsKindTable([...(options.kinds ?? []), leaseKind, checkpointKind, forgottenKind]);
   return new Node(options, kinds, undefined, Fleet, SyncChecks);
 }

@@ -17,11 +17,18 @@ import type { Apply } from "../replication/apply.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { FleetRules, NodeState } from "../state/state.ts";
 import { checkpointKind, isVoidedBy } from "./checkpoint.ts";
+import { forgottenKind, isForgottenBy } from "./forgotten.ts";
 import { FormerPeers } from "./former-peers.ts";
 import { type Lease, leaseIn, leaseKind } from "./lease.ts";
 import { Leases } from "./leases.ts";
 
 const REFUSALS: readonly JoinRefusal[] = ["withdrawn", "expired", "used", "removed", "clock"];
+
+/** The kinds that forget former members, each with its test of whether it ends a record. */
+const ENDS_BY_KIND: ReadonlyMap<string, typeof isVoidedBy> = new Map([
+  [checkpointKind.name, isVoidedBy],
+  [forgottenKind.name, isForgottenBy],
+]);
 
 /**
  * The rules of a cluster whose members come and go: it forgets former members, and members that have never heard of
@@ -60,9 +67,9 @@ export class Fleet implements FleetRules {
       this.#former.delete(record.owner as PeerId);
       this.#leases.watch(record);
       if (!state.latestAuthority.admitted().has(record.owner as PeerId)) state.trustChanged();
-    } else if (record.kind === checkpointKind.name) {
+    } else if (ENDS_BY_KIND.has(record.kind)) {
       for (const { key, record: held } of state.registry.ofOwner(record.owner))
-        if (isVoidedBy(record, held)) state.registry.drop(key);
+        if (isEndedBy(record, held)) state.registry.drop(key);
       state.trustChanged();
     } else if (record.kind === "peer" && record.owner === state.self && isTombstone(record)) this.#leases.sayFarewell();
   }
@@ -159,15 +166,16 @@ export class Fleet implements FleetRules {
   }
 
   #checkpointAgainst(record: SignedRecord): RegistryEntry | undefined {
-    if (record.kind !== "credential" && record.kind !== checkpointKind.name) return undefined;
-    return [...this.#state.registry.ofKind(checkpointKind.name)].find((entry) => isVoidedBy(entry.record, record));
+    if (record.kind !== "credential" && record.kind !== "admission" && !ENDS_BY_KIND.has(record.kind)) return undefined;
+    const checkpoints = [...ENDS_BY_KIND.keys()].flatMap((kind) => [...this.#state.registry.ofKind(kind)]);
+    return checkpoints.find((entry) => isEndedBy(entry.record, record));
   }
 
-  /** Lets a forgotten member learn that its credential has ended. */
-  #showCheckpoint(link: Link, checkpoint: RegistryEntry, credential: SignedRecord): void {
+  /** Lets a forgotten member learn that its credential or admission has ended. */
+  #showCheckpoint(link: Link, checkpoint: RegistryEntry, ended: SignedRecord): void {
     const { crypto, registry } = this.#state;
-    if (this.#isFirst(link, "checkpoint") && checkRecordProof(crypto, credential).ok)
-      this.#send(link, [...keyChain(registry, credential.owner), checkpoint]);
+    if (this.#isFirst(link, "checkpoint") && checkRecordProof(crypto, ended).ok)
+      this.#send(link, [...keyChain(registry, ended.owner), checkpoint]);
   }
 
   #isFirst(link: Link, step: "introduced" | "refused" | "checkpoint"): boolean {
@@ -178,6 +186,10 @@ export class Fleet implements FleetRules {
   #send(link: Link, entries: readonly RegistryEntry[]): void {
     for (const page of pagesOf(entries)) this.#state.outbox.sendRecords(link.id, page);
   }
+}
+
+function isEndedBy(checkpoint: SignedRecord, record: SignedRecord): boolean {
+  return ENDS_BY_KIND.get(checkpoint.kind)?.(checkpoint, record) === true;
 }
 
 /** True for the revocation of a peer or client that is not known, and for a new key of such a client. */
