@@ -9,7 +9,7 @@ import { connect, FAR_SERVER, SETUP } from "../devices/testbed.ts";
 import { limited, median, type Row } from "../support/report.ts";
 
 const PAGE_URL = "http://127.0.0.1:8443";
-const PERSON = fileURLToPath(new URL("./person.ts", import.meta.url));
+const PERSON = fileURLToPath(new URL("../../test/system/manual/person.ts", import.meta.url));
 const PING = `ping -qc 1 -W 0.05 ${FAR_SERVER} >/dev/null`;
 const LIMIT_MS = 2_000;
 

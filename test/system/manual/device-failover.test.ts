@@ -1,6 +1,9 @@
+import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
+import { missingForWorld, startChild } from "../../../packages/dataplane/test/system/support/world.ts";
+import { PUBLIC_CLIENT_ID } from "../../support/identity-provider.ts";
 import { describeUnlessMissing } from "../../support/needs.ts";
+import { callsTo } from "../networks/sites.ts";
 import { makeSites, type Sites } from "./sites.ts";
 
 const FIRST = "site-a";
@@ -14,6 +17,8 @@ const DIRECTIONS: readonly (readonly [Machine, Machine])[] = [
   ["client", "laptop"],
   ["server", "laptop"],
 ];
+const PAGE_URL = "http://127.0.0.1:8443";
+const PERSON = fileURLToPath(new URL("./person.ts", import.meta.url));
 const PATIENT = { timeout: 90_000, interval: 300 };
 
 // There is no NAT between the laptop and the gateways, so the laptop gets every packet that either
@@ -34,18 +39,39 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     });
     return (await Promise.all(results)).flat();
   };
+  /** The phone belongs to a person who has signed in at the first gateway. */
+  const phoneReachesServer = async () =>
+    (await sites.run("phone", `curl -sm 2 http://${ADDRESSES.server}/`)).code === 0;
+  const enrolPhone = async () => {
+    const node = await sites.programOn(FIRST, process.execPath);
+    const person = callsTo(startChild(node, ["--conditions=arctic-source", PERSON, PAGE_URL]));
+    const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
+    await arctic(`devices defaults --endpoint ${SHARED.public}:51830`);
+    await arctic(`sign-in setup ${client} --peer ${FIRST} --page-url ${PAGE_URL} --group staff`);
+    await arctic("access allow --from staff --to site-b");
+    await person("signIn");
+    await must("phone", `umask 077; echo '${await person("enrol")}' >wg0.conf; wg-quick up ./wg0.conf`);
+  };
+  /** All directions pass, also for the phone, and the resolver in the laptop's file answers. */
+  const expectWorking = async () => {
+    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await expect.poll(phoneReachesServer, PATIENT).toBe(true);
+    const lookUp = async () => (await sites.run("laptop", "RES_OPTIONS=timeout:1 getent ahostsv4 wiki")).output;
+    await expect.poll(lookUp, PATIENT).toContain(ADDRESSES.server);
+  };
   const move = async (address: string, link: string, from: string, to: string) => {
     await must(from, `ip address delete ${address}/24 dev ${link}`);
     await must(to, `ip address add ${address}/24 dev ${link}`);
-    for (const machine of ["laptop", "client"]) await must(machine, "ip neighbour flush all");
+    for (const machine of ["laptop", "phone", "client"]) await must(machine, "ip neighbour flush all");
   };
   /** Avoids the 15-second wait for WireGuard's next handshake. */
   const redial = async () => {
     expect(await must("laptop", "wg show wg0 endpoints")).toContain(`${SHARED.public}:`);
-    await must("laptop", "wg-quick down ./wg0.conf; wg-quick up ./wg0.conf");
+    for (const device of ["laptop", "phone"]) await must(device, "wg-quick down ./wg0.conf; wg-quick up ./wg0.conf");
   };
   const listed = async () => JSON.parse(await arctic("devices list --json 2>/dev/null"));
-  const admitted = async (gateway: string) => (await sites.run(gateway, "wg show arctic-dev peers 2>/dev/null")).output;
+  const admitted = async (gateway: string) =>
+    (await sites.run(gateway, "wg show arctic-dev peers 2>/dev/null | sort")).output;
   const kill = (machine: string) => must(machine, "kill -9 $(cat /run/arctic-agent.pid /run/arctic-dataplane.pid)");
 
   beforeAll(async () => {
@@ -63,6 +89,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
       `ip address flush lan0; for host in 192.168.1.2 ${SHARED.inner}; do ip address add $host/24 dev lan0; done`,
     );
     for (const machine of ["laptop", "client"]) await must(machine, "busybox httpd -f -h /run/root >/dev/null 2>&1 &");
+    await must(FIRST, "echo ARCTIC_SIGN_IN_BEHIND_PROXY=on >/etc/default/arctic-agent; systemctl restart arctic-agent");
     await arctic("init --name site-b --network 192.168.2.0/24");
     for (const gateway of [FIRST, SECOND]) {
       const [ticket] = /arctic1:[\w-]+/.exec(await arctic("peers invite")) ?? [];
@@ -70,6 +97,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     }
     await must(FIRST, `ip address add ${SHARED.public}/24 dev wan0`);
     await arctic(`networks add 192.168.1.0/24 --name office --peer ${FIRST},${SECOND}`);
+    await arctic(`names add wiki ${ADDRESSES.server}`);
   });
   afterAll(() => sites?.destroy());
 
@@ -79,18 +107,19 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     await must("laptop", `umask 077; echo '${file}' >wg0.conf; wg-quick up ./wg0.conf`);
     await arctic("access allow --name out --from laptop --to office,site-b");
     await arctic("access allow --name in --from office,site-b --to laptop");
-    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await enrolPhone();
+    await expectWorking();
     expect(await admitted(SECOND)).toBe("");
 
     await arctic(`devices failover ${FIRST},${SECOND}`);
-    await expect.poll(() => admitted(SECOND), PATIENT).toBe(await admitted(FIRST));
+    await expect.poll(() => admitted(SECOND), PATIENT).toEqual(await admitted(FIRST));
     expect(file).toContain((await must(SECOND, "wg show arctic-dev public-key")).trim());
-    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await expectWorking();
   });
 
   test("all traffic follows the public address, while the LAN still routes through the first gateway", async () => {
     await move(SHARED.public, "wan0", FIRST, SECOND);
-    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await expectWorking();
     expect(await must("laptop", "wg show wg0 endpoints")).toContain(`${SHARED.public}:`);
     expect(await arctic("devices list")).toMatch(/new-host \(for site-a\)\s+(now|\d+ ?\w+ ago)/);
     expect(JSON.stringify(await listed())).toContain("handshake_at");
@@ -100,7 +129,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
   test("the device fails back", async () => {
     await move(SHARED.public, "wan0", SECOND, FIRST);
     await redial();
-    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await expectWorking();
     expect(JSON.stringify(await listed())).not.toContain("session_peer_id");
   });
 
@@ -114,7 +143,14 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     for (const program of ["arctic-dataplane", "arctic-agent"])
       await must(SECOND, `${program} >/run/${program}.log 2>&1 & echo $! >/run/${program}.pid`);
     await redial();
-    await expect.poll(passing, PATIENT).toEqual(DIRECTIONS);
+    await expectWorking();
+  });
+
+  test("blocking the person locks the phone out at the second gateway, although its own gateway is dead", async () => {
+    const { people } = JSON.parse(await arctic("people list --json 2>/dev/null"));
+    await arctic(`people block ${people[0].id}`);
+    await expect.poll(phoneReachesServer, PATIENT).toBe(false);
+    expect(await passing()).toEqual(DIRECTIONS);
   });
 
   test("deleting the device locks it out at the second gateway", async () => {

@@ -15,7 +15,7 @@ import { baseEnvironment } from "../../support/programs.ts";
  */
 
 const LANS = { "site-a": "client", "site-b": "server", "site-c": "printer" } as const;
-const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 9 } as const;
+const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 9, phone: 10 } as const;
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const RUNS_ARCTIC = /^site-|^new-host$/;
 

@@ -1,9 +1,9 @@
 /** A program on the gateway's host that runs the provider, and plays one person at the page. It answers each JSON line on its input. */
 import { createInterface } from "node:readline";
-import { createDeviceKeys, deviceFile } from "../../packages/agent/src/api/client/portable/device-file.ts";
-import { until } from "../../packages/agent/test/helpers/agents.ts";
-import { PageVisitor } from "../../packages/agent/test/helpers/network/page-visitor.ts";
-import { startIdentityProvider } from "../../test/support/identity-provider.ts";
+import { createDeviceKeys, deviceFile } from "../../../packages/agent/src/api/client/portable/device-file.ts";
+import { until } from "../../../packages/agent/test/helpers/agents.ts";
+import { PageVisitor } from "../../../packages/agent/test/helpers/network/page-visitor.ts";
+import { startIdentityProvider } from "../../support/identity-provider.ts";
 
 // oidc-provider prints notices, and the output is reserved for replies.
 console.info = console.error;
