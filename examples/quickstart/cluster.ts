@@ -17,6 +17,8 @@ export type HostSpec = {
   uplinks?: string;
   /** The agent's `ARCTIC_LICENSE_ROOTS`, for a cluster that `arctic init` does not create. */
   licenseRoots?: string;
+  /** Further variables for the agent. */
+  settings?: Readonly<Record<string, string>>;
 };
 
 /** Starts a data plane like an installed one, with its files in the run directory. */
@@ -42,6 +44,7 @@ export function startAgent(run: Run, spec: HostSpec): Running {
     ARCTIC_STATE_DIR: join(hostDirectory(run, name), "agent"),
     ARCTIC_DATAPLANE_SOCKET: socketPath(run, name),
     LOG_FORMAT: "text",
+    ...spec.settings,
     ...(licenseRoots === undefined ? {} : { ARCTIC_LICENSE_ROOTS: licenseRoots }),
     ...(onLoopback ? { API_HOST: "127.0.0.1", ALLOW_LOOPBACK_PEERS: "true" } : {}),
   });

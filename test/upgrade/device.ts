@@ -1,8 +1,10 @@
 /** The checks of devices during an upgrade. */
 import assert from "node:assert/strict";
-import { type Arctic, arcticIn, type HostSpec } from "../../examples/quickstart/cluster.ts";
+import { type Arctic, arcticIn, type HostSpec, within } from "../../examples/quickstart/cluster.ts";
+import { finish } from "../../examples/quickstart/host/command.ts";
 import type { World } from "../../examples/quickstart/host/world.ts";
 import type { Run } from "../../examples/quickstart/run.ts";
+import { poll } from "../../examples/quickstart/state.ts";
 import { LANS, type Lan, machineOf, PORTS } from "./lans.ts";
 import { Laptop } from "./laptop.ts";
 import { waitUntilSettled } from "./released-cluster.ts";
@@ -17,6 +19,7 @@ export interface MixedCluster {
   readonly old: HostSpec;
 }
 
+const LIMIT_MS = 60_000;
 const ALLOWED_PORTS = `icmp,tcp/${PORTS.open}`;
 const ALLOWED = ["ping", "open port"] as const;
 
@@ -33,7 +36,8 @@ export async function expectPhoneWorking(phone: Laptop): Promise<void> {
 }
 
 /** A device joins an upgraded gateway, and reaches a LAN of an old gateway. Throws if a rule does not hold. */
-export async function expectDeviceBesideRelease({ run, world, upgraded, old }: MixedCluster): Promise<undefined> {
+export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<undefined> {
+  const { run, world, upgraded, old } = cluster;
   const must = commandsAt(arcticIn(run, world.namespaceByPlace.backbone), upgraded);
   const lan = lanOf(old);
   const laptop = await Laptop.plugIn(run, world, "laptop", upgraded.name, 77);
@@ -46,6 +50,7 @@ export async function expectDeviceBesideRelease({ run, world, upgraded, old }: M
     await laptop.expectPassing(lan, ALLOWED);
     // The old gateway does not know named servers, so it must refuse, and the CLI must say so.
     await must(`names add wiki ${machineOf(lan)}`);
+    await expectNameBesideRelease(cluster, machineOf(lan));
     await must("access update staff --to wiki");
     assert.match(await must("access list --json"), /gateway_without_servers/);
     await laptop.expectPassing(lan, []);
@@ -58,6 +63,19 @@ export async function expectDeviceBesideRelease({ run, world, upgraded, old }: M
   } finally {
     await laptop.disconnect();
   }
+}
+
+/** The upgraded gateway answers its LAN with the address of `wiki`, and a trace from the old gateway's LAN says why not. */
+async function expectNameBesideRelease({ run, world, upgraded, old }: MixedCluster, address: string): Promise<void> {
+  const { name, prefix } = lanOf(upgraded);
+  const dig = ["dig", "+short", "+tries=1", "+time=1", `@${prefix}.1`, "wiki.arctic.internal"];
+  await poll(LIMIT_MS, async () => {
+    const answer = (await finish(within(`arctic-${run.id}-${name}`, dig))).stdout.trim();
+    return answer === address ? undefined : `${upgraded.name} answers "${answer}" instead of ${address}`;
+  });
+  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
+  const trace = await arctic.finish("trace", address, "wiki", "--url", `https://${upgraded.address}`);
+  assert.match(trace.stdout, new RegExp(`${old.name} is too old to resolve names`));
 }
 
 /**
@@ -96,10 +114,10 @@ export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promi
 }
 
 /** Returns a function that runs a command line through a host's agent. */
-function commandsAt(arctic: Arctic, { address }: HostSpec): (line: string) => Promise<string> {
+export function commandsAt(arctic: Arctic, { address }: HostSpec): (line: string) => Promise<string> {
   return (line) => arctic.text(...line.split(" "), "--url", `https://${address}`);
 }
 
-function lanOf({ name }: HostSpec): Lan {
+export function lanOf({ name }: HostSpec): Lan {
   return LANS.find(({ gateway }) => gateway === name) as Lan;
 }

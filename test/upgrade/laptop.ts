@@ -19,8 +19,8 @@ type Probe = "ping" | "open port" | "switched port" | "ping back";
 
 export class Laptop {
   readonly namespace: string;
-  /** The address inside the tunnel. */
-  readonly address: string;
+  /** The address inside the tunnel. A file may change it. */
+  address: string;
   /** The name of the gateway that the laptop connects to. */
   readonly gateway: string;
   readonly #run: Run;
@@ -50,6 +50,7 @@ export class Laptop {
   /** Connects with the text of a WireGuard file, in place of the previous file. */
   async connect(file: string): Promise<void> {
     await this.disconnect();
+    this.address = /^Address = ([\d.]+)/m.exec(file)?.[1] ?? this.address;
     const path = join(this.#run.directory, `${this.#name}.conf`);
     await writeFile(path, file, { mode: 0o600 });
     this.#tunnel = startIn(this.namespace, "unshare", "--mount", "sh", "-ec", WG_QUICK, path);

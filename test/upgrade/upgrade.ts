@@ -24,6 +24,7 @@ import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
 import { expectMonitoringBesideRelease } from "./monitoring.ts";
 import { Networks } from "./networks.ts";
+import { expectEnrolmentBesideRelease, SIGN_IN_SETTINGS } from "./people.ts";
 import { formCluster, licenseRootsOf, waitUntilSettled } from "./released-cluster.ts";
 
 /** Forms a cluster with a release's programs, and replaces them host by host, as a package upgrade does. */
@@ -72,7 +73,7 @@ export async function upgradeCluster(run: Run, checks: Checks, release: string, 
   for (const host of GATEWAYS) await command(within(world.namespaceByPlace[host], ["nft", "flush", "ruleset"]));
   await startServer(run, world);
   const specs = specsIn(world)
-    .map((spec) => ({ ...spec, licenseRoots: licenseRootsOf(run) }))
+    .map((spec) => ({ ...spec, licenseRoots: licenseRootsOf(run), settings: SIGN_IN_SETTINGS }))
     .sort((a, b) => Number(b.name === first) - Number(a.name === first));
   const arctic = arcticIn(run, world.namespaceByPlace.backbone, release);
   const held = new HeldConnections();
@@ -180,6 +181,9 @@ async function changeDevices(cluster: Cluster, checks: Checks, old: HostSpec, up
   const logs = [old, upgraded].flatMap(({ name }) => BOTH.map((program) => `${name}-${program}`));
   await checks.need(`a device at ${upgraded.name} reaches old ${old.name} as its rule allows`, logs, () =>
     expectDeviceBesideRelease(mixed),
+  );
+  await checks.need(`old ${old.name} refuses an enrolled device, and the status names it`, logs, () =>
+    expectEnrolmentBesideRelease(mixed),
   );
   if (cluster.phone === undefined) return;
   const title = `old ${old.name} enforces deletions at ${upgraded.name}, and the old CLI creates a device and a rule again`;

@@ -1,0 +1,39 @@
+/** Checks a device that a person enrols at an upgraded gateway, while another gateway still runs the release. */
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { arcticIn } from "../../examples/quickstart/cluster.ts";
+import { PUBLIC_CLIENT_ID } from "../support/identity-provider.ts";
+import { callsTo } from "../system/networks/sites.ts";
+import { commandsAt, lanOf, type MixedCluster } from "./device.ts";
+import { startIn } from "./held-connections.ts";
+import { Laptop } from "./laptop.ts";
+
+export const SIGN_IN_SETTINGS = { ARCTIC_SIGN_IN_BEHIND_PROXY: "on" };
+
+const PAGE_URL = "http://127.0.0.1:8443";
+const PERSON = fileURLToPath(new URL("../system/manual/person.ts", import.meta.url));
+
+export async function expectEnrolmentBesideRelease({ run, world, upgraded, old }: MixedCluster): Promise<undefined> {
+  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
+  const must = commandsAt(arctic, upgraded);
+  const program = startIn(upgraded.namespace ?? "", process.execPath, "--conditions=arctic-source", PERSON, PAGE_URL);
+  const person = callsTo(program);
+  const laptop = await Laptop.plugIn(run, world, "enrolled", upgraded.name, 79);
+  try {
+    const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
+    await must(`sign-in setup ${client} --peer ${upgraded.name} --page-url ${PAGE_URL} --group people`);
+    await must("access allow --name people --from people --to all --ports icmp");
+    await person("signIn");
+    await laptop.connect(await person("enrol"));
+    await laptop.expectPassing(lanOf(upgraded), ["ping"]);
+    await laptop.expectPassing(lanOf(old), []);
+    const { stdout } = await arctic.finish("status", "--url", `https://${upgraded.address}`);
+    assert.match(stdout.replaceAll(/\s+/g, " "), new RegExp(`${old.name}[^.]*\\. Until then, the devices of people`));
+    await must("access delete people --yes");
+    await must("sign-in delete --yes");
+    await laptop.expectPassing(lanOf(upgraded), []);
+  } finally {
+    await laptop.disconnect();
+    await program.end("SIGTERM");
+  }
+}
