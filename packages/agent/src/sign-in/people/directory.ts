@@ -80,7 +80,7 @@ export class Directory {
     if (entry !== undefined && identity !== undefined) this.#regroup(entry, identity);
     const now = peer.clock.now();
     if (identity?.groups.length === 0) this.endLease(id, "the person is in no delegated group");
-    else store.put(id, { refreshToken, renewedAt: now, endsAt: now + delegation().lease_seconds * 1000 });
+    else store.extend(id, { refreshToken, renewedAt: now, endsAt: now + delegation().lease_seconds * 1000 });
   }
 
   rotateToken(id: string, refreshToken: string): void {
@@ -125,6 +125,7 @@ export class Directory {
     if (common !== roster.common) write(peer, COMMON_LEASE_ID, { until: common });
     const remaining = this.roster.entryById;
     for (const id of [...store.renewals.keys()]) if (!remaining.has(id)) store.delete(id);
+    store.flush();
   }
 
   #regroup(entry: Entry, { name = entry.name, groups }: Identity): void {

@@ -15,7 +15,8 @@ export interface RenewerParts {
 }
 
 const CONCURRENT_REQUESTS = 16;
-const LONGEST_PAUSE_MS = 5_000;
+/** A renewal takes less CPU time in a larger round. */
+const LONGEST_PAUSE_MS = 10_000;
 const LONGEST_RETRY_MS = 30_000;
 /** A round starts no request after this time, so that a slow provider does not delay the common lease. */
 const ROUND_MS = 5_000;

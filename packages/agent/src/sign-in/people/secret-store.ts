@@ -31,13 +31,15 @@ const MIGRATIONS: readonly Migration[] = [
 ];
 const IF_LOST = "the client's secret must be set again, and people must sign in again before their leases end";
 
-/** The file is created at the first write. Methods throw if the disk fails. A write that has returned survives the end of the process. */
+/** The file is created at the first write. Methods throw if the disk fails. A write that has returned is saved, except for {@link extend}. */
 export class SecretStore {
   readonly #path: string;
   readonly #log: Log;
   readonly #renewals = new Map<string, Renewal>();
+  /** The people whose renewal is newer in memory than in the file. */
+  readonly #unsaved = new Set<string>();
   #database: DatabaseSync | undefined;
-  #putRenewal: StatementSync | undefined;
+  #putRenewals: StatementSync | undefined;
 
   constructor(path: string, log: Log) {
     this.#path = path;
@@ -90,9 +92,31 @@ export class SecretStore {
   /** The renewal holds in memory even if the disk fails, because the provider may already have withdrawn the previous token. */
   put(person: string, renewal: Renewal): void {
     this.#renewals.set(person, renewal);
-    this.#putRenewal ??= this.#open().prepare("INSERT OR REPLACE INTO renewal VALUES (?, ?, ?, ?)");
-    const { refreshToken = null, renewedAt, endsAt } = renewal;
-    this.#putRenewal.run(person, refreshToken, Math.floor(renewedAt), Math.floor(endsAt));
+    this.#unsaved.add(person);
+    this.flush();
+  }
+
+  /** Like {@link put}, but a renewal with the same token waits for {@link flush}. Its loss only causes another renewal. */
+  extend(person: string, renewal: Renewal): void {
+    const isSameToken = renewal.refreshToken === this.#renewals.get(person)?.refreshToken;
+    this.#renewals.set(person, renewal);
+    this.#unsaved.add(person);
+    if (!isSameToken || renewal.refreshToken === undefined) this.flush();
+  }
+
+  flush(): void {
+    const rows = [...this.#unsaved].flatMap((person) => {
+      const renewal = this.#renewals.get(person);
+      if (renewal === undefined) return [];
+      return [[person, renewal.refreshToken ?? null, Math.floor(renewal.renewedAt), Math.floor(renewal.endsAt)]];
+    });
+    if (rows.length > 0) {
+      this.#putRenewals ??= this.#open().prepare(
+        "INSERT OR REPLACE INTO renewal SELECT value->>0, value->>1, value->>2, value->>3 FROM json_each(?)",
+      );
+      this.#putRenewals.run(JSON.stringify(rows));
+    }
+    this.#unsaved.clear();
   }
 
   delete(person: string): void {
@@ -103,7 +127,7 @@ export class SecretStore {
   close(): void {
     this.#database?.close();
     this.#database = undefined;
-    this.#putRenewal = undefined;
+    this.#putRenewals = undefined;
   }
 
   #open(): DatabaseSync {

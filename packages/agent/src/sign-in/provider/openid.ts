@@ -46,9 +46,9 @@ const TIMEOUT_S = 10;
 /** Returns the provider's metadata. Rejects with ProviderFailure. */
 export async function discover(issuer: string): Promise<ServerMetadata> {
   const metadata = await fetchMetadata(issuer).catch((error: unknown) => {
-    const status = error instanceof Error && error.cause instanceof Response ? error.cause.status : 200;
-    const facts = { cause: "not_a_provider", error: status === 200 ? "not valid JSON" : `HTTP ${status}` } as const;
-    throw failureIn(error) ?? new ProviderFailure(facts);
+    const { cause } = error as Error;
+    const reason = cause instanceof Response && cause.status !== 200 ? `HTTP ${cause.status}` : messageOf(error);
+    throw failureIn(error) ?? new ProviderFailure({ cause: "not_a_provider", error: reason });
   });
   if (metadata.issuer !== issuer)
     throw new ProviderFailure({
