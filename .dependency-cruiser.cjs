@@ -70,7 +70,7 @@ module.exports = {
       comment: "The packages for applications know core by what it exports, and nothing of the agent.",
       severity: "error",
       from: { path: "^packages/(host|team)/src" },
-      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|channel\\.))" },
+      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|internal|channel\\.))" },
     },
     {
       name: "client-knows-only-core",
@@ -99,7 +99,7 @@ module.exports = {
       comment: "The agent knows the plan and the control client, which the data plane's index exports.",
       severity: "error",
       from: { path: "^packages/agent/src" },
-      to: { path: "^packages/(cli/|dataplane/src/(?!index))" },
+      to: { path: "^packages/(cli/|dataplane/src/(?!index|internal|addresses/forbidden))" },
     },
     {
       name: "no-package-reaches-into-anothers-src",
@@ -107,7 +107,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|internal\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|addresses/forbidden-addresses\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -14,7 +14,7 @@ const { values } = parseArgs({
     part: { type: "string", multiple: true },
     people: { type: "string", default: "1000" },
     sites: { type: "string", default: "4" },
-    heartbeat: { type: "string", default: "2" },
+    heartbeat: { type: "string", default: "6" },
     rounds: { type: "string", default: "3" },
     json: { type: "boolean" },
   },

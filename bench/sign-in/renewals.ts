@@ -6,7 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PageFile } from "@arctic/client/portable";
+import type { PageFile } from "@arctic/client/internal";
 import type { Client } from "../../packages/agent/src/api/client/index.ts";
 import { until } from "../../packages/agent/test/helpers/agents.ts";
 import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";

@@ -1,8 +1,8 @@
 /** Writes people into the state of a stopped gateway, as if each had signed in and enrolled one device. */
 import { randomBytes } from "node:crypto";
-import type { PageFile } from "@arctic/client/portable";
+import type { PageFile } from "@arctic/client/internal";
 import type { CustomerId, JsonObject, PeerId } from "@arctic/core";
-import { COMMON_LEASE_ID, ENROLMENTS, personIdOf } from "@arctic/core/access";
+import { COMMON_LEASE_ID, ENROLMENTS, personIdOf } from "@arctic/core/internal";
 import { type Entry, layOut, rosterFrom } from "../../packages/agent/src/sign-in/people/roster.ts";
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
 import { databasePath, signInPath } from "../../packages/agent/src/state/agent-files.ts";

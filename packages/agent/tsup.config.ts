@@ -22,6 +22,7 @@ export default defineConfig(() => {
         index: "src/index.ts",
         client: "src/api/client/index.ts",
         "client-portable": "src/api/client/portable/index.ts",
+        internal: "src/api/client/internal.ts",
       },
       format: "esm",
       dts: true,

@@ -2,7 +2,7 @@ import { defineConfig } from "tsup";
 import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 
 export default defineConfig({
-  entry: ["src/index.ts", "src/schema.ts", "src/signing.ts", "src/portable.ts"],
+  entry: ["src/index.ts", "src/schema.ts", "src/signing.ts", "src/portable.ts", "src/internal.ts"],
   format: "esm",
   target: "node22",
   platform: "node",

@@ -9,6 +9,8 @@ export default defineConfig({
     "src/readers.ts",
     "src/faults.ts",
     "src/access.ts",
+    "src/internal.ts",
+    "src/internal-fleet.ts",
     "src/access/match.ts",
     "src/encoding/cidr.ts",
   ],

@@ -18,7 +18,15 @@ const common = {
 export default defineConfig(() => {
   rmSync("dist", { recursive: true, force: true });
   return [
-    { ...common, entry: { index: "src/index.ts" }, dts: true },
+    {
+      ...common,
+      entry: {
+        index: "src/index.ts",
+        internal: "src/internal.ts",
+        "internal-addresses": "src/addresses/forbidden-addresses.ts",
+      },
+      dts: true,
+    },
     {
       ...common,
       entry: { main: "src/main.ts", "pegasus-worker": "src/pegasus/workers/worker.ts" },

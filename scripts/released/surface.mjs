@@ -15,7 +15,9 @@ export function surfaceOf(checkout) {
   }));
   const fileByModule = new Map(packages.flatMap(entryPointsOf));
   const files = new Map();
-  const queue = new Set(fileByModule.values());
+  // What 0.5 recorded stays. Later entry points under `/internal` are unstable, so no release promises them.
+  const stable = [...fileByModule].filter(([name]) => !name.includes("/internal") || name.startsWith("@arctic/host/"));
+  const queue = new Set(stable.map(([, file]) => file));
   for (const file of queue) {
     const text = withoutComments(read("packages", file)).replace(
       /(from |import ?\(?)["'](.+?)["']/g,
@@ -30,7 +32,7 @@ export function surfaceOf(checkout) {
   }
   const commands = Object.values(JSON.parse(read("packages/cli/dist/oclif.manifest.json")).commands);
   const index = [
-    ...[...fileByModule].map(([name, file]) => `export * as "${name}" from "./${file.replace(/\.d\.ts$/, ".js")}";`),
+    ...stable.map(([name, file]) => `export * as "${name}" from "./${file.replace(/\.d\.ts$/, ".js")}";`),
     `export declare const program: {\n${packages.flatMap((one) => programsOf(checkout, one)).join("\n")}\n};`,
     `export declare const command: {\n${commands.flatMap(commandTypes).join("\n")}\n};`,
     `export declare const route: {\n${routeTypes(JSON.parse(read("docs/openapi.json"))).join("\n")}\n};`,

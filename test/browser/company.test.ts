@@ -1,5 +1,7 @@
 /** The dashboard of a company with long lists: its overview, matrix, lists and forms, and the accessibility of each page. */
 import { createDeviceKeys, wireguardKeyText } from "@arctic/agent/client/portable";
+import { readSharedTicket, sharedSecretOf } from "@arctic/agent/internal";
+import { nobleCrypto, operatorKeyFrom } from "@arctic/core";
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -151,6 +153,23 @@ describeInBrowser("the dashboard of a company", () => {
     await page.keyboard.press("Escape");
   });
 
+  it("creates a ticket for several hosts, whose secret stays in the browser", async () => {
+    const bodies: string[] = [];
+    page.on("request", (request) => bodies.push(request.postData() ?? ""));
+    await open("#/peers/invite-many", "Invite several hosts");
+    await field("Expires").fill("soon");
+    await press("Create a ticket");
+    await page.getByRole("alert").getByText('Expires: "soon"').waitFor();
+    await field("Expires").fill("2d");
+    await field("uses").fill("3");
+    await press("Create a ticket");
+    const ticket = readSharedTicket(String(await page.locator("pre.ticket").textContent()));
+    if (typeof ticket === "string") throw new Error(`the ticket is ${ticket}`);
+    expect((await client.listTickets()).tickets).toMatchObject([{ id: ticket.id, uses: 3, uses_left: 3 }]);
+    expect(operatorKeyFrom(nobleCrypto, sharedSecretOf(ticket.secret), { clientId: ticket.id }).keyId).toBe(ticket.id);
+    expect(bodies.join()).not.toContain(sharedSecretOf(ticket.secret));
+  });
+
   it("renames a device with its rules", async () => {
     const { public_key, address } = await client.getDevice("router");
     await client.putRule("router-in", { from: ["router"], to: ["hq"] });
@@ -206,6 +225,7 @@ describeInBrowser("the dashboard of a company", () => {
         ["#/names/cluster-domain", "Cluster domain"],
         ["#/peers", "Peers"],
         ["#/peers/invite", "Invite a host"],
+        ["#/peers/invite-many", "Invite several hosts"],
         [`#/peers/${near}`, "peer-0"],
         [`#/peers/${near}/edit`, "Edit the peer peer-0"],
         ["#/traffic", "Traffic"],

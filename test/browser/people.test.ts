@@ -1,5 +1,5 @@
 import { createDeviceKeys } from "@arctic/agent/client/portable";
-import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/access";
+import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";

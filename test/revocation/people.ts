@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";
-import { ENROLMENTS, enrolledNameOf, personIdOf } from "../../packages/core/src/access.ts";
+import { ENROLMENTS, enrolledNameOf, personIdOf } from "../../packages/core/src/internal.ts";
 import { PUBLIC_CLIENT_ID, startIdentityProvider } from "../support/identity-provider.ts";
 import type { Knowledge, Subject } from "./model.ts";
 

@@ -11,11 +11,11 @@ import {
   parseScopes,
   replacePeer,
   revoke,
-  revokeKeepingRemovals,
   rotateKey,
   type ServiceId,
   type SignedRecord,
 } from "@arctic/core";
+import { revokeKeepingRemovals } from "@arctic/core/internal";
 import { accessMethods } from "./access.ts";
 import { systemClock } from "./base/clock.ts";
 import { type ChangesOptions, followChanges, type ResourceChange, type Resources, type SyncState } from "./changes.ts";

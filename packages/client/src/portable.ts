@@ -1,12 +1,22 @@
 /** Tickets and display texts. They use no Node APIs, so they also run in a browser. */
-export { capabilitiesOfPeer, isUnknownQuery, isUnknownRoute } from "./compat/old-agents.ts";
+export { capabilitiesOfPeer, isUnknownRoute } from "./compat/old-agents.ts";
 export * from "./portable/describe.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
 export * from "./portable/local-moment.ts";
-export { withExplicitRemovals } from "./portable/restrictions.ts";
-export * from "./portable/sign-in-page.ts";
-export * from "./portable/ticket.ts";
+export {
+  clientSecretOf,
+  hostTagOf,
+  type IssuedTicket,
+  invitedIdentity,
+  LOGIN_PREFIX,
+  prepareLogin,
+  prepareTicket,
+  proofOf,
+  readTicket,
+  type Ticket,
+  ticketText,
+} from "./portable/ticket.ts";
 export * from "./portable/traffic/gateway-poll.ts";
 export * from "./portable/traffic/merge-flows.ts";
 export * from "./portable/traffic/merge-top.ts";

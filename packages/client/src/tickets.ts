@@ -1,8 +1,8 @@
 /** The client's methods for the tickets with which hosts join. */
-import { admitPeer, createClient, nobleCrypto, operatorKeyFrom, type PeerId, revoke } from "@arctic/core";
+import { admitPeer, createClient, type PeerId, revoke } from "@arctic/core";
 import { systemClock } from "./base/clock.ts";
 import type { Call, Decided } from "./merge.ts";
-import { sharedSecretOf, sharedTicketText } from "./portable/ticket.ts";
+import { prepareSharedTicket } from "./portable/prepare-shared-ticket.ts";
 import type { BodyOf } from "./schema/operations.ts";
 
 /** @param decided sends a request, and signs its decision if the agent asks for that */
@@ -12,23 +12,13 @@ export function ticketMethods(call: Call, decided: Decided) {
     createTicket: (body: BodyOf<"createTicket">) =>
       decided("createTicket", { body }, (by) => admitPeer(by, body.peer_id as PeerId)),
     /** Creates a ticket for several hosts. No agent learns its secret, so `ticket` cannot be retrieved later. */
-    createSharedTicket: async ({ uses, expires_at }: Omit<BodyOf<"createSharedTicket">, "id">) => {
-      const secret = nobleCrypto.randomBytes(32);
-      const key = operatorKeyFrom(nobleCrypto, sharedSecretOf(secret), { now: systemClock.now() });
+    createSharedTicket: async ({ uses, expires_at }: Omit<BodyOf<"createSharedTicket">, "id" | "key">) => {
+      const { key, textFor } = prepareSharedTicket(systemClock.now());
       const id = key.clientId;
       const terms = await decided("createSharedTicket", { body: { id, uses, expires_at } }, (by) =>
         createClient(by, key, [], { uses, expires_at }),
       );
-      const ticket = sharedTicketText({
-        id,
-        secret,
-        expiresAt: Date.parse(expires_at),
-        licenseRoot: terms.license_root.public_key,
-        clusterId: terms.cluster_id,
-        customerId: terms.customer_id,
-        addresses: terms.addresses,
-      });
-      return { ...terms, ticket, id, uses };
+      return { ...terms, ticket: textFor(terms), id, uses };
     },
     /** Lists the open tickets of all peers, limited to the tickets that the caller may read. */
     listTickets: () => call("listTickets"),

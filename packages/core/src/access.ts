@@ -11,10 +11,8 @@
 export {
   Access,
   type AllowedConnection,
-  /** @deprecated Use `AllowedConnection`. */
   type AllowedConnection as Connection,
   isCarried,
-  partsOf,
   type ResolvedRule,
   type Selection,
   type Site,
@@ -25,7 +23,6 @@ export { DEVICE_IPV6_PREFIX, deviceIpv6Address } from "./access/device-ipv6.ts";
 export {
   type AnyDevice,
   DEFAULT_DEVICE_MTU,
-  DEFAULTS_FIELDS,
   type Device,
   type DeviceSettings,
   deviceVersionsIn,
@@ -43,19 +40,15 @@ export {
   wireguardPublicKey,
 } from "./access/devices.ts";
 export { type AccessDifference, accessDifference } from "./access/difference.ts";
-export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns/readers.ts";
 export {
   DEFAULT_CLUSTER_DOMAIN,
   DEVICE_RESOLVER_ADDRESS,
-  DNS_LIMITS,
   type ForwardedDomain,
-  isDnsName,
   type NamedServer,
 } from "./access/dns/resources.ts";
 export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
 export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
-export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export {
   type Followed,
   followConnection,
@@ -72,7 +65,6 @@ export {
   gatewaysFrom,
   hostRoutesInto,
   isFollower,
-  ownAddressesIn,
   rulesAsCarried,
   twinAddresses,
   whyNotCarried,
@@ -87,45 +79,16 @@ export {
 } from "./access/matches-at-gateway.ts";
 export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
 export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
+export { type Authored, accessFrom, Policy, type PolicySource } from "./access/policy.ts";
+export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
 export {
-  type Authored,
-  accessFrom,
-  POLICY_FIELDS,
-  Policy,
-  type PolicySource,
-  type PolicyType,
-} from "./access/policy.ts";
-export {
-  nameLike,
-  readAddressOrName,
-  readDomain,
-  readName,
-  readPortList,
-  readPorts,
-  readSelector,
-} from "./access/readers.ts";
-export {
-  DELEGATION_LIMITS,
   type Delegation,
-  delegatedGroups,
   type EnrollingGateway,
   type GroupMapping,
-  groupsForClaims,
   SIGNING_IN_GROUP,
 } from "./access/sign-in/delegation.ts";
-export { type EnrolledDevice, type Person, peopleIn } from "./access/sign-in/enrolments.ts";
-export {
-  COMMON_LEASE_ID,
-  ENROLMENT_RECORDS,
-  ENROLMENTS,
-  enrolledNameOf,
-  isDeviceLabel,
-  isPersonId,
-  MAX_LABEL_LENGTH,
-  type PeopleBody,
-  personIdOf,
-} from "./access/sign-in/records.ts";
-export { ALL, type Approval, endOfRule, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
+export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
+export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export {
@@ -135,16 +98,8 @@ export {
   signNoProxy,
   signPolicy,
 } from "./access/versions/sign-policy.ts";
-export {
-  APPROVALS_REQUIRED,
-  CLUSTER_DOMAIN,
-  DELEGATION,
-  DEVICE_DEFAULTS,
-  DEVICE_RANGE,
-  type Subject,
-} from "./access/versions/subjects.ts";
+export { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "./access/versions/subjects.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
 export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
 export { findObstacles, type Obstacle } from "./compat/exports/obstacles.ts";
 export { policySubjectOf } from "./kinds/policy.ts";
-export { authorityAfter, lostByRenewal, type TrustChange } from "./trust/recovery.ts";

@@ -62,7 +62,6 @@ export {
   type LicenseRoot,
   type LicenseTerms,
   licenseHash,
-  operatorsOf,
 } from "./license/license.ts";
 export { type LicenseProgress, type LicenseState, licenseStateAt } from "./license/license-state.ts";
 export type { ClusterNode, NodeOptions, Step } from "./node/contract/cluster-node.ts";
@@ -115,7 +114,6 @@ export {
   foundCluster,
   replacePeer,
   revoke,
-  revokeKeepingRemovals,
   rotateKey,
 } from "./trust/sign-decision.ts";
 export { checkVoucher, complaintOfVoucher, issueVoucher, type Voucher } from "./trust/voucher.ts";

@@ -41,8 +41,5 @@ export {
 
 /** Loads sd_notify(3) on demand, because it needs a native module. */
 export const loadSdNotify = (): Promise<typeof import("./linux/sd-notify.ts")> => import("./linux/sd-notify.ts");
-/** Loads the limit of TCP segments on demand, because it needs a native module. */
-export const loadSegmentSize = (): Promise<typeof import("./linux/segment-size.ts")> =>
-  import("./linux/segment-size.ts");
 export type { Lookup, LookupRequest } from "./contract/dns/lookup.ts";
 export type { PlanResolver } from "./contract/dns/resolver.ts";

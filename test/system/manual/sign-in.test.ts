@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { PAGE_REFUSALS } from "@arctic/client/portable";
+import { PAGE_REFUSALS } from "@arctic/client/internal";
 import { afterAll, expect } from "vitest";
 import { missingForWorld, startChild } from "../../../packages/dataplane/test/system/support/world.ts";
 import { missingBrowser } from "../../support/browser.ts";

@@ -1,7 +1,8 @@
 /** Keeps the delegation's groups and range apart from the names and networks that a change set would produce. Pure. */
 
-import { delegatedGroups, networksOfDevice, overlaps } from "@arctic/core/access";
+import { networksOfDevice, overlaps } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { delegatedGroups } from "@arctic/core/internal";
 import { type Draft, delegationAfter, type Edit, itemsAfter, lansAmong, type Mistake } from "./draft.ts";
 
 /** The names and the LANs of a network, a device or a server. */

@@ -4,7 +4,6 @@ import {
   Access,
   contains,
   type Device,
-  delegatedGroups,
   isMappable,
   lanNameOf,
   networksOfDevice,
@@ -12,6 +11,7 @@ import {
   usualRange,
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { delegatedGroups } from "@arctic/core/internal";
 import { delegationMistakes } from "./delegation-mistakes.ts";
 import {
   type Draft,

@@ -1,16 +1,8 @@
 /** What operators see of enrolled devices, beyond the policy in force. Pure. */
 
 import type { PeerId } from "@arctic/core";
-import {
-  type AnyDevice,
-  ENROLMENTS,
-  enrolledNameOf,
-  type Network,
-  type Policy,
-  type PolicySource,
-  peopleIn,
-  type Rule,
-} from "@arctic/core/access";
+import type { AnyDevice, Network, Policy, PolicySource, Rule } from "@arctic/core/access";
+import { ENROLMENTS, enrolledNameOf, peopleIn } from "@arctic/core/internal";
 
 interface Source {
   readonly policy: Policy;

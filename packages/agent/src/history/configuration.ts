@@ -2,7 +2,8 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { ClusterDomain, Peer } from "@arctic/client/schema";
-import { DEFAULT_CLUSTER_DOMAIN, DEFAULTS_FIELDS, POLICY_FIELDS } from "@arctic/core/access";
+import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, POLICY_FIELDS } from "@arctic/core/internal";
 import { successorNameIn } from "../compat/old-revocations.ts";
 import type { ClusterView } from "../problems/cluster-problems.ts";
 

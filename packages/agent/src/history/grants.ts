@@ -6,13 +6,13 @@ import {
   type Access,
   contains,
   endOfDevice,
-  endOfRule,
   joinPorts,
   type Network,
   parsePorts,
   type Rule,
 } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
+import { endOfRule } from "@arctic/core/internal";
 
 /** Returns a step's line of output, marked if the step grants access. */
 export function withGrantMark(text: string, isGranting: boolean): string {

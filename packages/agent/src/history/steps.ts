@@ -1,6 +1,7 @@
 /** The steps by which a rollback, or the replacement of a host, changes the configuration. Pure. */
 
-import { differencesOf, type Settings, settingsText, withExplicitRemovals } from "@arctic/client/portable";
+import { withExplicitRemovals } from "@arctic/client/internal";
+import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
 import { Access, type Device, type NamedServer, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import { placeholdersFor } from "../devices/enrolled.ts";

@@ -1,15 +1,9 @@
 /** Finds the servers of forwarded domains, and the access that the gateways' resolvers need to reach them. Pure. */
 import type { PeerId } from "@arctic/core";
-import {
-  type Access,
-  type ForwardedDomain,
-  type Gateways,
-  ownAddressesIn,
-  type Rule,
-  type Site,
-} from "@arctic/core/access";
+import type { Access, ForwardedDomain, Gateways, Rule, Site } from "@arctic/core/access";
 import { formatAddress, type IpAddress, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
+import { ownAddressesIn } from "@arctic/core/internal";
 
 /** An address as rules see it, and the network that contains it. */
 export interface Located {

@@ -8,13 +8,12 @@ import {
   type Device,
   type ForwardedDomain,
   type Gateways,
-  isDnsName,
-  nameLike,
   overlaps,
   type Policy,
   type Site,
 } from "@arctic/core/access";
 import { formatAddress, formatCidr } from "@arctic/core/cidr";
+import { isDnsName, nameLike } from "@arctic/core/internal";
 import type { PlanResolver } from "@arctic/dataplane";
 import {
   addressesByGateway,

@@ -18,7 +18,6 @@ import {
   type Pair,
   type Policy,
   pairsOf,
-  partsOf,
   type Rule,
   rulesAsCarried,
   type SelectedMatch,
@@ -27,6 +26,7 @@ import {
   usualRange,
 } from "@arctic/core/access";
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
+import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
 import { forwardingRules } from "../names/forwarding.ts";
 

@@ -1,5 +1,6 @@
 import type { ClusterNode, LiveRecord } from "@arctic/core";
-import { ENROLMENTS, Policy, SESSION_CLAIMS } from "@arctic/core/access";
+import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
+import { ENROLMENTS } from "@arctic/core/internal";
 import type { PlanSource } from "./plan-from-registry.ts";
 
 interface Cached {

@@ -3,7 +3,8 @@
  * CLI calls the same function with that agent's lists.
  */
 import type { AccessMatrix, AccessVerdict, MatrixQuery, Service } from "@arctic/client/schema";
-import { type Access, DEFAULT_CLUSTER_DOMAIN, type Network, withoutClusterDomain } from "@arctic/core/access";
+import { type Access, DEFAULT_CLUSTER_DOMAIN, type Network } from "@arctic/core/access";
+import { withoutClusterDomain } from "@arctic/core/internal";
 import { isPlaceholder } from "../devices/enrolled.ts";
 import { deviceCountOf, matching, type Party, partiesOf } from "./parties.ts";
 import { type Reach, reachBetween, type Sample } from "./reach.ts";

@@ -1,6 +1,7 @@
 /** The record in which a host tells all peers what its data plane knows about its site. */
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
-import { capabilitiesOf, ENROLMENT_RECORDS, ENROLMENTS, SESSION_CLAIMS } from "@arctic/core/access";
+import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
+import { ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
 import type { RecordOwner } from "./own-record.ts";

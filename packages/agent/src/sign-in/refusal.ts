@@ -1,4 +1,4 @@
-import type { PageRefusalCode } from "@arctic/client/portable";
+import type { PageRefusalCode } from "@arctic/client/internal";
 
 /** A refused request. The person gets the code's text, and the log gets the message, which must not contain a secret. */
 export class Refusal extends Error {

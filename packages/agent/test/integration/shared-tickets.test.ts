@@ -1,5 +1,5 @@
 /** Tests shared tickets from a member's side: its API, and the gossip of a host that skips the API. */
-import { readSharedTicket, type SharedTicket, sharedSecretOf } from "@arctic/client/portable";
+import { readSharedTicket, type SharedTicket, sharedSecretOf } from "@arctic/client/internal";
 import {
   admitPeer,
   type Identity,

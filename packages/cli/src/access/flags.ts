@@ -1,7 +1,8 @@
 /** The flags that describe networks and rules. */
 import { type NetworkInput, networkInputSchema, type Peer, type RuleInput } from "@arctic/agent/client";
 import { localMomentReader } from "@arctic/agent/client/portable";
-import { ALL, nameLike, readName, readPortList, readSelector } from "@arctic/core/access";
+import { ALL, readName, readPortList, readSelector } from "@arctic/core/access";
+import { nameLike } from "@arctic/core/internal";
 import { listReader, type Reader, readNetwork } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure, valueFrom } from "../host/failure.ts";

@@ -8,15 +8,8 @@ import {
   type Trace as TraceReply,
   type TraceRequest,
 } from "@arctic/agent/client";
-import {
-  atSessionGateway,
-  clientAddresses,
-  deadGatewayHop,
-  entryFor,
-  gatewayFor,
-  stepsOf,
-  traceToName,
-} from "@arctic/agent/client/portable";
+import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor } from "@arctic/agent/client/portable";
+import { clientAddresses, stepsOf, traceToName } from "@arctic/agent/internal";
 import type { PeerId, ServiceId } from "@arctic/core";
 import { networksOfDevice, readAddressOrName } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";

@@ -3,7 +3,7 @@
  * access returns, and accept a license that drops revocations.
  */
 import type { LicenseReply } from "@arctic/agent/client";
-import { isUnknownQuery } from "@arctic/agent/client/portable";
+import { isUnknownQuery } from "@arctic/agent/internal";
 import type { License } from "@arctic/core";
 import { usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";

@@ -12,22 +12,10 @@ import {
   type Rule,
   valueOfDefaults,
 } from "@arctic/agent/client";
-import {
-  accessOf,
-  differenceOf,
-  grantsAccess,
-  placeholdersFor,
-  settingsOf,
-  withExplicitRemovals,
-} from "@arctic/agent/client/portable";
-import {
-  Access,
-  type AccessDifference,
-  endOfDevice,
-  endOfRule,
-  networksOfDevice,
-  withNames,
-} from "@arctic/core/access";
+import { accessOf, grantsAccess, settingsOf } from "@arctic/agent/client/portable";
+import { differenceOf, placeholdersFor, withExplicitRemovals } from "@arctic/agent/internal";
+import { Access, type AccessDifference, endOfDevice, networksOfDevice, withNames } from "@arctic/core/access";
+import { endOfRule } from "@arctic/core/internal";
 import { withRenames } from "../access/renames.ts";
 import { takesChangeSets, takesRenames } from "../compat/single-changes.ts";
 import { type FailoverStep, planFailovers } from "../devices/compose-failovers.ts";

@@ -10,7 +10,7 @@ import {
   valueOfDomain,
   valueOfServer,
 } from "@arctic/agent/client";
-import { mistakesIn, placeholdersFor } from "@arctic/agent/client/portable";
+import { mistakesIn, placeholdersFor } from "@arctic/agent/internal";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -21,10 +21,9 @@ import {
   MOST,
   type Network,
   networksOfDevice,
-  readDnsName,
   readName,
-  withoutClusterDomain,
 } from "@arctic/core/access";
+import { readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import * as z from "zod";
 import { proxyUnlessDefault } from "../compat/old-agents.ts";
 import type { Issue } from "../config/yaml-issue.ts";

@@ -2,13 +2,13 @@
 
 import type { Device, RevokedKey } from "@arctic/agent/client";
 import {
-  isEnrolledName,
   narrowedRuleText,
   revocationText,
   selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
 } from "@arctic/agent/client/portable";
+import { isEnrolledName } from "@arctic/agent/internal";
 import type { Access } from "@arctic/core/access";
 import type { ComposeDevice, ComposeRule } from "./access-schema.ts";
 

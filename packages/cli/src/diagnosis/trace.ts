@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import type { Client, Device, Network, Peer, Trace, TraceRequest } from "@arctic/agent/client";
-import { hostIn } from "@arctic/agent/client/portable";
+import { hostIn } from "@arctic/agent/internal";
 import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
 import { usageFailure, valueFrom } from "../host/failure.ts";

@@ -6,8 +6,8 @@ import {
   type Configuration,
   configurationOf,
   type HistoryReader,
-  isUnknownQuery,
 } from "@arctic/agent/client/portable";
+import { isUnknownQuery } from "@arctic/agent/internal";
 import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 

@@ -9,7 +9,8 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/agent/client";
-import { changeOfStep, isPolicyStep, requestOf, type Step, stepText } from "@arctic/agent/client/portable";
+import { requestOf, type Step, stepText } from "@arctic/agent/client/portable";
+import { changeOfStep, isPolicyStep } from "@arctic/agent/internal";
 import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";

@@ -12,7 +12,7 @@ import {
   valueOfDomain,
   valueOfServer,
 } from "@arctic/agent/client";
-import { placeholdersFor } from "@arctic/agent/client/portable";
+import { placeholdersFor } from "@arctic/agent/internal";
 import type { Network } from "@arctic/core/access";
 import { Access, ALL, DEFAULT_DEVICE_MTU, DEVICE_RESOLVER_ADDRESS, MOST, networksOfDevice } from "@arctic/core/access";
 import type { Side } from "./side.ts";

@@ -1,5 +1,5 @@
 import type { Person } from "@arctic/agent/client";
-import { isPersonId } from "@arctic/core/access";
+import { isPersonId } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { EXIT, Failure } from "../host/failure.ts";
 import { withName } from "../session/pick.ts";

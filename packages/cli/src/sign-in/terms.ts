@@ -7,8 +7,8 @@ import {
   delegationInputSchema,
   type Peer,
 } from "@arctic/agent/client";
-import { DELEGATION_LIMITS } from "@arctic/core/access";
 import { isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
+import { DELEGATION_LIMITS } from "@arctic/core/internal";
 import { momentReader } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import type { InferredFlags } from "@oclif/core/interfaces";

@@ -12,7 +12,8 @@ import {
   type RedeemedShared,
   TlsMismatchError,
 } from "@arctic/agent/client";
-import { invitedIdentity, type SharedTicket, sharedSecretOf } from "@arctic/agent/client/portable";
+import { invitedIdentity } from "@arctic/agent/client/portable";
+import { type SharedTicket, sharedSecretOf } from "@arctic/agent/internal";
 import {
   admitPeer,
   checkLicense,
@@ -24,7 +25,7 @@ import {
   rfc3339FromMs,
   verifyRecord,
 } from "@arctic/core";
-import { authorityAfter } from "@arctic/core/access";
+import { authorityAfter } from "@arctic/core/internal";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";
 import { RESET_COMMAND } from "../session/local-agent.ts";

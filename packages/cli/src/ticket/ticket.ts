@@ -1,10 +1,5 @@
-import {
-  LOGIN_PREFIX,
-  readSharedTicket,
-  readTicket,
-  type SharedTicket,
-  type Ticket,
-} from "@arctic/agent/client/portable";
+import { LOGIN_PREFIX, readTicket, type Ticket } from "@arctic/agent/client/portable";
+import { readSharedTicket, type SharedTicket } from "@arctic/agent/internal";
 import { usageFailure } from "../host/failure.ts";
 
 const FAILURES = {

@@ -1,4 +1,5 @@
-import { fieldsOf, MOST, POLICY_FIELDS, readPortList, readPorts, readSelector } from "@arctic/core/access";
+import { MOST, readPortList, readPorts, readSelector } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { foldedWord, interfaceAddressReader, momentReader, type Reading } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";

@@ -1,5 +1,6 @@
 /** Devices, the settings of their WireGuard files, and whether a device's file is still current. */
-import { DEFAULTS_FIELDS, fieldsOf, MOST, MTU_RANGE, POLICY_FIELDS, readDomain } from "@arctic/core/access";
+import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { foldedWord, hostPortReader, momentReader, type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { faultSchema } from "./common/fault.ts";

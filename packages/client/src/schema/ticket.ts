@@ -42,6 +42,11 @@ export const createSharedTicketSchema = z.strictObject({
   id: clientId,
   uses: z.int().min(1).max(MAX_TICKET_USES),
   expires_at: z.iso.datetime(),
+  /**
+   * For a caller whose decisions the agent signs: the ticket's public key, and its consent to the key that
+   * `details.signing_key_id` of `SIGNATURE_NEEDED` names. Both are base64url.
+   */
+  key: z.strictObject({ public_key: z.base64url().length(43), consent: z.base64url().length(86) }).optional(),
 });
 
 /** A shared ticket's contents without its secret. The addresses belong to several members. */

@@ -1,14 +1,7 @@
 /** Builds and signs the records of a change set. Like the statements of a single change, they follow from the request. */
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
-import {
-  CLUSTER_DOMAIN,
-  DELEGATION,
-  DEVICE_DEFAULTS,
-  DEVICE_RANGE,
-  keyTarget,
-  removalSubject,
-  type Subject,
-} from "@arctic/core/access";
+import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
+import { CLUSTER_DOMAIN, DELEGATION } from "@arctic/core/internal";
 import * as z from "zod";
 import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";

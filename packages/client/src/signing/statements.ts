@@ -9,16 +9,15 @@ import {
   firstNamesFor,
   keyTarget,
   noProxyValue,
-  POLICY_FIELDS,
   policySubjectOf,
   removalSubject,
   type Subject,
-  signedPartsOf,
   signedPartsOfDevice,
   signPolicy,
   versionIdOf,
   withNames,
 } from "@arctic/core/access";
+import { POLICY_FIELDS, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
 import { deviceNetworkStatements } from "../compat/device-networks.ts";
 import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";

@@ -5,6 +5,8 @@ export class RequestError extends Error {
   readonly code: string;
   /** Validation errors for the fields of the body. A path looks like `body.routes.0.dest_cidr`. */
   readonly issues: readonly { readonly path: string; readonly message: string }[];
+  /** All details of the agent's refusal. */
+  details?: Readonly<Record<string, unknown>>;
 
   constructor(status: number, code: string, message: string, issues: RequestError["issues"] = []) {
     super(message);
@@ -96,5 +98,7 @@ async function send(path: string, init: RequestInit): Promise<Response> {
   }
   if (response.ok) return response;
   const { error, code, details } = await response.json().catch(() => ({}));
-  throw new RequestError(response.status, code ?? "", error ?? response.statusText, details?.issues);
+  const refusal = new RequestError(response.status, code ?? "", error ?? response.statusText, details?.issues);
+  refusal.details = details;
+  throw refusal;
 }

@@ -1,6 +1,7 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device, DeviceWithTunnel } from "@arctic/agent/client";
-import { fieldsOf, isSuspended, POLICY_FIELDS } from "@arctic/core/access";
+import { isSuspended } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

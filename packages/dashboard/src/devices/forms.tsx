@@ -2,7 +2,8 @@
  * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
-import { DEFAULTS_FIELDS, fieldsOf, MOST, POLICY_FIELDS, readName } from "@arctic/core/access";
+import { MOST, readName } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";

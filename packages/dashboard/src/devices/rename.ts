@@ -1,6 +1,7 @@
 import type { Device } from "@arctic/agent/client";
 import { createBatch } from "@arctic/agent/client/portable";
-import { fieldsOf, lanNameOf, POLICY_FIELDS, readName, withNames } from "@arctic/core/access";
+import { lanNameOf, readName, withNames } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText } from "../parts/format.ts";

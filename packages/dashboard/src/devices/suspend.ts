@@ -1,7 +1,8 @@
 /** Suspends and resumes a device, as `arctic devices suspend` and `resume` do. */
 import type { Device } from "@arctic/agent/client";
-import { withExplicitRemovals } from "@arctic/agent/client/portable";
-import { fieldsOf, POLICY_FIELDS, SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { withExplicitRemovals } from "@arctic/agent/internal";
+import { SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request, unchangedSince } from "../api/request.ts";
 import { expiryFrom } from "../edit/expiry-field.tsx";
 import type { Question } from "../parts/confirm.tsx";

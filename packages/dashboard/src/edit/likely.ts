@@ -1,6 +1,7 @@
 /** The values with which forms start. Pure. */
-import { ALL, nameLike, overlaps } from "@arctic/core/access";
+import { ALL, overlaps } from "@arctic/core/access";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
+import { nameLike } from "@arctic/core/internal";
 import type { State } from "../state/store.ts";
 
 const PRIVATE_IPV4 = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/;

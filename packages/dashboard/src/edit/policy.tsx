@@ -1,15 +1,9 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, Rule } from "@arctic/agent/client";
-import { previewOf, withExplicitRemovals } from "@arctic/agent/client/portable";
-import {
-  fieldsOf,
-  MOST,
-  POLICY_FIELDS,
-  readName,
-  readPortList,
-  readSelector,
-  withoutClusterDomain,
-} from "@arctic/core/access";
+import { previewOf } from "@arctic/agent/client/portable";
+import { withExplicitRemovals } from "@arctic/agent/internal";
+import { MOST, readName, readPortList, readSelector } from "@arctic/core/access";
+import { fieldsOf, POLICY_FIELDS, withoutClusterDomain } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";

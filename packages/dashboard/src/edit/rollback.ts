@@ -1,6 +1,5 @@
 import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/agent/client";
 import {
-  changeOfStep,
   changesSince,
   configurationOf,
   createBatch,
@@ -8,13 +7,12 @@ import {
   entriesOf,
   findGap,
   type HistoryEntry,
-  isPolicyStep,
   requestOf,
   rollbackPlan,
   type Step,
   withGrantMark,
-  withReplacementsJoined,
 } from "@arctic/agent/client/portable";
+import { changeOfStep, isPolicyStep, withReplacementsJoined } from "@arctic/agent/internal";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";

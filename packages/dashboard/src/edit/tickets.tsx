@@ -55,3 +55,18 @@ function expiryOf({ expires_at, uses }: ListedTicket): string {
   const expiry = new Date(expires_at);
   return uses === undefined ? expiry.toLocaleTimeString() : expiry.toLocaleString();
 }
+
+/** Shows a ticket, or the command that has it, with a button that copies it. */
+export function TicketText({ text }: { readonly text: string }) {
+  const [isCopied, setCopied] = useState(false);
+  return (
+    <>
+      <pre class="ticket">{text}</pre>
+      <div class="actions">
+        <button type="button" onClick={() => void navigator.clipboard.writeText(text).then(() => setCopied(true))}>
+          {isCopied ? "Copied" : "Copy"}
+        </button>
+      </div>
+    </>
+  );
+}

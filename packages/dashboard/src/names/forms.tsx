@@ -1,5 +1,6 @@
 /** Adds, changes and deletes named servers and forwarded domains, and sets the cluster domain. */
 import type { ClusterDomain, Domain, Server } from "@arctic/agent/client";
+import { parseAddress } from "@arctic/core/cidr";
 import {
   DNS_LIMITS,
   fieldsOf,
@@ -7,8 +8,7 @@ import {
   readDnsName,
   readForwarder,
   withoutClusterDomain,
-} from "@arctic/core/access";
-import { parseAddress } from "@arctic/core/cidr";
+} from "@arctic/core/internal";
 import { type Reading, readHost } from "@arctic/core/readers";
 import { useRef } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";

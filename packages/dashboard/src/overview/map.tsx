@@ -1,5 +1,5 @@
 import type { Overview } from "@arctic/agent/client";
-import { siteState } from "@arctic/agent/client/portable";
+import { siteState } from "@arctic/agent/internal";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { countText, lossText, millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";

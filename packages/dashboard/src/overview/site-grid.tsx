@@ -1,6 +1,6 @@
 /** Shows many sites, which a map could not label. */
 import type { Overview } from "@arctic/agent/client";
-import { siteState } from "@arctic/agent/client/portable";
+import { siteState } from "@arctic/agent/internal";
 import { millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 

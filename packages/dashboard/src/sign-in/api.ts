@@ -1,13 +1,12 @@
 /** The page's requests to its gateway. `client/portable/sign-in-page.ts` describes them. */
+import { createDeviceKeys, deviceFile } from "@arctic/agent/client/portable";
 import {
-  createDeviceKeys,
-  deviceFile,
   PAGE_REFUSALS,
   type PageFile,
   type PageRefusal,
   type PageRefusalCode,
   type PageSession,
-} from "@arctic/agent/client/portable";
+} from "@arctic/agent/internal";
 
 const REQUEST_LIMIT_MS = 20_000;
 

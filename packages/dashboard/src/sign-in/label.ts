@@ -1,5 +1,5 @@
 /** Turns what a person types into the label of a device. */
-import { MAX_LABEL_LENGTH } from "@arctic/core/access";
+import { MAX_LABEL_LENGTH } from "@arctic/core/internal";
 
 /** Latin letters that Unicode does not decompose into a letter and an accent. */
 const SPELLINGS: Readonly<Record<string, string>> = {

@@ -28,8 +28,9 @@ export function FlowsPage({ state }: { readonly state: State }) {
     const form = new FormData(event.currentTarget as HTMLFormElement);
     setView(undefined);
     run(async () => {
-      const poll = pollOf<FlowList>(`/v1/traffic/flows?${queryOf(form)}`, PATIENCE_MS);
-      await poll(gatewaysAmong(state.peers), (replies) => setView(mergeFlows(replies, ROWS)));
+      const query = queryOf(form);
+      const poll = pollOf<FlowList>(`/v1/traffic/flows?${query}`, PATIENCE_MS);
+      await poll(gatewaysAmong(state.peers), (replies) => setView(mergeFlows(replies, Number(query.get("limit")))));
     });
   };
   const problemOf = (field: string) => refusal?.issues?.find(({ path }) => path === `query.${field}`)?.message;
@@ -39,6 +40,7 @@ export function FlowsPage({ state }: { readonly state: State }) {
     { name: "ports", label: "Ports", placeholder: "tcp/80,443 or ssh" },
     { name: "since", label: "Since", placeholder: "7d or yesterday" },
     { name: "until", label: "Until", placeholder: "now" },
+    { name: "limit", label: "At most", placeholder: `${ROWS} flows` },
   ];
   const isExplained = fields.some(({ name }) => problemOf(name) !== undefined);
   return (

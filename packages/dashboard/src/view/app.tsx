@@ -6,6 +6,7 @@ import { DefaultsForm, DeviceForm, NewDeviceForm } from "../devices/forms.tsx";
 import { DevicesPage } from "../devices/list.tsx";
 import { PeerForm } from "../edit/peer.tsx";
 import { NetworkForm, RuleForm } from "../edit/policy.tsx";
+import { SharedTicketForm } from "../edit/shared-ticket.tsx";
 import { ClusterDomainForm, DomainForm, ServerForm } from "../names/forms.tsx";
 import { NamesPage } from "../names/list.tsx";
 import { Overview } from "../overview/page.tsx";
@@ -80,6 +81,8 @@ function pageAt(path: string, state: State): Page {
     return { title: peer.name, content: <PeerPage key={id} state={state} peer={peer} /> };
   if (topic === "peers" && id === "") return { title: "Peers", content: <Peers state={state} /> };
   if (topic === "peers" && id === "invite") return { title: "Invite a host", content: <Invite state={state} /> };
+  if (topic === "peers" && id === "invite-many")
+    return { title: "Invite several hosts", content: <SharedTicketForm /> };
   if (topic === "access" && id === "rule")
     return { title: "Rule", content: <RuleForm key={verb} state={state} name={verb} /> };
   if (topic === "access" && id === "allow")

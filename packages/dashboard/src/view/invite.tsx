@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { freeNameLike } from "../edit/likely.ts";
+import { TicketText } from "../edit/tickets.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
@@ -68,10 +69,11 @@ export function Invite({ state }: { readonly state: State }) {
               </div>
             </Card>
           )}
-          <p class="hint">
-            For a ticket that admits several hosts or lasts longer, run{" "}
-            <code>arctic peers invite --uses 20 --expires 30d</code>.
-          </p>
+          {hasScope(state, "credentials.write") && (
+            <p class="hint">
+              <a href="#/peers/invite-many">Create a ticket for several hosts, or for a longer time</a>
+            </p>
+          )}
           <Refusal error={refusal} />
           <div class="actions">
             <button type="submit" class="primary" disabled={isRunning}>
@@ -116,22 +118,13 @@ function Instructions({
   readonly issued: IssuedTicket;
   readonly site: string;
 }) {
-  const [isCopied, setCopied] = useState(false);
   const command = `arctic join ${issued.ticket}${site === "" ? "" : ` --name ${shellWord(site)}`}`;
   const joined = state.peers.find(({ id, name }) => id === issued.peer_id && name !== "");
   return (
     <div aria-live="polite">
       {joined === undefined ? (
         <Card title="Install Arctic on the new host, and run this there as root">
-          <pre class="ticket">{command}</pre>
-          <div class="actions">
-            <button
-              type="button"
-              onClick={() => void navigator.clipboard.writeText(command).then(() => setCopied(true))}
-            >
-              {isCopied ? "Copied" : "Copy"}
-            </button>
-          </div>
+          <TicketText text={command} />
           <p class="hint">
             Keep it secret: it admits whichever host uses it first. It expires at{" "}
             {new Date(issued.expires_at).toLocaleTimeString()}, and is not shown again. Waiting for the host…

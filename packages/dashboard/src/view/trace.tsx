@@ -1,13 +1,6 @@
 import type { NamedEnd, Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import {
-  atSessionGateway,
-  clientAddresses,
-  deadGatewayHop,
-  entryFor,
-  gatewayFor,
-  stepsOf,
-  traceToName,
-} from "@arctic/agent/client/portable";
+import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor } from "@arctic/agent/client/portable";
+import { clientAddresses, stepsOf, traceToName } from "@arctic/agent/internal";
 import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
 import { RequestError, request } from "../api/request.ts";

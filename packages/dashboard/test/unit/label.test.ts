@@ -1,4 +1,4 @@
-import { isDeviceLabel } from "@arctic/core/access";
+import { isDeviceLabel } from "@arctic/core/internal";
 import { expect, test } from "vitest";
 import { labelFrom } from "../../src/sign-in/label.ts";
 

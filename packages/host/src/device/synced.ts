@@ -1,5 +1,5 @@
 /** Waits until a device and the members that it is connected to have exchanged their records. */
-import { beginSyncCheck } from "@arctic/core/host";
+import { beginSyncCheck } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import type { Engine } from "./engine.ts";
 

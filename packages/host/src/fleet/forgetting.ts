@@ -1,6 +1,6 @@
 /** Makes the cluster forget the former members that this node's key has let in, so that newcomers need not check them. */
 import type { ClientId, Decider, LiveRecord, PeerId, SignedRecord } from "@arctic/core";
-import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint, signForgotten } from "@arctic/core/host";
+import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint, signForgotten } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
 import { membersWithoutFleets } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";

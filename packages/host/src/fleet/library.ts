@@ -1,5 +1,5 @@
 /** Turns the options for fleets into the way in which a device opens. */
-import { createFleetNode } from "@arctic/core/host";
+import { createFleetNode } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError, type JoinFailure } from "../base/host-error.ts";
 import { FLEET_FEATURE } from "../compat/fleets.ts";

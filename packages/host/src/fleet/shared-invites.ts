@@ -13,7 +13,7 @@ import {
   type SignedRecord,
   versionAt,
 } from "@arctic/core";
-import { leaseIn, RENEWED_AFTER, signLease } from "@arctic/core/host";
+import { leaseIn, RENEWED_AFTER, signLease } from "@arctic/core/internal/fleet";
 import { HostError } from "../base/host-error.ts";
 import { endKey } from "../membership/decisions.ts";
 import { contentOfInvite, type Invite, isInvite, textOfInvite } from "../membership/invite.ts";

@@ -1,4 +1,4 @@
-import { withPresence } from "@arctic/core/host";
+import { withPresence } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
 import { openDevice } from "../device/open-device.ts";

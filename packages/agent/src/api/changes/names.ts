@@ -1,13 +1,8 @@
 /** Plans a change set's named servers, forwarded domains and cluster domain. */
 
 import { valueOfDomain, valueOfServer } from "@arctic/client/schema";
-import {
-  type Authored,
-  CLUSTER_DOMAIN,
-  type ForwardedDomain,
-  type NamedServer,
-  type Policy,
-} from "@arctic/core/access";
+import type { Authored, ForwardedDomain, NamedServer, Policy } from "@arctic/core/access";
+import { CLUSTER_DOMAIN } from "@arctic/core/internal";
 import type { Edit } from "../../changes/draft.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";

@@ -1,6 +1,7 @@
 /** Plans a change set's networks and rules. Both are signed under the networks' first names. */
 
-import { droppedRestriction, valueOfNetwork, valueOfRule } from "@arctic/client/schema";
+import { droppedRestriction } from "@arctic/client/internal";
+import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import {
   capabilitiesOf,

@@ -4,8 +4,7 @@ import type { PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
-import { parseCidr } from "@arctic/core/cidr";
-import { forbiddenKindOf } from "@arctic/dataplane";
+import { forbiddenRangeText } from "../../changes/forbidden-range.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 
@@ -34,8 +33,6 @@ export interface Planned {
 
 /** Throws Problem if no exit would carry traffic to the CIDR. */
 export function checkAddresses(text: string | undefined): void {
-  const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
-  const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
-  if (kind !== undefined)
-    throw new Problem("INVALID_CIDR", `no exit carries traffic to ${text}, because its first address is ${kind}`);
+  const refusal = forbiddenRangeText(text);
+  if (refusal !== undefined) throw new Problem("INVALID_CIDR", refusal);
 }

@@ -2,8 +2,9 @@
 
 import { valueOfDelegation } from "@arctic/client/schema";
 import { canonicalJson, type PeerId } from "@arctic/core";
-import { capabilitiesOf, DELEGATION, type Delegation, type Policy } from "@arctic/core/access";
+import { capabilitiesOf, type Delegation, type Policy } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
+import { DELEGATION } from "@arctic/core/internal";
 import { type Draft, deviceRangeOf, type Edit } from "../../changes/draft.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { needsWrite } from "../access/enact.ts";

@@ -1,13 +1,7 @@
 /** Finds the records that a change set needs, and obtains them from the caller. */
 
-import {
-  type SigningFacts,
-  type Statement,
-  setSizeOf,
-  signSet,
-  statementsOf,
-  statementsOfSet,
-} from "@arctic/client/signing";
+import { setSizeOf, signSet, statementsOf, statementsOfSet } from "@arctic/client/internal";
+import type { SigningFacts, Statement } from "@arctic/client/signing";
 import { LIMITS, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { policyBody, type Subject } from "@arctic/core/access";
 import { written } from "../../changes/draft.ts";

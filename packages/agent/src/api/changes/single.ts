@@ -1,7 +1,7 @@
 /** Stores the change of a single route, whose caller attaches its records as headers. */
 
+import { statementsOf } from "@arctic/client/internal";
 import type { PolicyChange } from "@arctic/client/schema";
-import { statementsOf } from "@arctic/client/signing";
 import { enactAll } from "../access/enact.ts";
 import type { Call } from "../resources/context.ts";
 import type { Requested } from "./items.ts";

@@ -3,7 +3,8 @@
 import type { Settings } from "@arctic/client/portable";
 import type { UndoneChange } from "@arctic/client/schema";
 import { isJsonObject, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
-import { Access, delegatedGroups, type Network, policySubjectOf, withNames } from "@arctic/core/access";
+import { Access, type Network, policySubjectOf, withNames } from "@arctic/core/access";
+import { delegatedGroups } from "@arctic/core/internal";
 import { type Draft, delegationAfter, type Edit, itemsAfter, networksToEnforce } from "../../changes/draft.ts";
 import { placeholdersFor } from "../../devices/enrolled.ts";
 import { batchFrom } from "../../history/batch.ts";

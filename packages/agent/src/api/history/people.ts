@@ -3,7 +3,8 @@
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
 import { isTombstone, type SignedRecord } from "@arctic/core";
-import { COMMON_LEASE_ID, DELEGATION, ENROLMENTS, keyTarget, peopleIn, policySubjectOf } from "@arctic/core/access";
+import { keyTarget, policySubjectOf } from "@arctic/core/access";
+import { COMMON_LEASE_ID, DELEGATION, ENROLMENTS, peopleIn } from "@arctic/core/internal";
 import { knownDevicesOf } from "../../devices/enrolled.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 

@@ -8,7 +8,8 @@ import {
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { loadSegmentSize, type TlsIdentity } from "@arctic/dataplane";
+import type { TlsIdentity } from "@arctic/dataplane";
+import { loadSegmentSize } from "@arctic/dataplane/internal";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
 import { firstRecordBytes, offeredProtocols } from "./client-hello.ts";

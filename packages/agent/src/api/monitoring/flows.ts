@@ -1,16 +1,9 @@
 /** Answers `arctic flows` for this gateway. The data plane searches its log, and the agent translates names and addresses. */
 import type { FlowFilter, FlowLog, LoggedFlow } from "@arctic/client/schema";
 import { rfc3339FromMs } from "@arctic/core";
-import {
-  ICMPV6,
-  isWholeProtocol,
-  PROTOCOLS,
-  parsePorts,
-  readPortList,
-  readSelector,
-  withoutClusterDomain,
-} from "@arctic/core/access";
+import { ICMPV6, isWholeProtocol, PROTOCOLS, parsePorts, readPortList, readSelector } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
+import { withoutClusterDomain } from "@arctic/core/internal";
 import { listReader } from "@arctic/core/readers";
 import type { FlowQuery, FlowRecord, FlowSearch } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";

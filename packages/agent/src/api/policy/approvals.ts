@@ -1,7 +1,8 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
 import type { ServiceId } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval, delegatedGroups } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
+import { delegatedGroups } from "@arctic/core/internal";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, needsWrite, type Signing } from "../access/enact.ts";

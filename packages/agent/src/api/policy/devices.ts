@@ -1,5 +1,5 @@
+import { statementsOf } from "@arctic/client/internal";
 import type { Device } from "@arctic/client/schema";
-import { statementsOf } from "@arctic/client/signing";
 import {
   type AnyDevice,
   type Authored,

@@ -1,13 +1,8 @@
 /** Finds the addresses behind the names that `access check` and `trace` are asked about. It reads only the cluster's records. */
-import {
-  DEVICE_RESOLVER_ADDRESS,
-  PROTOCOLS,
-  parsePorts,
-  type Traffic,
-  withoutClusterDomain,
-} from "@arctic/core/access";
+import { DEVICE_RESOLVER_ADDRESS, PROTOCOLS, parsePorts, type Traffic } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
+import { withoutClusterDomain } from "@arctic/core/internal";
 import { knownDevicesOf } from "../../devices/enrolled.ts";
 import { located } from "../../names/forwarding.ts";
 import { type NameRecord, nameRecordsOf, needsResolvers } from "../../names/plan-resolver.ts";

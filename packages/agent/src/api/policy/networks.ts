@@ -2,7 +2,6 @@ import type { Network, Rule } from "@arctic/client/schema";
 import type { PeerId, ServiceId } from "@arctic/core";
 import {
   type Authored,
-  endOfRule,
   faultsOf,
   faultsOfRule,
   type Gateways,
@@ -12,6 +11,7 @@ import {
   whyNotCarried,
 } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { endOfRule } from "@arctic/core/internal";
 import { withDetail } from "../../compat/fault-detail.ts";
 import { serviceIdsInto } from "../../network/plan-from-access.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";

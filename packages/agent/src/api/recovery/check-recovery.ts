@@ -1,6 +1,6 @@
 /** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
-import { type Crypto, type License, operatorsOf } from "@arctic/core";
-import { lostByRenewal, type TrustChange } from "@arctic/core/access";
+import type { Crypto, License } from "@arctic/core";
+import { lostByRenewal, operatorsOf, type TrustChange } from "@arctic/core/internal";
 import { agentsThatUndoRemovals, whyMisread } from "../../compat/api/old-recovery.ts";
 import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -1,6 +1,7 @@
 /** Compares a cluster before and after a revocation or a new license, and lists the access that would return. */
 import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
-import { authorityAfter, endOfDevice, POLICY_FIELDS, Policy, type TrustChange } from "@arctic/core/access";
+import { endOfDevice, Policy } from "@arctic/core/access";
+import { authorityAfter, POLICY_FIELDS, type TrustChange } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { isSharedTicket, openSharedTickets } from "../access/shared-ticket.ts";

@@ -10,12 +10,12 @@ import {
   operatorKeyFrom,
   parseScopes,
   revoke,
-  revokeKeepingRemovals,
   rfc3339FromMs,
   type Scope,
   type SignedRecord,
   scopeName,
 } from "@arctic/core";
+import { revokeKeepingRemovals } from "@arctic/core/internal";
 import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
 import { agentsThatUndoRemovals } from "../../compat/api/old-recovery.ts";
 import { clientsWithShownIds } from "../../compat/old-clients.ts";

@@ -9,6 +9,7 @@ import {
   type Decider,
   isId,
   isJsonObject,
+  issueRecord,
   type LiveRecord,
   type Millis,
   type PeerId,
@@ -18,6 +19,7 @@ import {
   verifyRecord,
   versionAt,
 } from "@arctic/core";
+import { VERSION_PER_MS } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
@@ -43,7 +45,7 @@ export const sharedTicketHandlers: Pick<Handlers, "createSharedTicket" | "redeem
     if (Date.parse(expires_at) <= now || Date.parse(expires_at) > LATEST_EXPIRY_MS)
       throw new Problem("INVALID_REQUEST", `body.expires_at: not between ${rfc3339FromMs(now)} and the year 2100`);
     requireCurrentMembers(peer);
-    const credential = call.decide({ kind: "credential", id, sign: cannotSign });
+    const credential = call.decide({ kind: "credential", id, sign: (by) => credentialFor(by, call.body) });
     const { scopes, invite } = (credential as LiveRecord).body ?? {};
     const hasTerms = isJsonObject(invite) && invite.uses === uses && invite.expires_at === expires_at;
     if (!hasTerms || !Array.isArray(scopes) || scopes.length > 0)
@@ -116,8 +118,18 @@ function requireCurrentMembers(peer: LocalPeer): void {
   );
 }
 
-function cannotSign(): never {
-  throw new Problem("SIGNATURE_NEEDED", "only the caller knows the ticket's key: use arctic peers invite --uses N");
+/** Signs the ticket's credential for a caller that has sent the key's consent. Throws Problem. */
+function credentialFor(
+  { crypto, operator, customerId, now, batch }: Decider,
+  { id, uses, expires_at, key }: Call<"createSharedTicket">["body"],
+): SignedRecord {
+  if (key === undefined)
+    throw new Problem("SIGNATURE_NEEDED", "only the caller knows the ticket's key: use arctic peers invite --uses N", {
+      signing_key_id: operator.keyId,
+    });
+  const body = { ...key, scopes: [], created_at: rfc3339FromMs(now), invite: { uses, expires_at } };
+  const head = { kind: "credential", id, version: now * VERSION_PER_MS, customerId };
+  return issueRecord(crypto, operator, head, { body, ...(batch && { batch }) });
 }
 
 /** Returns this peer's addresses, and some addresses of other members that are up. Relays come first among those. */

@@ -3,7 +3,8 @@
  * disagree with later peers about the decisions that these fields keep valid.
  */
 import { type Crypto, isOperatorKeyId, type License, type PeerId } from "@arctic/core";
-import { authorityAfter, capabilitiesOf } from "@arctic/core/access";
+import { capabilitiesOf } from "@arctic/core/access";
+import { authorityAfter } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** Returns the names of the agents among `members` that cannot keep the removals of a revoked client. */

@@ -1,7 +1,7 @@
 /** Reads the page's requests, and builds its replies. */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { PAGE_REFUSALS, type PageRefusalCode } from "@arctic/client/portable";
+import { PAGE_REFUSALS, type PageRefusalCode } from "@arctic/client/internal";
 import { plainAddress } from "../../transport/address.ts";
 import { Refusal } from "../refusal.ts";
 

@@ -5,7 +5,7 @@ import { createServer as createHttpsServer, Server as HttpsServer } from "node:h
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createSecureContext } from "node:tls";
-import { PAGE_REFUSALS } from "@arctic/client/portable";
+import { PAGE_REFUSALS } from "@arctic/client/internal";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { TlsIdentity } from "@arctic/dataplane";
 import { type CountedConnection, connectionToEvict, sourceOf } from "../../api/http/connection-limit.ts";

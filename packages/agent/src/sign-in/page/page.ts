@@ -1,6 +1,6 @@
 /** Answers the requests of the sign-in page. `sign-in-page.ts` in `@arctic/client` lists them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { PageRefusalCode } from "@arctic/client/portable";
+import type { PageRefusalCode } from "@arctic/client/internal";
 import type { Delegation } from "@arctic/core/access";
 import { sourceOf } from "../../api/http/connection-limit.ts";
 import type { StaticFiles } from "../../api/http/static-files.ts";

@@ -1,5 +1,6 @@
 import type { JsonObject, LiveRecord } from "@arctic/core";
-import { COMMON_LEASE_ID, type Delegation, ENROLMENTS } from "@arctic/core/access";
+import type { Delegation } from "@arctic/core/access";
+import { COMMON_LEASE_ID, ENROLMENTS } from "@arctic/core/internal";
 import type { Log } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";

@@ -1,7 +1,8 @@
 /** Checks the key of a device that a person enrols, and chooses its address. */
 import { createPublicKey, diffieHellman, generateKeyPairSync, randomInt } from "node:crypto";
-import { type Delegation, ENROLMENTS, freeAddress, peopleIn } from "@arctic/core/access";
+import { type Delegation, freeAddress } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
+import { ENROLMENTS, peopleIn } from "@arctic/core/internal";
 import { reservedAddresses } from "../../changes/address-reuse.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

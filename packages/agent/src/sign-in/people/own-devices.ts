@@ -1,6 +1,8 @@
-import { issuedFileOf, type PageDevice, type PageFile, type PageSession } from "@arctic/client/portable";
+import type { PageDevice, PageFile, PageSession } from "@arctic/client/internal";
+import { issuedFileOf } from "@arctic/client/portable";
 import { rfc3339FromMs } from "@arctic/core";
-import { type AnyDevice, type Delegation, enrolledNameOf, isDeviceLabel, type Person } from "@arctic/core/access";
+import type { AnyDevice, Delegation, Person } from "@arctic/core/access";
+import { enrolledNameOf, isDeviceLabel } from "@arctic/core/internal";
 import { emptyDraft } from "../../api/changes/devices.ts";
 import { type DeviceFiles, deviceFilesOf } from "../../api/policy/device-files.ts";
 import { deviceRangeOf } from "../../changes/draft.ts";

@@ -1,6 +1,7 @@
 /** What a gateway asks of a provider, and what it concludes from the claims that it gets. Pure. */
 import type { Millis } from "@arctic/core";
-import { type Delegation, groupsForClaims, personIdOf } from "@arctic/core/access";
+import type { Delegation } from "@arctic/core/access";
+import { groupsForClaims, personIdOf } from "@arctic/core/internal";
 import { ProviderFailure } from "./failure.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;

@@ -1,5 +1,6 @@
-import { DELEGATION, type Delegation } from "@arctic/core/access";
+import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
+import { DELEGATION } from "@arctic/core/internal";
 import { messageOf } from "../../host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import type { IssuerCheck, ProviderClient, SignInControl, SignInState } from "../control.ts";

@@ -1,4 +1,4 @@
-import type { PageFile, PageRefusal, PageSession } from "@arctic/client/portable";
+import type { PageFile, PageRefusal, PageSession } from "@arctic/client/internal";
 import { createDeviceKeys } from "../../../src/api/client/portable/device-file.ts";
 
 export interface VisitedPage {

@@ -4,9 +4,9 @@ import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
-import type { PageFile } from "@arctic/client/portable";
+import type { PageFile } from "@arctic/client/internal";
 import type { SignedRecord } from "@arctic/core";
-import { ENROLMENTS, personIdOf } from "@arctic/core/access";
+import { ENROLMENTS, personIdOf } from "@arctic/core/internal";
 import { createTlsIdentity, fingerprintOf } from "@arctic/dataplane";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import {

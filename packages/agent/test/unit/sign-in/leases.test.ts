@@ -1,4 +1,4 @@
-import { personIdOf } from "@arctic/core/access";
+import { personIdOf } from "@arctic/core/internal";
 import { describe, expect, it } from "vitest";
 import { isDue, type LeaseHolder, planLeases, renewalIntervalMs } from "../../../src/sign-in/people/leases.ts";
 

@@ -1,5 +1,5 @@
 import type { JsonObject } from "@arctic/core";
-import { personIdOf } from "@arctic/core/access";
+import { personIdOf } from "@arctic/core/internal";
 import { expect, it } from "vitest";
 import { type Entry, layOut, rosterFrom } from "../../../src/sign-in/people/roster.ts";
 import { newIdentity, recordOf } from "../../helpers/records.ts";

@@ -1,4 +1,5 @@
-import { isId, type License, msFromRfc3339, operatorsOf, rfc3339FromMs } from "@arctic/core";
+import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
+import { operatorsOf } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";

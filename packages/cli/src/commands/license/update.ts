@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { isId, type License } from "@arctic/core";
-import { lostByRenewal } from "@arctic/core/access";
+import { lostByRenewal } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { checkAtOldAgent } from "../../compat/old-recovery.ts";
 import { requireWritable } from "../../config/config-file.ts";

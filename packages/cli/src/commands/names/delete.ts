@@ -1,4 +1,4 @@
-import { withoutClusterDomain } from "@arctic/core/access";
+import { withoutClusterDomain } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { sayEffects } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";

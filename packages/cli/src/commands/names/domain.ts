@@ -1,4 +1,5 @@
-import { DEFAULT_CLUSTER_DOMAIN, readDnsName } from "@arctic/core/access";
+import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
+import { readDnsName } from "@arctic/core/internal";
 import { explainNoNames } from "../../compat/old-agents.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";

@@ -1,5 +1,5 @@
 import { valueOfDomain } from "@arctic/agent/client";
-import { readDnsName, readForwarder, withoutClusterDomain } from "@arctic/core/access";
+import { readDnsName, readForwarder, withoutClusterDomain } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { descriptionFlag, descriptionFrom, listFlag, listFrom } from "../../access/flags.ts";
 import { sayEffects } from "../../access/preview.ts";

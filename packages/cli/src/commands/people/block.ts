@@ -1,4 +1,4 @@
-import { isPersonId } from "@arctic/core/access";
+import { isPersonId } from "@arctic/core/internal";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";

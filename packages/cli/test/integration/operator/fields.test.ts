@@ -14,7 +14,7 @@ import {
   valueOfServer,
 } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
-import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/access";
+import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { type Office, startOffice } from "../../support/office.ts";
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
-import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/access";
+import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { CLIENT, startIdentityProvider } from "../../../../../test/support/identity-provider.ts";
 import { LocalPeer } from "../../../../agent/src/peer/local-peer.ts";

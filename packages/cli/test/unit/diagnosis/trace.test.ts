@@ -1,5 +1,6 @@
 import type { Hop, Trace } from "@arctic/agent/client";
-import { entryFor, joinHops, traceBothEnds, traceToName } from "@arctic/agent/client/portable";
+import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
+import { traceToName } from "@arctic/agent/internal";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
 import { targetFrom, withAddresses } from "../../../src/diagnosis/trace.ts";

@@ -1,6 +1,7 @@
 /** Named servers, forwarded domains and the cluster domain. */
-import { DNS_LIMITS, fieldsOf, POLICY_FIELDS, readDnsName, readForwarder } from "@arctic/core/access";
+
 import { parseAddress } from "@arctic/core/cidr";
+import { DNS_LIMITS, fieldsOf, POLICY_FIELDS, readDnsName, readForwarder } from "@arctic/core/internal";
 import { type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { nextCursor, pageQuery, peerId, readBy, yesOrNo } from "../common/fields.ts";

@@ -1,5 +1,6 @@
 /** The delegation for people who sign in, those people, and their blocks. */
-import { DELEGATION_LIMITS, type Delegation as DelegationValue, isPersonId } from "@arctic/core/access";
+import type { Delegation as DelegationValue } from "@arctic/core/access";
+import { DELEGATION_LIMITS, isPersonId } from "@arctic/core/internal";
 import type { Reading } from "@arctic/core/readers";
 import * as z from "zod";
 import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "../common/fields.ts";

@@ -1,19 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import {
-  DELEGATION,
-  ENROLMENTS,
-  enrolledNameOf,
-  faultsOfRule,
-  groupsForClaims,
-  keyTarget,
-  Policy,
-  personIdOf,
-  removalSubject,
-  type Subject,
-  signPolicy,
-} from "../../../src/access.ts";
+import { faultsOfRule, keyTarget, Policy, removalSubject, type Subject, signPolicy } from "../../../src/access.ts";
 import { parseAddress } from "../../../src/encoding/cidr.ts";
+import { DELEGATION, ENROLMENTS, enrolledNameOf, groupsForClaims, personIdOf } from "../../../src/internal.ts";
 import { type LiveRecord, VERSION_PER_MS } from "../../../src/registry/record.ts";
 import { by } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";

@@ -19,7 +19,6 @@ export {
   invitedIdentity,
   isMissing,
   issuedFileOf,
-  isUnknownQuery,
   isUnknownRoute,
   LOGIN_PREFIX,
   localMomentReader,
@@ -28,19 +27,9 @@ export {
   machineNameText,
   mergeFlows,
   mergeTop,
-  PAGE_REFUSALS,
-  type PageDevice,
-  type PageFile,
-  type PageRefusal,
-  type PageRefusalCode,
-  type PageSession,
   prepareTicket,
   proofOf,
-  readSharedTicket,
   readTicket,
-  type SharedTicket,
-  sharedSecretOf,
-  sharedTicketText,
   type Ticket,
   type TopView,
   type TrafficNote,
@@ -48,13 +37,9 @@ export {
   ticketText,
   topNotes,
   topRowsToAsk,
-  withExplicitRemovals,
 } from "@arctic/client/portable";
-export { mistakesIn } from "../../../changes/mistakes.ts";
 export { reasonForReplacing } from "../../../compat/old-revocations.ts";
 export { isUnknownField } from "../../../compat/refusals.ts";
-export { isEnrolledName, placeholdersFor } from "../../../devices/enrolled.ts";
-export { type Losses, lossesWithout } from "../../../devices/losses.ts";
 export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
 export {
   type Configuration,
@@ -77,7 +62,6 @@ export {
   withoutAbsentDevices,
 } from "../../../history/revoked-keys.ts";
 export { rollbackPlan } from "../../../history/rollback-plan.ts";
-export { changeOfStep, isPolicyStep, withReplacementsJoined } from "../../../history/step-changes.ts";
 export {
   detailsOf,
   inOrder,
@@ -88,8 +72,7 @@ export {
   stepText,
 } from "../../../history/steps.ts";
 export { accessMatrixOf } from "../../../overview/matrix.ts";
-export { networkState, overviewOf, pathText, siteState } from "../../../overview/overview.ts";
-export { hostIn } from "../../../overview/reach.ts";
+export { networkState, overviewOf, pathText } from "../../../overview/overview.ts";
 export { CATALOG } from "../../../problems/catalog.ts";
 export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
 export { conflictText } from "../../../problems/conflict-text.ts";
@@ -112,15 +95,5 @@ export {
   secondsText,
   surveyLinks,
 } from "./link-survey.ts";
-export { accessOf, atSessionGateway, differenceOf, type Preview, previewOf } from "./preview.ts";
-export {
-  clientAddresses,
-  deadGatewayHop,
-  entryFor,
-  gatewayFor,
-  hopTitle,
-  joinHops,
-  stepsOf,
-  traceBothEnds,
-  traceToName,
-} from "./trace.ts";
+export { accessOf, atSessionGateway, type Preview, previewOf } from "./preview.ts";
+export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";

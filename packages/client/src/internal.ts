@@ -1,0 +1,16 @@
+/** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
+
+export { isUnknownQuery } from "./compat/old-agents.ts";
+export { prepareSharedTicket } from "./portable/prepare-shared-ticket.ts";
+export { droppedRestriction, withExplicitRemovals } from "./portable/restrictions.ts";
+export {
+  PAGE_REFUSALS,
+  type PageDevice,
+  type PageFile,
+  type PageRefusal,
+  type PageRefusalCode,
+  type PageSession,
+} from "./portable/sign-in-page.ts";
+export { readSharedTicket, type SharedTicket, sharedSecretOf, sharedTicketText } from "./portable/ticket.ts";
+export { changeSetRequestSchema, setSizeOf, signSet, statementsOf, statementsOfSet } from "./signing/change-set.ts";
+export { itemStatements } from "./signing/statements.ts";

@@ -1,0 +1,30 @@
+/** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
+
+export { partsOf } from "./access/access.ts";
+export { DEFAULTS_FIELDS } from "./access/devices.ts";
+export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns/readers.ts";
+export { DNS_LIMITS, isDnsName } from "./access/dns/resources.ts";
+export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
+export { ownAddressesIn } from "./access/gateways.ts";
+export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
+export { nameLike } from "./access/readers.ts";
+export { DELEGATION_LIMITS, delegatedGroups, groupsForClaims } from "./access/sign-in/delegation.ts";
+export { peopleIn } from "./access/sign-in/enrolments.ts";
+export {
+  COMMON_LEASE_ID,
+  ENROLMENT_RECORDS,
+  ENROLMENTS,
+  enrolledNameOf,
+  isDeviceLabel,
+  isPersonId,
+  MAX_LABEL_LENGTH,
+  type PeopleBody,
+  personIdOf,
+} from "./access/sign-in/records.ts";
+export { endOfRule } from "./access/values.ts";
+export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
+export { operatorsOf } from "./license/license.ts";
+export { VERSION_PER_MS } from "./registry/record.ts";
+export { signConsent } from "./trust/consent.ts";
+export { authorityAfter, lostByRenewal, type TrustChange } from "./trust/recovery.ts";
+export { revokeKeepingRemovals } from "./trust/sign-decision.ts";
