@@ -1,5 +1,6 @@
 /** Changes to networks and rules that several commands share. */
 import type { Client, Network, Rule, RuleInput } from "@arctic/agent/client";
+import { forbiddenRangeText } from "@arctic/agent/internal";
 import type { PeerId } from "@arctic/core";
 import { Access, isMappable, MOST, readName } from "@arctic/core/access";
 import { explainNoBypass } from "../compat/old-agents.ts";
@@ -76,6 +77,8 @@ export function checkSite(flags: SiteFlags, peerName?: string): void {
   const { network: cidr, group, as } = flags;
   if (cidr === undefined) return;
   const next = "Nothing was changed.";
+  const forbidden = forbiddenRangeText(cidr) ?? forbiddenRangeText(as);
+  if (forbidden !== undefined) throw usageFailure(`${forbidden}.`, next);
   if (as !== undefined && as !== cidr && !isMappable(cidr, as))
     throw usageFailure(`--as ${as} must have the same address family and prefix length as --network ${cidr}.`, next);
   const { groups = [] } = networkFieldsFrom({ group }, []);

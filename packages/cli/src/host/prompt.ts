@@ -27,6 +27,14 @@ export async function ask(question: string): Promise<boolean> {
   throw notConfirmed();
 }
 
+/** Reads a line from the terminal. Throws a Failure if the user presses Ctrl-C or Ctrl-D. */
+export async function askText(prompt: string): Promise<string> {
+  const answer = await answerTo(createInterface({ input: process.stdin, output: process.stderr }), prompt);
+  if (answer !== undefined) return answer.trim();
+  process.stderr.write("\n");
+  throw notConfirmed();
+}
+
 /** Reads a line from the terminal without showing it. Throws a Failure if the user presses Ctrl-C or Ctrl-D. */
 export async function askHidden(prompt: string): Promise<string> {
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });

@@ -58,6 +58,8 @@ test.each([
   "--network 10.1.0.0/24 --group site-a",
   "--network 10.1.0.0/24 --group büro",
   "--network 10.1.0.0/24 --network-name all",
+  "--network 169.254.0.0/16",
+  "--network 10.1.0.0/24 --as 127.1.0.0/24",
 ])("init %s fails before it changes anything", async (flags) => {
   expect((await init("site-a", ...flags.split(" "))).code).toBe(2);
   expect(existsSync(at("license.key"))).toBe(false);
@@ -243,9 +245,9 @@ test("--force replaces the cluster of a standalone host only", async () => {
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("not standalone")]);
 });
 
-test("a corrected init adds the network that the agent has refused", async () => {
+test("a second init adds the network that the first has not added", async () => {
   const run = (...flags: string[]) => init("site-f", "--config", at("new.yaml"), ...flags);
-  expect((await run("--force", "--network", "127.0.0.0/24")).stderr).toContain("created, without the network");
+  expect((await run("--force")).code).toBe(0);
   expect((await run("--network", "10.6.0.0/24")).stdout).toContain("as the network site-f");
   expect((await run("--network", "10.7.0.0/24")).stdout).toContain("Nothing was changed");
 });

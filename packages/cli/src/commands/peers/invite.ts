@@ -1,9 +1,10 @@
 import { MAX_TICKET_USES } from "@arctic/agent/client";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { addSite } from "../../access/changes.ts";
+import { addSite, type SiteFlags } from "../../access/changes.ts";
 import { futureTime, peerNameFlag, siteFlags } from "../../access/flags.ts";
 import { usageFailure } from "../../host/failure.ts";
+import { askText } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
 import { invite, inviteSeveral, joinInstructions } from "../../ticket/invite.ts";
@@ -26,7 +27,8 @@ export default class PeersInvite extends ClusterCommand {
   static override flags = {
     name: peerNameFlag({
       helpValue: "NAME",
-      summary: "Name of the new site. Its network takes this name, and the printed command gives it to the host.",
+      summary:
+        "Name of the new site. Its network takes this name, and the printed command gives it to the host. With --network, a terminal asks for it.",
     }),
     uses: integerFlag({
       min: 1,
@@ -55,20 +57,30 @@ export default class PeersInvite extends ClusterCommand {
     }
     const session = await this.connect(flags);
     if (flags.network !== undefined) await this.watchDeviceFiles(session.client);
+    const name = flags.name ?? (await askSiteName(flags));
     const invited = await invite(session.client, session.cluster);
-    const network = await addSite(session.client, flags, invited.peer_id as PeerId, flags.name).catch(
+    const network = await addSite(session.client, flags, invited.peer_id as PeerId, name).catch(
       async (error: unknown) => {
         // Withdraw the ticket. If that fails too, the ticket expires unused, because its secret was never shown.
         await session.client.deleteTicket(invited.peer_id).catch(() => undefined);
         throw error;
       },
     );
-    this.print(flags, { ...invited, network }, () => joinInstructions(invited, flags.name));
+    this.print(flags, { ...invited, network }, () => joinInstructions(invited, name));
     if (network === undefined) return;
     say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);
-    if (flags.name === undefined && flags["network-name"] === undefined)
+    if (name === undefined && flags["network-name"] === undefined)
       say(`To name the network after its site: arctic networks update ${network.name} --name SITE`);
   }
+}
+
+/** Asks on a terminal, if the network would otherwise be named after its addresses. */
+async function askSiteName(flags: SiteFlags & { readonly yes: boolean }): Promise<string | undefined> {
+  const isUnnamed = flags.network !== undefined && flags["network-name"] === undefined;
+  if (!isUnnamed || flags.yes || !process.stdin.isTTY || !process.stdout.isTTY) return undefined;
+  const name = await askText(`Name of the site with ${flags.network}, such as lyon: `);
+  if (name.length > 128) throw usageFailure("the name has more than 128 characters.", "Nothing was changed.");
+  return name || undefined;
 }
 
 interface SharedFlags {
