@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startAgent } from "../packages/cli/test/support/agents.ts";
+import { startAgent } from "@arctic/testkit/cli/agents.ts";
 import { limited, mediansOf, type Row, report, withBaseline } from "./support/report.ts";
 
 const ARCTIC = join(import.meta.dirname, "../packages/cli/bin/arctic.js");

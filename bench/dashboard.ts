@@ -1,5 +1,5 @@
-import { createAuthority } from "../packages/agent/test/helpers/authority.ts";
-import { launchBrowser } from "../test/support/browser.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { clientOf, started, stopped } from "./agent/built.ts";
 import { filledAgent } from "./agent/filled.ts";
 import { limited, median, type Row, report } from "./support/report.ts";

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import type { PlanService } from "@arctic/dataplane";
-import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, service } from "../packages/dataplane/test/system/support/plans.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
 import { limited, median, report, row } from "./support/report.ts";
 

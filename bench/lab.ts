@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { numberFlag } from "@arctic/testkit/base/flags.ts";
 import { container } from "../test/lab/container.ts";
 import { emulator } from "../test/lab/emulator.ts";
 import { Host, numberOf } from "../test/lab/host.ts";
@@ -7,7 +8,6 @@ import { builtPackages } from "../test/lab/packages.ts";
 import { serverOf } from "../test/lab/site.ts";
 import { expectWireguardMtu, installByApt, joinNetworks } from "../test/lab/systems/system-test.ts";
 import { interleave, medianRow } from "./dataplane/rounds.ts";
-import { numberFlag } from "./support/flags.ts";
 import { type Row, report } from "./support/report.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
-import { routed } from "../packages/dataplane/test/system/support/plans.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { BUILT, NODE } from "./dataplane/testbeds.ts";
 import { figure, limited, markdownTable, type Row, report, row, tableOf } from "./support/report.ts";
 
@@ -18,7 +18,7 @@ const { values } = parseArgs({
   },
 });
 
-const STREAM = fileURLToPath(new URL("../packages/dataplane/test/system/support/stream.ts", import.meta.url));
+const STREAM = fileURLToPath(new URL("../testkit/src/traffic/stream.ts", import.meta.url));
 const SERVER = "10.71.3.2";
 /** Percent of the limit. */
 const OFF_AT_MOST = 3;

@@ -12,6 +12,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { PeerId, PeerView } from "@arctic/core";
 import type { NetworkPlan, ServiceObservation } from "@arctic/dataplane";
+import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { SAMPLE_EVERY_MS } from "../packages/agent/src/link-history/batcher.ts";
 import { LinkReader, type LinkSource } from "../packages/agent/src/link-history/link-reader.ts";
 import { LinkRecorder } from "../packages/agent/src/link-history/link-recorder.ts";
@@ -24,9 +27,6 @@ import {
   MINUTE_MS,
   TIERS,
 } from "../packages/agent/src/link-history/measurements.ts";
-import { silentLog } from "../packages/agent/test/helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../packages/agent/test/helpers/moved-clock.ts";
-import { numberFlag } from "./support/flags.ts";
 import { limited, median, report, shown } from "./support/report.ts";
 
 const END = Date.parse("2027-03-31T00:00:00Z");

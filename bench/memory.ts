@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { type Pair, startPair } from "../packages/dataplane/test/system/support/pair.ts";
-import { routed } from "../packages/dataplane/test/system/support/plans.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "./dataplane/load.ts";
 import { makeMemoryGroup } from "./dataplane/memory-group.ts";
 import { BUILT } from "./dataplane/testbeds.ts";

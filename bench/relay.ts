@@ -1,13 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import {
-  lanOf,
-  makeNatWorld,
-  type NatWorld,
-  type Site,
-  uplinkOf,
-} from "../packages/dataplane/test/system/support/nat-world.ts";
-import { withCleanup } from "../test/support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { lanOf, makeNatWorld, type NatWorld, type Site, uplinkOf } from "@arctic/testkit/dataplanes/nat-world.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "./dataplane/traffic.ts";
 import { type Row, report, row } from "./support/report.ts";

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { releaseCheckout } from "../test/support/programs.ts";
+import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import {
@@ -14,7 +15,6 @@ import {
 } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
-import { numberFlag } from "./support/flags.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 

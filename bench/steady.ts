@@ -12,7 +12,7 @@ import { figure, limited, markdownTable, median, type Row, report, row, tableOf 
 
 const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
-const STREAM = fileURLToPath(new URL("../packages/dataplane/test/system/support/stream.ts", import.meta.url));
+const STREAM = fileURLToPath(new URL("../testkit/src/traffic/stream.ts", import.meta.url));
 const EVERY_MS = 5_000;
 /**
  * The allowed ratio of the median in the last third of the run to the median in the second third. A heap varies by

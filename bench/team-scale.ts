@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type { openTeam } from "@arctic/team";
+import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import * as z from "zod";
-import { releaseCheckout } from "../test/support/programs.ts";
 import { figure, median, type Row, report, row } from "./support/report.ts";
 import { fill, joinInChromium } from "./support/team-join.ts";
 

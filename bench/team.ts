@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openTeam } from "@arctic/team";
+import { launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { build } from "esbuild";
 import * as z from "zod";
-import { launchBrowser } from "../test/support/browser.ts";
 import { limited, median, report } from "./support/report.ts";
 
 const ROUNDS = 9;

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { PEER_A, PEER_B, service } from "../packages/dataplane/test/system/support/plans.ts";
+import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { ensureUnpacked } from "../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
 import { type Row, report } from "../support/report.ts";
 import { largePlanRows } from "./large-plan.ts";
 import { meshRows } from "./mesh.ts";

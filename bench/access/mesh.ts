@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
-import { type Child, makeHosts, type World } from "../../packages/dataplane/test/system/support/world.ts";
-import { probe, serve } from "../../test/system/access/gateways.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
+import { probe, serve } from "@arctic/testkit/probes/probes.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { limited, median, type Row } from "../support/report.ts";
 

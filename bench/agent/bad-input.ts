@@ -1,11 +1,6 @@
-import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
-import { BAD_FRAMES } from "../../packages/agent/test/helpers/network/bad-frames.ts";
-import {
-  openLink,
-  openPlain,
-  type RawSocket,
-  type Target,
-} from "../../packages/agent/test/helpers/network/raw-socket.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { BAD_FRAMES } from "@arctic/testkit/agents/bad-frames.ts";
+import { openLink, openPlain, type RawSocket, type Target } from "@arctic/testkit/agents/raw-socket.ts";
 import { limited, type Row } from "../support/report.ts";
 import { rssOf, started, stopped } from "./built.ts";
 import { filledAgent } from "./filled.ts";

@@ -11,11 +11,11 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
+import { bootstrapped, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import type { Authority } from "@arctic/testkit/agents/authority.ts";
+import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import type { Bootstrapped } from "../../packages/agent/src/api/client/index.ts";
 import { openSqliteStore } from "../../packages/agent/src/store/sqlite-store.ts";
-import { bootstrapped, startTestAgent, type TestAgent } from "../../packages/agent/test/helpers/agents.ts";
-import type { Authority } from "../../packages/agent/test/helpers/authority.ts";
-import { operatorOf } from "../../packages/agent/test/helpers/tokens.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 

@@ -1,6 +1,6 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
+import { testConfig } from "@arctic/testkit/agents/agents.ts";
 import { createAgent } from "../../packages/agent/src/agent.ts";
-import { testConfig } from "../../packages/agent/test/helpers/agents.ts";
 
 /** Runs an agent in its own process and reports its load to the benchmark. Argument: the roots file. */
 const [rootsPath] = process.argv.slice(2);

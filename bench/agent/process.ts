@@ -1,4 +1,4 @@
-import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { limited, median, type Row } from "../support/report.ts";
 import { clientOf, rssOf, started, stopped } from "./built.ts";
 import { filledAgent } from "./filled.ts";

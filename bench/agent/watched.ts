@@ -1,5 +1,5 @@
-import { bootstrapped, startTestAgent, type TestAgent } from "../../packages/agent/test/helpers/agents.ts";
-import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
+import { bootstrapped, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { limited, median, type Row } from "../support/report.ts";
 import { clientOf, rssOf, started, stopped } from "./built.ts";
 import { filledAgent } from "./filled.ts";

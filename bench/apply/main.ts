@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { createDeviceKeys } from "../../packages/agent/src/api/client/portable/index.ts";
-import { createAuthority } from "../../packages/agent/test/helpers/authority.ts";
-import { reportWith, startScriptedDataplane } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
 import { started, stopped } from "../agent/built.ts";
 import { limited, median, report, row, shown } from "../support/report.ts";
 

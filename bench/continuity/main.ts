@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeNatWorld } from "../../packages/dataplane/test/system/support/nat-world.ts";
-import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { routed, SERVICE_ROUTED } from "../../packages/dataplane/test/system/support/plans.ts";
-import { COUNT, hasGro, sendBursts } from "../../packages/dataplane/test/system/tempest/udp-bursts.ts";
+import { makeNatWorld } from "@arctic/testkit/dataplanes/nat-world.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { COUNT, hasGro, sendBursts } from "@arctic/testkit/traffic/udp-bursts.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { limited, type Row, report } from "../support/report.ts";
 

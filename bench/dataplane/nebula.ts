@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
 import { forwarding, prepared, serve, type Testbed, testbedOf } from "./testbeds.ts";
 
 /** Runs Debian's Nebula on gateways a and b. Each gateway routes the other's LAN through the tunnel. */

@@ -3,11 +3,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { DIVERT_CHAIN } from "../../packages/dataplane/test/system/pegasus/world.ts";
-import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { PEER_A, PEER_B, service } from "../../packages/dataplane/test/system/support/plans.ts";
-import { type Child, makeWorld, type World } from "../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../test/support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { DIVERT_CHAIN } from "@arctic/testkit/dataplanes/divert.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, makeWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { namespaceNamed, pidsOf } from "./load.ts";
 
 /** Separate namespaces for each contender (client, a, b, server), so that they do not affect each other. */

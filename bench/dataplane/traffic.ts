@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
+import type { World } from "@arctic/testkit/hosts/world.ts";
 import type { Call } from "../../examples/quickstart/lines/call.ts";
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
 import { median } from "../support/report.ts";
 import { NODE, program } from "./testbeds.ts";
 

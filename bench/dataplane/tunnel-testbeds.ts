@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { joinNetworks, TOWARD_B } from "../../packages/dataplane/test/system/support/networks.ts";
-import type { Pair } from "../../packages/dataplane/test/system/support/pair.ts";
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+import { joinNetworks, TOWARD_B } from "@arctic/testkit/dataplanes/networks.ts";
+import type { Pair } from "@arctic/testkit/dataplanes/pair.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
 import { namespaceNamed, pidsOf } from "./load.ts";
 import { arcticTestbed, forwarding, prepared, serve, type Testbed, testbedOf } from "./testbeds.ts";
 

@@ -1,8 +1,8 @@
 import { parseArgs } from "node:util";
-import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../test/support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { placesOf } from "../../test/system/networks/sites.ts";
-import { choiceFlag, numberFlag } from "../support/flags.ts";
 import { type Row, report } from "../support/report.ts";
 import { joinRows, rateRows } from "./measures.ts";
 import { SETUP, startTestbed } from "./testbed.ts";

@@ -2,7 +2,7 @@
  * Uses the cluster from test/system/networks. Gateway a has the devices, and one rule lets them reach the
  * LANs of a and b.
  */
-import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import { type Cluster, formCluster } from "../../test/system/networks/cluster.ts";
 import type { Place, Setup } from "../../test/system/networks/model/layout.ts";
 import { type Sites, wireUp } from "../../test/system/networks/sites.ts";

@@ -1,9 +1,9 @@
 import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type License, type PeerId } from "@arctic/core";
+import { testConfig } from "@arctic/testkit/agents/agents.ts";
 import { createClient } from "../../packages/agent/src/api/client/index.ts";
 import { type Clock, systemClock } from "../../packages/agent/src/host/clock.ts";
 import { createAgent } from "../../packages/agent/src/index.ts";
-import { testConfig } from "../../packages/agent/test/helpers/agents.ts";
 import { answerCommands } from "./commands.ts";
 
 /**

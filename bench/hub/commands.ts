@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline";
-import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 
 /** The benchmark sends each command to its processes as one line of JSON, and they reply with one line of JSON. */
 

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { numberFlag } from "@arctic/testkit/base/flags.ts";
 import { processorSeconds, residentMb } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
-import { numberFlag } from "../support/flags.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
 import type { Outcome, Protocol } from "./branches.ts";
 import { type BranchProcess, openStar, type Star } from "./testbed.ts";

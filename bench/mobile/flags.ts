@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
+import { choiceFlag, numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
 import { releaseIn } from "../office/flags.ts";
-import { choiceFlag, numberFlag, refuse } from "../support/flags.ts";
 import { type LatencyLine, latencyLines, type NamedLine, REPAIR_LINES, recordedLine } from "./lines.ts";
 
 /** Parses the command line. An invalid flag terminates the program. */

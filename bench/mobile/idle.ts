@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { formCluster } from "../../test/system/networks/cluster.ts";
 import type { Setup } from "../../test/system/networks/model/layout.ts";
 import { placesOf, type Sites, wireUp } from "../../test/system/networks/sites.ts";
@@ -48,7 +48,7 @@ const MONTH_S = 30 * 24 * 3600;
 export async function startIdleSites(open: Open, flags: Flags): Promise<() => Promise<PartResult>> {
   process.env.ARCTIC_TEST_BUILT = "1";
   const branches = await Promise.all(
-    BRANCHES.map(async (branch) => ({ ...branch, sites: await startCluster(open, branch.agentSettings) })),
+    BRANCHES.map(async (branch) => ({ ...branch, sites: await startSites(open, branch.agentSettings) })),
   );
   return async () => {
     const runs = new Runs({ mb: "MB a month" });
@@ -80,7 +80,7 @@ export async function startIdleSites(open: Open, flags: Flags): Promise<() => Pr
   };
 }
 
-async function startCluster(open: Open, agentSettings: readonly string[]): Promise<Sites> {
+async function startSites(open: Open, agentSettings: readonly string[]): Promise<Sites> {
   const sites = await open(makeHosts(placesOf(SETUP)));
   await wireUp(sites, SETUP);
   const cluster = await formCluster(sites, SETUP, { b: agentSettings });

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
+import { refuse } from "@arctic/testkit/base/flags.ts";
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
 import { readTrace } from "../../examples/quickstart/emulator/settings.ts";
 import { longestGapMs } from "../../examples/quickstart/emulator/trace.ts";
-import type { Line } from "../../test/support/emulated-line.ts";
-import { refuse } from "../support/flags.ts";
 
 /** The emulated uplinks of the benchmark. */
 

@@ -1,5 +1,5 @@
+import { refuse } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
-import { refuse } from "../support/flags.ts";
 import { report, tableOf } from "../support/report.ts";
 import { readFlags } from "./flags.ts";
 import { startIdleSites } from "./idle.ts";

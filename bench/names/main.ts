@@ -2,12 +2,12 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../test/support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { type Cluster, formCluster } from "../../test/system/networks/cluster.ts";
 import type { Place, Setup } from "../../test/system/networks/model/layout.ts";
 import { placesOf, shell, wireUp } from "../../test/system/networks/sites.ts";
-import { numberFlag } from "../support/flags.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
 
 /**
@@ -28,7 +28,7 @@ const rounds = numberFlag("rounds", values.rounds, 1);
 const queries = numberFlag("queries", values.queries, 1);
 
 const CLIENT = fileURLToPath(new URL("./client.py", import.meta.url));
-const LOAD = fileURLToPath(new URL("../../packages/dataplane/test/system/devices/queries.py", import.meta.url));
+const LOAD = fileURLToPath(new URL("../../testkit/src/traffic/queries.py", import.meta.url));
 const SITES = [
   { gateway: "a", client: "pc-a", prefix: "10.71.1" },
   { gateway: "b", client: "pc-b", prefix: "10.71.3" },

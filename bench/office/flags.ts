@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag, refuse } from "../support/flags.ts";
+import { choiceFlag, numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
 import { parseLine, type WanLine } from "../wan/lines.ts";
 import type { Limits } from "./batches.ts";
 import { BESIDES, type Choice, WAYS, type Way } from "./trials.ts";

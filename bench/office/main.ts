@@ -1,5 +1,5 @@
+import { refuse } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
-import { refuse } from "../support/flags.ts";
 import { report, summaryOf } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { type Batch, durationOf, type Stage, stagesOf } from "./batches.ts";

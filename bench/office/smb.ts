@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
 import { figure, markdownTable, type Row, row } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { nameOf, type WanLine } from "../wan/lines.ts";

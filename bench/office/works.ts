@@ -1,4 +1,4 @@
-import type { Line } from "../../test/support/emulated-line.ts";
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
 
 /** The office workloads, and how much bandwidth each needs. */
 

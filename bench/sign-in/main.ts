@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "../support/flags.ts";
+import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
 import { type Row, report } from "../support/report.ts";
 import { renewalRows } from "./renewals.ts";
 import { trafficRows } from "./traffic.ts";

@@ -7,12 +7,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PageFile } from "@arctic/client/internal";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { PageVisitor } from "@arctic/testkit/agents/page-visitor.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import {
+  CLIENT,
+  type IdentityProvider,
+  SCOPES,
+  startIdentityProvider,
+} from "@arctic/testkit/sign-in/identity-provider.ts";
 import type { Client } from "../../packages/agent/src/api/client/index.ts";
-import { until } from "../../packages/agent/test/helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
-import { reportWith, startScriptedDataplane } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
-import { PageVisitor } from "../../packages/agent/test/helpers/network/page-visitor.ts";
-import { CLIENT, type IdentityProvider, SCOPES, startIdentityProvider } from "../../test/support/identity-provider.ts";
 import { rssOf, type Started, started, stopped } from "../agent/built.ts";
 import { limited, median, type Row, row, shown } from "../support/report.ts";
 import { LEASE_SECONDS, seedPeople, seedTokens } from "./seed.ts";
@@ -37,7 +42,7 @@ export async function renewalRows({ people, sites, heartbeatSeconds }: Size): Pr
   const dataplane = startScriptedDataplane(socket, reportWith(["10.1.0.1/24"]));
   dataplane.devicePort = 51_841;
   const provider = await startIdentityProvider({ redirectUris: [`${PAGE_URL}/callback`] });
-  const cluster = await startCluster(sites, undefined, () => ({
+  const cluster = await startLoopbackCluster(sites, undefined, () => ({
     heartbeatEveryMs: heartbeatSeconds * 1000,
     logLevel: "error",
   }));

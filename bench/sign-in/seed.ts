@@ -3,14 +3,14 @@ import { randomBytes } from "node:crypto";
 import type { PageFile } from "@arctic/client/internal";
 import type { CustomerId, JsonObject, PeerId } from "@arctic/core";
 import { COMMON_LEASE_ID, ENROLMENTS, personIdOf } from "@arctic/core/internal";
+import { recordOf } from "@arctic/testkit/agents/records.ts";
+import { stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
+import { CLIENT, type IdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { type Entry, layOut, rosterFrom } from "../../packages/agent/src/sign-in/people/roster.ts";
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
 import { databasePath, signInPath } from "../../packages/agent/src/state/agent-files.ts";
 import { openSqliteStore } from "../../packages/agent/src/store/sqlite-store.ts";
-import { silentLog } from "../../packages/agent/test/helpers/doubles/silent-log.ts";
-import { recordOf } from "../../packages/agent/test/helpers/records.ts";
-import { stolenPeerKey } from "../../packages/agent/test/helpers/tokens.ts";
-import { CLIENT, type IdentityProvider } from "../../test/support/identity-provider.ts";
 
 export const LEASE_SECONDS = 12 * 3_600;
 const OUTAGE_S = 300;

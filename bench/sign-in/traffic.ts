@@ -1,15 +1,15 @@
 /** Measures the time from the provider's redirect to the first reply from a server at another site, over wg-quick. */
 import { fileURLToPath } from "node:url";
-import { makeHosts } from "../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../test/support/cleanup.ts";
-import { PUBLIC_CLIENT_ID } from "../../test/support/identity-provider.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
+import { PUBLIC_CLIENT_ID } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { formCluster } from "../../test/system/networks/cluster.ts";
 import { callsTo, placesOf, wireUp } from "../../test/system/networks/sites.ts";
 import { connect, FAR_SERVER, SETUP } from "../devices/testbed.ts";
 import { limited, median, type Row } from "../support/report.ts";
 
 const PAGE_URL = "http://127.0.0.1:8443";
-const PERSON = fileURLToPath(new URL("../../test/system/manual/person.ts", import.meta.url));
+const PERSON = fileURLToPath(new URL("../../testkit/src/sign-in/person.ts", import.meta.url));
 const PING = `ping -qc 1 -W 0.05 ${FAR_SERVER} >/dev/null`;
 const LIMIT_MS = 2_000;
 

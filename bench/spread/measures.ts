@@ -1,7 +1,7 @@
 import { createId, type PeerId } from "@arctic/core";
-import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
+import { type Host, SimulatedCluster } from "../../test/simulation/large/cluster.ts";
 import { limited, type Row } from "../support/report.ts";
-import { type Host, SimulatedCluster } from "./cluster.ts";
 
 /** Hosts that have formed their links. */
 export function settledCluster(size: number, seed: number): SimulatedCluster {

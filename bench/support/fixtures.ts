@@ -13,7 +13,7 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
-import { createRandom } from "../../test/simulation/random.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { createAuthority } from "../../test/simulation/world.ts";
 
 export const NOW = Date.UTC(2026, 0, 1);

@@ -1,8 +1,8 @@
 import { parseArgs } from "node:util";
-import { startTwoUplinks } from "../../test/support/two-uplinks.ts";
+import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { startTwoUplinks } from "@arctic/testkit/hosts/two-uplinks.ts";
 import { BUILT, withTestbeds } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
-import { choiceFlag, numberFlag } from "../support/flags.ts";
 import { limited, type Row, report } from "../support/report.ts";
 import { attempt, sideBySide } from "../support/side-by-side.ts";
 import { TRIALS, type Trial, WARM_S } from "./trials.ts";

@@ -1,5 +1,5 @@
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
-import { ADDRESS_OF_B, UPLINKS } from "../../test/support/two-uplinks.ts";
+import { ADDRESS_OF_B, UPLINKS } from "@arctic/testkit/hosts/two-uplinks.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
 import { type Download, download, serveDownloads } from "../dataplane/traffic.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Cut, Line } from "@arctic/testkit/hosts/emulated-line.ts";
+import { countPackets } from "@arctic/testkit/hosts/packet-counter.ts";
+import type { TwoUplinks } from "@arctic/testkit/hosts/two-uplinks.ts";
 import { qualityOf } from "../../examples/quickstart/lines/call.ts";
-import type { Cut, Line } from "../../test/support/emulated-line.ts";
-import { countPackets } from "../../test/support/packet-counter.ts";
-import type { TwoUplinks } from "../../test/support/two-uplinks.ts";
 import { call, type Download, download, longestPauseMs, mbitOf } from "../dataplane/traffic.ts";
 import { limited, type Row, row } from "../support/report.ts";
 import { downloadByFirstLine, downloadByMptcp, prepareRivals } from "./rivals.ts";

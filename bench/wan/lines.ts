@@ -1,5 +1,5 @@
-import type { Line } from "../../test/support/emulated-line.ts";
-import { numberFlag, refuse } from "../support/flags.ts";
+import { numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
 
 export interface WanLine extends Line {
   /** The path's rate halves after a third of each download. */

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
-import { choiceFlag, numberFlag } from "../support/flags.ts";
 import { report } from "../support/report.ts";
 import { attempt, sideBySide } from "../support/side-by-side.ts";
 import { chartOf } from "./chart.ts";

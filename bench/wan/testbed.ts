@@ -1,7 +1,7 @@
-import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { routed } from "../../packages/dataplane/test/system/support/plans.ts";
-import { makeHosts, makeWorld, type World } from "../../packages/dataplane/test/system/support/world.ts";
-import { type EmulatedLine, emulateLine, type Line } from "../../test/support/emulated-line.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { type EmulatedLine, emulateLine, type Line } from "@arctic/testkit/hosts/emulated-line.ts";
+import { makeHosts, makeWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { processorSeconds, processTree } from "../dataplane/load.ts";
 import { BUILT, type Testbed, testbedOf } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";

@@ -2,9 +2,9 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { createIdentity, issueRecord, type LiveRecord, nextVersion, nobleCrypto, type PeerId } from "@arctic/core";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { describeInBrowser, launchBrowser } from "../../test/support/browser.ts";
 import { Eavesdropper } from "./test/eavesdropper.ts";
 import { notesOf, noteWith, openAs, openLinked, press, untilLinked, write } from "./test/pages.ts";
 

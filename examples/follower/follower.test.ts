@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { prepareTicket, problemsOf } from "../../packages/agent/src/api/client/portable/index.ts";
-import { until } from "../../packages/agent/test/helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
 import { composeFrom } from "../../packages/cli/src/compose/export.ts";
 import { askMembers } from "../../packages/cli/src/diagnosis/ask-members.ts";
 
@@ -15,7 +15,7 @@ let output = "";
 let baseline: Awaited<ReturnType<typeof reports>>;
 
 beforeAll(async () => {
-  cluster = await startCluster(2);
+  cluster = await startLoopbackCluster(2);
   const { client, made } = cluster.at(0);
   await client.putNetwork("north", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });
   await cluster.settle();

@@ -3,13 +3,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startChild } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, expect, it } from "vitest";
 import { parse } from "yaml";
 import { fetchCertificate } from "../../packages/agent/src/api/client/index.ts";
 import { CATALOG } from "../../packages/agent/src/problems/catalog.ts";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
-import { startChild } from "../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../test/support/needs.ts";
 import { alertRules } from "./alerts.ts";
 import { grafanaDashboard } from "./monitoring.ts";
 
@@ -97,7 +97,7 @@ describeUnlessMissing(missing, "promtool", () => {
 describeUnlessMissing(missing, "a real Prometheus", () => {
   // Prometheus caches a token for an hour. Start it after the host has died, so that it has to request new tokens.
   it.concurrent.for([0, 1, 2])("alerts if host %i is dead, and still scrapes the others", async (index, { expect }) => {
-    const cluster = await startCluster(3);
+    const cluster = await startLoopbackCluster(3);
     try {
       const config = await configure(cluster);
       const dead = cluster.at(index).agent;

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { describeInBrowser, launchBrowser } from "../../test/support/browser.ts";
 import { playTasks } from "./scenario.ts";
 
 describeInBrowser("the React example, in a real browser", () => {

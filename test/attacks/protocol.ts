@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { createIdentity, type Identity } from "@arctic/core";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "../simulation/fake-crypto.ts";
-import { createRandom } from "../simulation/random.ts";
 
 /** Alice and bob follow the protocol. Mallory is a member that does not. */
 export type Name = "alice" | "bob" | "mallory";

@@ -2,11 +2,11 @@
 import { createDeviceKeys, wireguardKeyText } from "@arctic/agent/client/portable";
 import { readSharedTicket, sharedSecretOf } from "@arctic/agent/internal";
 import { nobleCrypto, operatorKeyFrom } from "@arctic/core";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const PATIENT = { timeout: 60_000 };
 const DESKTOP = { width: 1280, height: 800 };

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { spawnArctic } from "@arctic/testkit/cli/arctic.ts";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { startTestAgent, type TestAgent, until } from "../../packages/agent/test/helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
-import { spawnArctic } from "../../packages/cli/test/support/arctic.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 describeInBrowser("the dashboard, in a real browser with real agents", () => {
   let cluster: TestCluster;
@@ -27,7 +27,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   const follow = (name: string | RegExp) => page.getByRole("link", { name }).first().click();
 
   beforeAll(async () => {
-    [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
+    [cluster, browser] = await Promise.all([startLoopbackCluster(2), launchBrowser()]);
     newcomer = await startTestAgent(cluster.authority.rootsPath);
     context = await openContext();
     page = await context.newPage();

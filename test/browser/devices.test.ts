@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import type { Device } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { wireguardPublicKey } from "@arctic/core/access";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import jsQR from "jsqr";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const PATIENT = { timeout: 60_000 };
 const LAPTOPS = 50;

@@ -5,11 +5,11 @@
 import { writeFileSync } from "node:fs";
 import type { DeviceInput, RuleInput } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { personWith } from "../../packages/cli/test/support/arctic.ts";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 type Field = "ports" | "expires_at";
 

@@ -4,17 +4,17 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ROLES } from "@arctic/core";
+import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Person, personWith } from "@arctic/testkit/cli/arctic.ts";
+import { recordDay } from "@arctic/testkit/doubles/recorded-day.ts";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import type { Client } from "../../packages/agent/src/api/client/index.ts";
-import { clientOf, until } from "../../packages/agent/test/helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
-import { recordDay } from "../../packages/agent/test/helpers/doubles/recorded-day.ts";
 import { withCluster } from "../../packages/cli/src/config/config.ts";
 import { readConfig, writeConfig } from "../../packages/cli/src/config/config-file.ts";
 import { clusterFrom } from "../../packages/cli/src/session/bootstrap.ts";
-import { type Person, personWith } from "../../packages/cli/test/support/arctic.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const SCREENSHOT = fileURLToPath(new URL("../../docs/images/link-history.png", import.meta.url));
 
@@ -28,7 +28,7 @@ describeInBrowser("a viewer's link history, in the API, the dashboard and the CL
   const lyon = () => cluster.at(1).made.peer_id;
 
   beforeAll(async () => {
-    [cluster, browser] = await Promise.all([startCluster(2), launchBrowser()]);
+    [cluster, browser] = await Promise.all([startLoopbackCluster(2), launchBrowser()]);
     const { agent, client, made } = cluster.at(0);
     await client.updatePeer(made.peer_id, { name: "hq" });
     await cluster.at(1).client.updatePeer(lyon(), { name: "lyon" });

@@ -1,8 +1,8 @@
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { reportWith } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 describeInBrowser("the dashboard's names", () => {
   let office: Office;

@@ -1,11 +1,11 @@
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import { type IdentityProvider, startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
-import { type IdentityProvider, startIdentityProvider } from "../support/identity-provider.ts";
 
 describeInBrowser("the dashboard's people", () => {
   let office: Office;

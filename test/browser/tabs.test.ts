@@ -1,7 +1,7 @@
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import type { Browser, BrowserContext, Page, Request } from "playwright-core";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { startCluster, type TestCluster } from "../../packages/agent/test/helpers/cluster.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const TABS = 10;
 const PATIENT = { timeout: 90_000 };
@@ -41,7 +41,7 @@ describeInBrowser("ten tabs of the dashboard in one browser", () => {
     }, isHidden);
 
   beforeAll(async () => {
-    [cluster, browser] = await Promise.all([startCluster(1), launchBrowser()]);
+    [cluster, browser] = await Promise.all([startLoopbackCluster(1), launchBrowser()]);
     context = await browser.newContext({ ignoreHTTPSErrors: true });
     context.setDefaultTimeout(PATIENT.timeout);
     context.on("request", (request) => request.url().endsWith("/v1/events") && streams.add(request));

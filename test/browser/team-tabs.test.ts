@@ -2,11 +2,11 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { openTeam, type Team, type TeamOptions } from "@arctic/team";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { build } from "esbuild";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import * as z from "zod";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const collections = { notes: z.string() };
 type Options = Omit<TeamOptions<typeof collections, number>, "collections">;

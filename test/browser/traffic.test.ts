@@ -1,8 +1,8 @@
 import type { FlowSearch, FlowSide, TopReport } from "@arctic/dataplane";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { type Office, startOffice } from "../../packages/cli/test/support/office.ts";
-import { describeInBrowser, launchBrowser } from "../support/browser.ts";
 
 const PATIENT = { timeout: 60_000 };
 const STARTED_AT = Date.parse("2026-03-03T09:15:00Z");

@@ -2,14 +2,14 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { hostDirectory } from "../../examples/quickstart/cluster.ts";
 import { missingCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { run } from "../../examples/quickstart/host/command.ts";
 import { poll, servicesAt } from "../../examples/quickstart/state.ts";
-import { createRandom, type Random } from "../simulation/random.ts";
-import { withCleanup } from "../support/cleanup.ts";
-import { type RunningCluster, startRunningCluster } from "../support/running-cluster.ts";
 import type { ChaosOptions } from "./options.ts";
+import { type RunningCluster, startRunningCluster } from "./running-cluster.ts";
 import { watchFlows } from "./watched-flows.ts";
 
 /** The CLI takes about 300 ms to send its request, and the agent takes less than a second to start. */

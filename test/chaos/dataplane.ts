@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PlanService } from "@arctic/dataplane";
-import { type Pair, startPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "../../packages/dataplane/test/system/support/plans.ts";
-import { createRandom } from "../simulation/random.ts";
-import { withCleanup } from "../support/cleanup.ts";
-import { startLeakProbe } from "./leak-probe.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { startLeakProbe } from "@arctic/testkit/traffic/leak-probe.ts";
 import type { ChaosOptions } from "./options.ts";
 
 /** Longer than an idle machine takes to start or to apply a plan, so that some kills hit an idle process. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { SILENCE, startTwoExits, type TwoExits } from "../../packages/dataplane/test/system/support/two-exits.ts";
-import { createRandom } from "../simulation/random.ts";
-import { withCleanup } from "../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
+import { SILENCE, startTwoExits, type TwoExits } from "@arctic/testkit/dataplanes/two-exits.ts";
 import type { Attempt } from "./new-connections.ts";
 import type { ChaosOptions } from "./options.ts";
 

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { missingForWorld } from "../../packages/dataplane/test/system/support/world.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { killAgents } from "./agent.ts";
 import { killDataplane } from "./dataplane.ts";
 import { silenceExits } from "./exits.ts";

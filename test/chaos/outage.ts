@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { type Pair, startCarryingPair } from "../../packages/dataplane/test/system/support/pair.ts";
-import { withCleanup } from "../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
 import type { Totals } from "./steady-flows.ts";
 
 /** A fault that hits two hosts while TCP flows between them are busy. No flow may end or lose a byte. */

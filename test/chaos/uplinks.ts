@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { World } from "../../packages/dataplane/test/system/support/world.ts";
-import { createRandom, type Random } from "../simulation/random.ts";
-import { withCleanup } from "../support/cleanup.ts";
-import { countPackets } from "../support/packet-counter.ts";
-import { startTwoUplinks, type Uplink } from "../support/two-uplinks.ts";
-import { type LeakProbe, probeFor } from "./leak-probe.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { countPackets } from "@arctic/testkit/hosts/packet-counter.ts";
+import { startTwoUplinks, type Uplink } from "@arctic/testkit/hosts/two-uplinks.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
+import { type LeakProbe, probeFor } from "@arctic/testkit/traffic/leak-probe.ts";
 import { underFlows } from "./outage.ts";
 
 export interface Cuts {

@@ -1,5 +1,5 @@
 import { addresses } from "../../examples/quickstart/host/world.ts";
-import type { RunningCluster } from "../support/running-cluster.ts";
+import type { RunningCluster } from "./running-cluster.ts";
 
 /** A TCP flow and a stream of pings that must survive all kills. */
 export interface WatchedFlows {

@@ -4,6 +4,11 @@
  */
 import { readFileSync } from "node:fs";
 import { base64urlFromBytes } from "@arctic/core";
+import { clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
 import { LinkRecorder } from "../../packages/agent/src/link-history/link-recorder.ts";
@@ -12,12 +17,7 @@ import { StateFile } from "../../packages/agent/src/notifications/state-file.ts"
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
-import { clientOf, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
-import { reportWith, startScriptedDataplane } from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
-import { silentLog } from "../../packages/agent/test/helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../../packages/agent/test/helpers/moved-clock.ts";
 import { loginTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
-import { personWith } from "../../packages/cli/test/support/arctic.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
 import { createLog } from "../../packages/dataplane/src/linux/log.ts";
 import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";

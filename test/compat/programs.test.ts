@@ -2,9 +2,9 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { bootstrapped, startTestAgent } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { bootstrapped, startTestAgent } from "../../packages/agent/test/helpers/agents.ts";
-import { startCluster } from "../../packages/agent/test/helpers/cluster.ts";
 
 it("the example of two nodes from 0.1 runs unchanged", async () => {
   const program = join(import.meta.dirname, "samples/two-nodes-0.1.ts");
@@ -21,7 +21,7 @@ it("the example of two nodes from 0.1 runs unchanged", async () => {
 });
 
 it("the API takes and gives the fields of 0.1", async () => {
-  const cluster = await startCluster(1);
+  const cluster = await startLoopbackCluster(1);
   const other = await startTestAgent(cluster.authority.rootsPath);
   onTestFinished(() => Promise.all([cluster.remove(), other.remove()]).then(() => {}));
   const { client, agent, made } = cluster.at(0);

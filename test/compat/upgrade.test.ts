@@ -4,11 +4,11 @@
  * still lists a and b.
  */
 import { readFileSync } from "node:fs";
+import { clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { parse } from "yaml";
 import { createClient } from "../../packages/agent/src/api/client/index.ts";
-import { clientOf, startTestAgent, type TestAgent } from "../../packages/agent/test/helpers/agents.ts";
-import { personWith } from "../../packages/cli/test/support/arctic.ts";
 import { unpack } from "./unpack.ts";
 
 const { at, json: file, remove } = unpack("cluster-0.1");

@@ -20,6 +20,8 @@ import {
   type SignedRecord,
   verifySignature,
 } from "@arctic/core";
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { bytesFromHex, hexFromBytes } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { isAcceptableKey } from "../../packages/core/src/crypto/strict-ed25519.ts";
 import { doesIdCommitToKey } from "../../packages/core/src/identity/id.ts";
@@ -28,8 +30,6 @@ import { contentHash } from "../../packages/core/src/registry/record.ts";
 import { Registry } from "../../packages/core/src/registry/registry.ts";
 import { checkGreeting, isTranscriptSignedBy, transcriptHash } from "../../packages/core/src/trust/handshake.ts";
 import { checkVoucher } from "../../packages/core/src/trust/voucher.ts";
-import { createTestCrypto } from "../../packages/core/test/support/crypto.ts";
-import { bytesFromHex, hexFromBytes } from "../../packages/core/test/support/fixtures.ts";
 import { readVectors, readVectorText } from "./support/files.ts";
 import { makeVectors, textOf } from "./vectors.ts";
 

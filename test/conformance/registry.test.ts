@@ -1,11 +1,11 @@
 import { isTombstone, kindTable, parseJson, type SignedRecord } from "@arctic/core";
+import { crypto, hashed } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import type { JsonObject, JsonValue } from "../../packages/core/src/encoding/json.ts";
 import { decodeMessage } from "../../packages/core/src/gossip/message.ts";
 import { compareRecords, isEquivocation } from "../../packages/core/src/registry/merge.ts";
 import { Registry } from "../../packages/core/src/registry/registry.ts";
 import { isAhead, isExpired } from "../../packages/core/src/registry/retention.ts";
-import { crypto, hashed } from "../../packages/core/test/support/fixtures.ts";
 import { readVectors } from "./support/files.ts";
 import { longFrame } from "./support/formats/message-cases.ts";
 import { validate } from "./support/receiver.ts";

@@ -3,8 +3,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { expect, it } from "vitest";
-import { describeUnlessMissing } from "../support/needs.ts";
 import { randomVectors } from "./support/random-cases.ts";
 
 const VERIFIER = fileURLToPath(new URL("../second-implementation/verify.py", import.meta.url));

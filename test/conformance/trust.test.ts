@@ -1,7 +1,7 @@
 import { operatorKeyFrom } from "@arctic/core";
+import { crypto, hexFromBytes } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { isConsented } from "../../packages/core/src/trust/consent.ts";
-import { crypto, hexFromBytes } from "../../packages/core/test/support/fixtures.ts";
 import { readVectors } from "./support/files.ts";
 import { outcomeOf } from "./support/rules/authority-cases.ts";
 import { answeringCode, invitationCode } from "./support/rules/takeover-cases.ts";

@@ -1,3 +1,6 @@
+import { licenseVectors } from "@arctic/testkit/core/license-cases.ts";
+import { signatureCases } from "@arctic/testkit/core/signature-cases.ts";
+import { voucherVectors } from "@arctic/testkit/core/voucher-cases.ts";
 import { faultVectors } from "./support/fault-cases.ts";
 import { cidrVectors } from "./support/formats/cidr-cases.ts";
 import { digestVectors } from "./support/formats/digest-cases.ts";
@@ -6,20 +9,17 @@ import { idVectors } from "./support/formats/identity-cases.ts";
 import { kindVectors } from "./support/formats/kind-cases.ts";
 import { messageVectors } from "./support/formats/message-cases.ts";
 import { recordVectors } from "./support/formats/record-cases.ts";
-import { signatureCases } from "./support/formats/signature-cases.ts";
 import { signedBytesVectors } from "./support/formats/signed-bytes-cases.ts";
 import { timeVectors, versionVectors } from "./support/formats/version-cases.ts";
 import { authorityVectors } from "./support/rules/authority-cases.ts";
 import { consentVectors, operatorKeyVectors } from "./support/rules/consent-cases.ts";
 import { handshakeVectors } from "./support/rules/handshake-cases.ts";
-import { licenseVectors } from "./support/rules/license-cases.ts";
 import { licenseStateVectors } from "./support/rules/license-state-cases.ts";
 import { mergeVectors } from "./support/rules/merge-cases.ts";
 import { overlayVectors } from "./support/rules/overlay-cases.ts";
 import { quotaVectors } from "./support/rules/quota-cases.ts";
 import { takeoverVectors } from "./support/rules/takeover-cases.ts";
 import { validationVectors } from "./support/rules/validation-cases.ts";
-import { voucherVectors } from "./support/rules/voucher-cases.ts";
 import { withReasons } from "./support/strict-rule.ts";
 
 /** Every vector file, by name. The keys are derived from labels, so every run produces the same files. */

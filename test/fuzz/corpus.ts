@@ -1,4 +1,4 @@
-import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import type { SimPeer } from "../simulation/sim-peer.ts";
 import { World } from "../simulation/world.ts";
 

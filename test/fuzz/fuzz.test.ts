@@ -1,8 +1,8 @@
 import { checkRecordProof } from "@arctic/core";
+import { createRandom } from "@arctic/testkit/base/random.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
-import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
 import { createFakeCrypto } from "../simulation/fake-crypto.ts";
-import { createRandom } from "../simulation/random.ts";
 import { recordCorpus } from "./corpus.ts";
 import { Pair } from "./pair.ts";
 import { runBatch } from "./run.ts";

@@ -1,4 +1,4 @@
-import type { Random } from "../simulation/random.ts";
+import type { Random } from "@arctic/testkit/base/random.ts";
 
 const ODD_NUMBERS = ["-0", "1e400", "9007199254740993", "1.5", "-1", "0x10", "1e3", "NaN", "00", "2147483648"];
 const ODD_TEXTS = [

@@ -1,6 +1,6 @@
 import { type ClusterNode, createClusterNode, type Now, type Step } from "@arctic/core";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "../simulation/fake-crypto.ts";
-import { createRandom } from "../simulation/random.ts";
 import type { SimPeer } from "../simulation/sim-peer.ts";
 import type { Corpus } from "./corpus.ts";
 

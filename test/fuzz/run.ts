@@ -1,4 +1,4 @@
-import { createRandom } from "../simulation/random.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { type Corpus, recordCorpus } from "./corpus.ts";
 import { mutated } from "./mutate.ts";
 import { targetsOf } from "./targets.ts";

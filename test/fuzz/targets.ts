@@ -10,8 +10,8 @@ import {
   recordKey,
   type Step,
 } from "@arctic/core";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "../simulation/fake-crypto.ts";
-import { createRandom, type Random } from "../simulation/random.ts";
 import type { Corpus } from "./corpus.ts";
 import { Pair } from "./pair.ts";
 

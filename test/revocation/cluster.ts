@@ -7,7 +7,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { createMovedClock } from "../../packages/agent/test/helpers/moved-clock.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { type Result, runCli } from "./cli.ts";
 import { enrolPeople, People, peerStartedBy } from "./people.ts";
 import { Site } from "./site.ts";

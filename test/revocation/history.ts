@@ -1,5 +1,5 @@
 /** Generates the steps of a history from its seed, and plays them until the first violation. */
-import { createRandom, type Random } from "../simulation/random.ts";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";

@@ -1,6 +1,6 @@
 /** The steps that follow the loss of a host: its replacement, and the restore of a cluster's only gateway. */
 import { rmSync } from "node:fs";
-import type { Random } from "../simulation/random.ts";
+import type { Random } from "@arctic/testkit/base/random.ts";
 import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Violation } from "./judge.ts";
 import type { Site } from "./site.ts";

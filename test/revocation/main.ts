@@ -6,7 +6,7 @@
  *     --verbose       also print the steps of histories that pass
  */
 import { parseArgs } from "node:util";
-import { withCleanup } from "../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { Cluster } from "./cluster.ts";
 import { playHistory } from "./history.ts";
 

@@ -3,9 +3,9 @@
  * of a history. According to the model, hq admits a device unless it knows of such a removal.
  */
 import { createHash } from "node:crypto";
+import { PUBLIC_CLIENT_ID, startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";
 import { ENROLMENTS, enrolledNameOf, personIdOf } from "../../packages/core/src/internal.ts";
-import { PUBLIC_CLIENT_ID, startIdentityProvider } from "../support/identity-provider.ts";
 import type { Knowledge, Subject } from "./model.ts";
 
 const LEASE_DAYS = 30;

@@ -1,6 +1,6 @@
 /** The steps that take a cluster back after a theft. They run while all sites are connected. */
 import { writeFileSync } from "node:fs";
-import type { Random } from "../simulation/random.ts";
+import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Result } from "./cli.ts";
 import { type Cluster, LEAVER, LICENSE_KEY, OPERATORS } from "./cluster.ts";
 import { Violation } from "./judge.ts";

@@ -7,14 +7,14 @@ import { readFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
-import type { Clock } from "../../packages/agent/src/host/clock.ts";
-import { type Agent, type AgentConfig, createAgent } from "../../packages/agent/src/index.ts";
 import {
   reportWith,
   type ScriptedDataplane,
   startScriptedDataplane,
-} from "../../packages/agent/test/helpers/doubles/scripted-dataplane.ts";
+} from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import { type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
+import type { Clock } from "../../packages/agent/src/host/clock.ts";
+import { type Agent, type AgentConfig, createAgent } from "../../packages/agent/src/index.ts";
 import type { PeerId } from "../../packages/core/src/index.ts";
 
 const REQUEST_CHANNEL = "http.server.request.start";

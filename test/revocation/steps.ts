@@ -1,9 +1,9 @@
 /** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what result to expect. */
 import { rmSync } from "node:fs";
+import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Change } from "../../packages/agent/src/api/client/index.ts";
 import { backUp } from "../../packages/agent/src/state/backup.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
-import type { Random } from "../simulation/random.ts";
 import type { Result } from "./cli.ts";
 import { type Cluster, OPERATORS } from "./cluster.ts";
 import { Judge, Violation } from "./judge.ts";

@@ -8,7 +8,7 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
-import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import { createFakeCrypto } from "./fake-crypto.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import type { World } from "./world.ts";

@@ -1,7 +1,7 @@
 import { checkRecordProof, type Effect, isId, isTombstone, recordKey, type SignedRecord } from "@arctic/core";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "./fake-crypto.ts";
 import type { FaultCounts } from "./faults.ts";
-import { createRandom } from "./random.ts";
 import type { SimPeer } from "./sim-peer.ts";
 import type { World } from "./world.ts";
 

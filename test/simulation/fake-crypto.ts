@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { Crypto } from "@arctic/core";
-import type { Random } from "./random.ts";
+import type { Random } from "@arctic/testkit/base/random.ts";
 
 /** Secret keys by public key, for all runs in this process. `verify` needs them. */
 const secretByPublicKey = new Map<string, Uint8Array>();

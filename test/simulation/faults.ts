@@ -1,4 +1,4 @@
-import type { Random } from "./random.ts";
+import type { Random } from "@arctic/testkit/base/random.ts";
 
 /** Fault injection for the simulated network and hosts. `FaultCounts` counts the faults that occurred. */
 export interface FaultPlan {

@@ -1,5 +1,5 @@
 import { revoke } from "@arctic/core";
-import { serviceBody } from "../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import { runAccidents } from "./accidents/history.ts";
 import { turnHostile } from "./byzantine.ts";
 import { Checkers, formCluster, isConverged, type RunResult } from "./checkers.ts";

@@ -1,5 +1,5 @@
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { describe, expect, it } from "vitest";
-import { createRandom } from "./random.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { World } from "./world.ts";
 

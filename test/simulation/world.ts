@@ -17,9 +17,9 @@ import {
   type PeerId,
   rfc3339FromMs,
 } from "@arctic/core";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "./fake-crypto.ts";
 import { arrivalsOf, type FaultCounts, type FaultPlan, NO_FAULTS, noFaults } from "./faults.ts";
-import { createRandom, type Random } from "./random.ts";
 import { Schedule } from "./schedule.ts";
 import { type Authority, SimPeer } from "./sim-peer.ts";
 

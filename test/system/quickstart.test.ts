@@ -2,14 +2,14 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_pr
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { describeSystem } from "@arctic/testkit/base/system.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { readInventory } from "../../examples/quickstart/host/inventory.ts";
 import { removeAll, startTicksOf } from "../../examples/quickstart/host/remove.ts";
 import { pidsInUserNamespace } from "../../examples/quickstart/host/user-namespace.ts";
 import type { Result } from "../../examples/quickstart/view/result.ts";
-import { describeUnlessMissing } from "../support/needs.ts";
-import { describeSystem } from "../support/system.ts";
 
 /** The quickstart as a user runs it, with the built packages and a temporary run directory. */
 const main = join(import.meta.dirname, "../../examples/quickstart/main.ts");

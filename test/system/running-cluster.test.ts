@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeSystem } from "@arctic/testkit/base/system.ts";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { within } from "../../examples/quickstart/cluster.ts";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
@@ -10,8 +11,7 @@ import { metricsAt } from "../../examples/quickstart/metrics.ts";
 import { seededHash } from "../../examples/quickstart/programs/stream.ts";
 import { checkout } from "../../examples/quickstart/run.ts";
 import { poll } from "../../examples/quickstart/state.ts";
-import { type HostName, type RunningCluster, startRunningCluster } from "../support/running-cluster.ts";
-import { describeSystem } from "../support/system.ts";
+import { type HostName, type RunningCluster, startRunningCluster } from "../chaos/running-cluster.ts";
 
 const SEED = "running-cluster";
 const BYTES = 100_000_000;

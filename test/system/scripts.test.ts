@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../support/needs.ts";
 
 const CHECKOUT = join(import.meta.dirname, "../..");
 

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
+import { type Child, startChild } from "@arctic/testkit/hosts/world.ts";
 import { within } from "../../examples/quickstart/cluster.ts";
-import { type Child, startChild } from "../../packages/dataplane/test/system/support/world.ts";
 import { PORTS } from "./lans.ts";
 
 const FLOWS = fileURLToPath(new URL("../chaos/steady-flows.ts", import.meta.url));

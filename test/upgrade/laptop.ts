@@ -1,13 +1,13 @@
 /** A device on the backbone, which connects with stock WireGuard. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import { within } from "../../examples/quickstart/cluster.ts";
 import { run as command, finish } from "../../examples/quickstart/host/command.ts";
 import type { World } from "../../examples/quickstart/host/world.ts";
 import { ip } from "../../examples/quickstart/lines/line.ts";
 import type { Run } from "../../examples/quickstart/run.ts";
 import { poll } from "../../examples/quickstart/state.ts";
-import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
 import { startIn } from "./held-connections.ts";
 import { LANS, type Lan, machineOf, PORTS } from "./lans.ts";
 

@@ -2,12 +2,12 @@ import { chmod, cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { closeRun, openRun } from "../../examples/quickstart/run.ts";
 import { printLogs } from "../../examples/quickstart/summary.ts";
 import { Checks, Stopped } from "../../examples/quickstart/view/result.ts";
 import { Screen } from "../../examples/quickstart/view/screen.ts";
-import { withCleanup } from "../support/cleanup.ts";
-import { releaseCheckout } from "../support/programs.ts";
 import { upgradeCluster } from "./upgrade.ts";
 
 /**

@@ -1,11 +1,11 @@
 import { fileURLToPath } from "node:url";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import { type Arctic, within } from "../../examples/quickstart/cluster.ts";
 import { run as command, finish } from "../../examples/quickstart/host/command.ts";
 import { hosts, type World } from "../../examples/quickstart/host/world.ts";
 import { ip } from "../../examples/quickstart/lines/line.ts";
 import type { Run } from "../../examples/quickstart/run.ts";
 import { poll } from "../../examples/quickstart/state.ts";
-import type { Child } from "../../packages/dataplane/test/system/support/world.ts";
 import { type HeldConnections, startIn } from "./held-connections.ts";
 import { LANS, type Lan, type LanReport, PATHS, type Path, PORTS } from "./lans.ts";
 

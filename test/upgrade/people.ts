@@ -1,8 +1,8 @@
 /** Checks a device that a person enrols at an upgraded gateway, while another gateway still runs the release. */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { PUBLIC_CLIENT_ID } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { arcticIn } from "../../examples/quickstart/cluster.ts";
-import { PUBLIC_CLIENT_ID } from "../support/identity-provider.ts";
 import { callsTo } from "../system/networks/sites.ts";
 import { commandsAt, lanOf, type MixedCluster } from "./device.ts";
 import { startIn } from "./held-connections.ts";
@@ -11,7 +11,7 @@ import { Laptop } from "./laptop.ts";
 export const SIGN_IN_SETTINGS = { ARCTIC_SIGN_IN_BEHIND_PROXY: "on" };
 
 const PAGE_URL = "http://127.0.0.1:8443";
-const PERSON = fileURLToPath(new URL("../system/manual/person.ts", import.meta.url));
+const PERSON = fileURLToPath(new URL("../../testkit/src/sign-in/person.ts", import.meta.url));
 
 export async function expectEnrolmentBesideRelease({ run, world, upgraded, old }: MixedCluster): Promise<undefined> {
   const arctic = arcticIn(run, world.namespaceByPlace.backbone);

@@ -1,12 +1,23 @@
 import { createHash } from "node:crypto";
+import {
+  add,
+  BASE,
+  decode,
+  encode,
+  L,
+  littleEndianOf,
+  multiply,
+  numberOf,
+  torsion,
+  ZERO,
+} from "@arctic/testkit/core/edwards.ts";
+import { bytesOf, CUSTOMER, crypto, NOW, versionOf } from "@arctic/testkit/core/fixtures.ts";
 import { signedBytes } from "../../../packages/core/src/crypto/signed.ts";
 import { base64urlFromBytes } from "../../../packages/core/src/encoding/base64url.ts";
 import type { JsonObject } from "../../../packages/core/src/encoding/json.ts";
 import { type PeerId, peerIdFromKey } from "../../../packages/core/src/identity/id.ts";
 import type { Identity } from "../../../packages/core/src/identity/identity.ts";
 import type { SignedRecord } from "../../../packages/core/src/registry/record.ts";
-import { bytesOf, CUSTOMER, crypto, NOW, versionOf } from "../../../packages/core/test/support/fixtures.ts";
-import { add, BASE, decode, encode, L, littleEndianOf, multiply, numberOf, torsion, ZERO } from "./edwards.ts";
 
 /**
  * Returns the same record with a different valid signature by its owner. RFC 8032 derives the nonce from the key, but

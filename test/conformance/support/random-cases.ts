@@ -1,3 +1,5 @@
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { by, crypto, hexFromBytes, identityOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { DAY_MS, msFromRfc3339, rfc3339FromMs } from "../../../packages/core/src/base/time.ts";
 import { bytesFromBase64url } from "../../../packages/core/src/encoding/base64url.ts";
 import { canonicalJson } from "../../../packages/core/src/encoding/canonical-json.ts";
@@ -11,8 +13,6 @@ import { checkLicense } from "../../../packages/core/src/license/license.ts";
 import { checkRecordShape, recordKey, type SignedRecord } from "../../../packages/core/src/registry/record.ts";
 import type { Scope } from "../../../packages/core/src/trust/scope.ts";
 import { admitPeer, createClient, revoke, rotateKey } from "../../../packages/core/src/trust/sign-decision.ts";
-import { createTestCrypto } from "../../../packages/core/test/support/crypto.ts";
-import { by, crypto, hexFromBytes, identityOf, NOW, operatorOf } from "../../../packages/core/test/support/fixtures.ts";
 import { readVectors } from "./files.ts";
 import { validate } from "./receiver.ts";
 import { outcomeOf } from "./rules/authority-cases.ts";

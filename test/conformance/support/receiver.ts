@@ -1,3 +1,5 @@
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { clusterOf, identityOf, licenseOf, NOW, operatorOf, ROOT } from "@arctic/testkit/core/fixtures.ts";
 import { HOUR_MS } from "../../../packages/core/src/base/time.ts";
 import { kindTable } from "../../../packages/core/src/kinds/kinds.ts";
 import type { NodeOptions } from "../../../packages/core/src/node/contract/cluster-node.ts";
@@ -6,15 +8,6 @@ import { OwnRecords } from "../../../packages/core/src/node/replication/own-reco
 import type { Link } from "../../../packages/core/src/node/state/link.ts";
 import { NodeState } from "../../../packages/core/src/node/state/state.ts";
 import type { SignedRecord } from "../../../packages/core/src/registry/record.ts";
-import { createTestCrypto } from "../../../packages/core/test/support/crypto.ts";
-import {
-  clusterOf,
-  identityOf,
-  licenseOf,
-  NOW,
-  operatorOf,
-  ROOT,
-} from "../../../packages/core/test/support/fixtures.ts";
 
 export const RECEIVER = identityOf("self");
 /** The operator who founded the receiver's cluster. */

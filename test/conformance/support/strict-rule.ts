@@ -1,5 +1,18 @@
 import { createHash } from "node:crypto";
-import { add, BASE, decode, encode, isEqual, L, multiply, numberOf, P, type Point, torsion, ZERO } from "./edwards.ts";
+import {
+  add,
+  BASE,
+  decode,
+  encode,
+  isEqual,
+  L,
+  multiply,
+  numberOf,
+  P,
+  type Point,
+  torsion,
+  ZERO,
+} from "@arctic/testkit/core/edwards.ts";
 
 /**
  * Returns the step of the strict rule (docs/protocol.md, section 2.1) that rejects a signature, or `null` if the

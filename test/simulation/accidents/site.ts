@@ -9,7 +9,7 @@ import {
   revoke,
   type SignedRecord,
 } from "@arctic/core";
-import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import { differences, formCluster, isConverged, type RunResult, type Violation } from "../checkers.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import { World } from "../world.ts";

@@ -4,12 +4,12 @@
  */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import * as z from "zod";
 import { clock } from "../../../packages/host/src/base/clock.ts";
 import type { HostNode } from "../../../packages/host/src/node/contract.ts";
 import { defineKind } from "../../../packages/host/src/node/kind.ts";
 import { openNodeOn } from "../../../packages/host/src/node/open-node.ts";
-import { createRandom, type Random } from "../random.ts";
 import { Process, World } from "../team/world.ts";
 
 const kinds = { services: defineKind("service", z.number()) };

@@ -16,7 +16,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { signPolicy } from "@arctic/core/access";
-import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import { type Numbers, nameOf, pick, type RunState } from "./events.ts";

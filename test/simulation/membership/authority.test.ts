@@ -1,3 +1,4 @@
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { describe, expect, it } from "vitest";
 import { createIdentity, type OperatorKey, operatorKeyFrom } from "../../../packages/core/src/identity/identity.ts";
 import { kindTable } from "../../../packages/core/src/kinds/kinds.ts";
@@ -14,7 +15,6 @@ import {
   rotateKey,
 } from "../../../packages/core/src/trust/sign-decision.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
-import { createRandom } from "../random.ts";
 
 const crypto = createFakeCrypto(createRandom(1));
 const customerId = `cust_${"0".repeat(26)}` as const;

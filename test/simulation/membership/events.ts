@@ -1,6 +1,6 @@
 import { admitPeer, type ClientId, type PeerId, revoke, rfc3339FromMs, type Scope } from "@arctic/core";
 import { Policy, signPolicy } from "@arctic/core/access";
-import { serviceBody } from "../../../packages/core/test/support/fixtures.ts";
+import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import type { World } from "../world.ts";
 import { attack } from "./attacks.ts";

@@ -1,4 +1,4 @@
-import { createRandom } from "../random.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { EVENT_KINDS, type EventName } from "./events.ts";
 
 /** One event. `numbers` select the event's operands, such as a peer, from the candidates that exist at that time. */

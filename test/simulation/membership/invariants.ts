@@ -8,8 +8,8 @@ import {
   subjectOf,
 } from "@arctic/core";
 import { Policy, type Rule } from "@arctic/core/access";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
-import { createRandom } from "../random.ts";
 import type { SimPeer } from "../sim-peer.ts";
 import { nameOf, type RunState } from "./events.ts";
 import { isOpenTo } from "./operators.ts";

@@ -1,7 +1,7 @@
 /** One seeded history of a team: writes mixed with faults, then a quiet period, then a comparison with the model. */
 import type { Collection, TeamMethods, TeamOptions } from "@arctic/team";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import * as z from "zod";
-import { createRandom, type Random } from "../random.ts";
 import { Model, type Value, type Write } from "./model.ts";
 import { type Computer, type Library, Process, World } from "./world.ts";
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { clock, Platform } from "@arctic/host/internal";
 import type { Backend } from "@arctic/team";
+import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Pipe } from "../../../packages/host/src/transport/pipe.ts";
 import type { openTeamOn } from "../../../packages/team/src/team/open-team.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
-import type { Random } from "../random.ts";
 
 /** The code under test. */
 export interface Library {

@@ -1,16 +1,12 @@
 import { type IpAddress, parseAddress } from "@arctic/core";
 import { Access, parsePorts, type Rule } from "@arctic/core/access";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { SERVICE_ROUTED, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Host, makeCrossedWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
+import { forge, hold, probe, serve, talk } from "@arctic/testkit/probes/probes.ts";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SERVICE_ROUTED, service } from "../../../packages/dataplane/test/system/support/plans.ts";
-import {
-  type Host,
-  makeCrossedWorld,
-  missingForWorld,
-  type World,
-} from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
-import { forge, type Gateways, hold, network, PEERS, probe, rule, serve, startGateways, talk } from "./gateways.ts";
+import { type Gateways, network, PEERS, rule, startGateways } from "./gateways.ts";
 
 const CLIENTS = ["10.71.1.2", "10.71.1.200", "fd71:1::2"];
 const SERVERS = ["10.71.3.2", "10.71.3.200", "fd71:3::2"];

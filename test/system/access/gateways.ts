@@ -4,9 +4,9 @@ import type { PeerId } from "@arctic/core";
 import { Access, type Network, type Rule } from "@arctic/core/access";
 import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
 import { planFromAccess } from "../../../packages/agent/src/network/plan-from-access.ts";
-import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "../../../packages/dataplane/test/system/support/plans.ts";
-import type { Child, World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { programArguments } from "../../support/programs.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
+import type { Child, World } from "@arctic/testkit/hosts/world.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
 
 export const PEERS = { a: PEER_A, b: PEER_B, c: PEER_C } as const satisfies Record<string, PeerId>;
 export type Gateway = keyof typeof PEERS;
@@ -95,50 +95,3 @@ export const rule = (from: string, to: string, ports?: string): Rule => ({
   to: [to],
   ports: ports?.split(","),
 });
-
-const PROBES = new URL("./probes.py", import.meta.url).pathname;
-
-/** Starts a TCP and UDP server at each address and port. Each server replies with the client address that it sees. */
-export async function serve(
-  world: World<string>,
-  host: string,
-  addresses: readonly string[],
-  ports: readonly number[],
-): Promise<void> {
-  await world.start(host, "python3", PROBES, "serve", addresses.join(), ports.join()).waitFor(/listening/);
-}
-
-/**
- * Tries each connection, written as `SOURCE DESTINATION tcp/PORT`. For each connection that the server
- * answered, returns the address that the server saw. Waits for the answers to `expected`, and includes
- * other answers that arrive meanwhile.
- */
-export async function probe(
-  world: World<string>,
-  host: string,
-  all: readonly string[],
-  expected: readonly string[],
-): Promise<Record<string, string>> {
-  return JSON.parse(await world.inside(host, "python3", PROBES, "probe", all.join(), expected.join()));
-}
-
-/**
- * Holds a TCP connection and a stream of datagrams from the server. Prints `PROTOCOL flows`, and later
- * `PROTOCOL ended`.
- */
-export function hold(world: World<string>, host: string, address: string, port: number): Child {
-  return world.start(host, "python3", PROBES, "hold", address, String(port));
-}
-
-/** Sends one datagram from an address that the host does not have. */
-export function forge(world: World<string>, host: string, from: string, to: string, ttl: number): Promise<string> {
-  return world.inside(host, "python3", PROBES, "forge", from, to, String(ttl));
-}
-
-/**
- * Sends datagrams continuously, from and to `port`. Prints `hears` when the other side's datagrams arrive, and
- * `silence` when they stop.
- */
-export function talk(world: World<string>, host: string, address: string, port: number): Child {
-  return world.start(host, "python3", PROBES, "talk", address, String(port));
-}

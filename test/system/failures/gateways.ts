@@ -1,7 +1,7 @@
 /** The two ways to join the sites: plain routers, and a real cluster. */
 import { join } from "node:path";
-import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
-import { programArguments, withNodeOptions } from "../../support/programs.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { programArguments, withNodeOptions } from "@arctic/testkit/base/programs.ts";
 import type { Gateway } from "./matrix.ts";
 import { addressOf, GATEWAYS, LANS, type Sites, shell } from "./sites.ts";
 

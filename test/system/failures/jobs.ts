@@ -1,5 +1,5 @@
 /** Runs jobs side by side, each in sites of its own, and removes the sites afterwards or on a signal. */
-import { withCleanup } from "../../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { GATEWAYS, killProcesses, makeSites, type Sites } from "./sites.ts";
 
 /** Creates sites that exist until the job ends. */

@@ -15,7 +15,7 @@
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { numberFlag, refuse } from "../../../bench/support/flags.ts";
+import { numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
 import { HOST_EVENTS } from "./host/events.ts";
 import { type HostResult, playHostEvents } from "./host/run.ts";
 import { cellText } from "./judge.ts";

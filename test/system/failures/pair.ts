@@ -1,6 +1,6 @@
 /** One client and its server, with their applications and the applications' observations. */
 import { fileURLToPath } from "node:url";
-import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import type { Observation } from "./judge.ts";
 import { addressOf, type Machine, type Sites } from "./sites.ts";
 

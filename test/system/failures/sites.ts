@@ -9,8 +9,8 @@ import { execFile } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { useCubic } from "../../support/congestion-control.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import type { Gateway } from "./matrix.ts";
 
 export type Machine = Gateway | "standby" | `client${number}` | `server${number}`;

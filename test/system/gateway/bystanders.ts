@@ -1,4 +1,4 @@
-import { fileURLToPath } from "node:url";
+import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { cable, type Place, PYTHON, type Sites, shell, UPLINK } from "./sites.ts";
 
 /**
@@ -6,7 +6,6 @@ import { cable, type Place, PYTHON, type Sites, shell, UPLINK } from "./sites.ts
  * machines on its bridge `vm0`, their traffic to other networks, other programs' marks, and IPv6 autoconfiguration.
  */
 
-const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const HOSTS = [
   { host: "entry", net: 1, machine: "client", vm: "entry-vm", neighbour: "entry-vm2" },
   { host: "exit", net: 3, machine: "server", vm: "exit-vm", neighbour: "exit-vm2" },
@@ -78,7 +77,9 @@ export async function bystandersIn(sites: Sites): Promise<Outcomes> {
   const all = [...probes, ["wire", reach(UPLINK.entry, UPLINK.exit, "10.73.1.10", "10.73.3.10")] as const].flatMap(
     ([place, own]) => own.map((probe) => ({ name: `${place} ${probe}`, sent: `in ${sites.name(place)} ${probe}` })),
   );
-  const seen: Outcomes = JSON.parse(await sites.inside("wire", ...PYTHON, PROBES, ...all.map(({ sent }) => sent)));
+  const seen: Outcomes = JSON.parse(
+    await sites.inside("wire", ...PYTHON, PROBES, "try", ...all.map(({ sent }) => sent)),
+  );
   const advertised = HOSTS.map(async ({ host }) => {
     const script =
       "ip -o -6 address show to fd99::/64 | wc -l; ip -6 address flush to fd99::/64; ip -6 route flush fd99::/64";

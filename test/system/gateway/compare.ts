@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { withCleanup } from "../../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { addBystanders, bystandersIn, markPackets, type Outcomes, settingsIn } from "./bystanders.ts";
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
@@ -46,7 +46,6 @@ interface Build {
   readonly scenario: Scenario;
 }
 
-const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const SERVER = { 4: "10.71.3.10", 6: "fd71:3::10" } as const;
 const SOURCES = { client: ["10.71.1.10", "fd71:1::10"], guest: ["10.71.9.10", "fd71:9::10"], stranger: [STRANGER] };
 /**
@@ -170,7 +169,7 @@ export async function compare(scenario: Scenario): Promise<string[]> {
 }
 
 async function connect({ sites, join }: Build): Promise<void> {
-  await sites.inside("client", ...PYTHON, PROBES, ...STEADY_PROBES);
+  await sites.inside("client", ...PYTHON, PROBES, "try", ...STEADY_PROBES);
   await join.connect();
 }
 
@@ -212,7 +211,7 @@ async function harmTo(look: () => Promise<Outcomes>, expected: Outcomes, when: s
 
 async function differencesAfterEvent(builds: readonly [Build, Build]): Promise<string[]> {
   const [, { sites, scenario }] = builds;
-  const held = sites.start("client", ...PYTHON, PROBES, "hold", SERVER[4]);
+  const held = sites.start("client", ...PYTHON, PROBES, "keep-busy", SERVER[4]);
   await held.waitFor(/holding/);
   await Promise.all(builds.map(EVENTS[scenario.event]));
   const { differences } = await settledOutcomes(builds);
@@ -287,7 +286,7 @@ async function outcomesIn({ sites, scenario }: Build, only?: readonly string[]):
   const all = Object.entries(probesOf(scenario)).map(async ([place, ofPlace]) => {
     const probes = ofPlace.filter((probe) => only?.includes(`${place} ${probe}`) ?? true);
     if (probes.length === 0) return [];
-    const seen = JSON.parse(await sites.inside(place as Place, ...PYTHON, PROBES, ...probes)) as Outcomes;
+    const seen = JSON.parse(await sites.inside(place as Place, ...PYTHON, PROBES, "try", ...probes)) as Outcomes;
     return Object.entries(seen).map(([probe, outcome]) => [`${place} ${probe}`, withGatewayNames(probe, outcome)]);
   });
   return Object.fromEntries((await Promise.all(all)).flat());

@@ -1,4 +1,4 @@
-import { WITH_FIREWALLD } from "../../support/firewalld.ts";
+import { WITH_FIREWALLD } from "@arctic/testkit/hosts/firewalld.ts";
 
 /**
  * The configurations that administrators and other programs set up on a gateway, as shell scripts. `wan0` is the

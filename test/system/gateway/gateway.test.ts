@@ -1,6 +1,6 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";

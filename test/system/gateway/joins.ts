@@ -14,9 +14,9 @@ import {
   planOf,
   planPeer,
   service,
-} from "../../../packages/dataplane/test/system/support/plans.ts";
-import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
-import { programArguments } from "../../support/programs.ts";
+} from "@arctic/testkit/dataplanes/plans.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
 import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell } from "./sites.ts";
 
 /** The two ways to join the sites. */

@@ -1,4 +1,4 @@
-import { createRandom } from "../../simulation/random.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { type Scenario, scenarioFrom } from "./compare.ts";
 import type { ConfigurationName } from "./configurations.ts";
 

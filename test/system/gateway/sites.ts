@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
-import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { useCubic } from "../../support/congestion-control.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { testPages } from "./pages.ts";
 
 describeUnlessMissing(await missingForWorld(), "the manual's recipes for deployments, on fresh hosts", () => {

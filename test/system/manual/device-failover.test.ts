@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld, startChild } from "@arctic/testkit/hosts/world.ts";
+import { PUBLIC_CLIENT_ID } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { missingForWorld, startChild } from "../../../packages/dataplane/test/system/support/world.ts";
-import { PUBLIC_CLIENT_ID } from "../../support/identity-provider.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { callsTo } from "../networks/sites.ts";
 import { makeSites, type Sites } from "./sites.ts";
 
@@ -18,7 +18,7 @@ const DIRECTIONS: readonly (readonly [Machine, Machine])[] = [
   ["server", "laptop"],
 ];
 const PAGE_URL = "http://127.0.0.1:8443";
-const PERSON = fileURLToPath(new URL("./person.ts", import.meta.url));
+const PERSON = fileURLToPath(new URL("../../../testkit/src/sign-in/person.ts", import.meta.url));
 const PATIENT = { timeout: 90_000, interval: 300 };
 
 // There is no NAT between the laptop and the gateways, so the laptop gets every packet that either

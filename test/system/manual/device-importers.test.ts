@@ -4,10 +4,10 @@
  */
 import { spawnSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import koffi from "koffi";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { type Office, startOffice } from "../../../packages/cli/test/support/office.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 
 /** `NM_CONNECTION_SERIALIZE_ALL` */
 const ALL_SETTINGS = 0;

@@ -1,7 +1,7 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import jsQR from "jsqr";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "./sites.ts";
 
 const ADDRESSES = {

@@ -1,10 +1,9 @@
-import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "./sites.ts";
 
-const PROBES = fileURLToPath(new URL("../access/probes.py", import.meta.url));
 const CLIENT = "192.168.1.10";
 const LAPTOP = "10.213.0.1";
 const SERVER = "192.168.2.10";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { testPages } from "./pages.ts";
 
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {

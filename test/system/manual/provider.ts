@@ -3,7 +3,7 @@
  * a call, which it answers with a line on its output.
  */
 import { createInterface } from "node:readline";
-import { startIdentityProvider } from "../../support/identity-provider.ts";
+import { startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 
 // oidc-provider prints notices, and the output is reserved for replies.
 console.info = console.error;

@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
-import { launcher } from "../../../packages/cli/test/support/arctic.ts";
-import { makeHosts, type World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { useCubic } from "../../support/congestion-control.ts";
-import { baseEnvironment } from "../../support/programs.ts";
+import { baseEnvironment } from "@arctic/testkit/base/programs.ts";
+import { launcher } from "@arctic/testkit/cli/arctic.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 
 /**
  * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands

@@ -1,8 +1,8 @@
 /** A person's browser on the laptop, at a gateway's sign-in page. */
 import { readFileSync } from "node:fs";
+import { CHROMIUM, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import type { Browser, Page } from "playwright-core";
 import { expect, vi } from "vitest";
-import { CHROMIUM, launchBrowser } from "../../support/browser.ts";
 import type { Sites } from "./sites.ts";
 
 export class StaffBrowser {

@@ -5,9 +5,9 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { Ran } from "../../../packages/cli/test/support/arctic.ts";
-import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
-import { baseEnvironment, programArguments } from "../../support/programs.ts";
+import type { Ran } from "@arctic/testkit/cli/arctic.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { baseEnvironment, programArguments } from "@arctic/testkit/base/programs.ts";
 import type { Program } from "./model/history.ts";
 import { cidrOf, connectedLans, type Gateway, type Host, type Setup, uplinkOf } from "./model/layout.ts";
 import type { Answer, Question } from "./questions.ts";
@@ -108,7 +108,7 @@ function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program)
 /** Keeps the CLI loaded in one process on the wire, so that commands take a tenth of the time. */
 async function startCommand(sites: Sites): Promise<(line: string, configPath: string) => Promise<Ran>> {
   const command = pathOf(`../../../packages/cli/${isBuilt() ? "dist/arctic.js" : "src/arctic.ts"}`);
-  const child = fork(pathOf("../../../packages/cli/test/support/warm-process.ts"), [command], {
+  const child = fork(pathOf("../../../testkit/src/cli/warm-process.ts"), [command], {
     execPath: "ip",
     execArgv: ["netns", "exec", sites.name("wire"), process.execPath, ...nodeOptions()],
   });

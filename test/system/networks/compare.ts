@@ -3,10 +3,11 @@
  * of probes. After each step, the probes must see the same in both worlds, the wire must carry nothing unencrypted,
  * and Arctic's own answers must match what the probes saw. After the last step, so must the flow logs.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
-import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
+import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
 import { type Tunnels, tunnelsOf } from "./device-tunnels.ts";
 import { type ExpectedRecord, expectedRecordsOf, wrongRecordsOf } from "./flow-log.ts";
@@ -93,7 +94,6 @@ interface Check {
   readonly connections: Observation["connections"];
 }
 
-const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 const START: Progress = { states: [EMPTY], outcomes: {}, connections: {}, differences: [], returnedAt: -Infinity };
 const SHOWN_DIFFERENCES = 12;
 const GIVE_WAY_MS = 15_000;
@@ -139,7 +139,7 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   const startProbes = (world: Sites) => {
     const namespaces = Object.fromEntries(placesOf(setup).map((place) => [place, world.name(place)]));
     const parameters = [namespaces, Object.values(PORT)].map((value) => JSON.stringify(value));
-    return callsTo(world.start("wire", "python3", PROBES, ...parameters));
+    return callsTo(world.start("wire", "python3", PROBES, "world", ...parameters));
   };
   const probes = startProbes(sites);
   const plainProbes = startProbes(plainSites);

@@ -1,5 +1,5 @@
 /** The devices of Arctic's world. Each device runs wg-quick with the file that the CLI prints. */
-import type { Child } from "../../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import type { Cluster } from "./cluster.ts";
 import { type DeviceName, isDevice } from "./model/layout.ts";
 import type { State } from "./model/state.ts";

@@ -1,6 +1,6 @@
 /** Compares what probes saw through Arctic with what they saw between routers, and with what Arctic says. Pure. */
 import { isDeepStrictEqual } from "node:util";
-import { createRandom } from "../../simulation/random.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,

@@ -1,4 +1,4 @@
-/** The probes of a state: new flows, and flows that run through a whole history. probes.py sends them. */
+/** The probes of a state: new flows, and flows that run through a whole history. The probe program sends them. */
 import { FIXED_PORTS, type History } from "./model/history.ts";
 import {
   addressIn,

@@ -1,5 +1,5 @@
 /** Runs the histories of many seeds. Histories with the same set-up share a cluster. */
-import { withCleanup } from "../../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { makeWorlds, type Options, type Worlds } from "./compare.ts";
 import { historyOf, setupNumberOf } from "./model/history.ts";
 

@@ -5,8 +5,8 @@
 
 import { mkdir } from "node:fs/promises";
 import { createInterface } from "node:readline";
-import type { Child, World } from "../../../packages/dataplane/test/system/support/world.ts";
-import { useCubic } from "../../support/congestion-control.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import type { Child, World } from "@arctic/testkit/hosts/world.ts";
 import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,

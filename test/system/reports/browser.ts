@@ -3,7 +3,7 @@
  * one on its output.
  */
 import { createInterface } from "node:readline";
-import { launchBrowser } from "../../support/browser.ts";
+import { launchBrowser } from "@arctic/testkit/base/browser.ts";
 
 /** What a view displays, as one line for each item. */
 export type Shown = Record<"problems" | "sites" | "map" | "networks" | "services" | "matrix", string[]>;

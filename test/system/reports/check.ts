@@ -3,8 +3,8 @@
  * other. The dashboard must display the same problems, states and matrix as the CLI.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeHosts } from "../../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { formCluster } from "../networks/cluster.ts";
 import { type Gateway, type Setup, uplinkOf } from "../networks/model/layout.ts";
 import { AGENT_PORT, type Call, placesOf, type Sites, shell, wireUp } from "../networks/sites.ts";

@@ -1,7 +1,7 @@
 import type { LinkSurvey, SurveyedLink } from "@arctic/agent/client/portable";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "../manual/sites.ts";
 
 const PATIENT = { timeout: 90_000, interval: 2_000 };

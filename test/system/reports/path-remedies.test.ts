@@ -1,6 +1,6 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { makeSites, type Sites } from "../manual/sites.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };

@@ -1,7 +1,7 @@
+import { missingBrowser } from "@arctic/testkit/base/browser.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { missingForWorld } from "../../../packages/dataplane/test/system/support/world.ts";
-import { missingBrowser } from "../../support/browser.ts";
-import { describeUnlessMissing } from "../../support/needs.ts";
 import { seedFaults } from "./check.ts";
 import { FAULTS } from "./faults.ts";
 

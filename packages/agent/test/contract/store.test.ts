@@ -14,13 +14,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { recordKey } from "@arctic/core";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { metadataOf, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MIGRATIONS, migrate } from "../../src/store/migrations.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Store } from "../../src/store/store.ts";
-import { createAuthority } from "../helpers/authority.ts";
 import { createMemoryStore } from "../helpers/doubles/memory-store.ts";
-import { metadataOf, newIdentity, recordOf } from "../helpers/records.ts";
 
 interface Case {
   readonly name: string;

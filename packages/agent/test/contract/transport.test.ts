@@ -3,13 +3,13 @@ import type { AddressInfo } from "node:net";
 import { issueVoucher } from "@arctic/core";
 import type { TransportEvent } from "@arctic/core/host";
 import { createTlsIdentity } from "@arctic/dataplane";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { crypto, customerId, newIdentity } from "@arctic/testkit/agents/records.ts";
+import { describeTransport, type Station } from "@arctic/testkit/contracts/transport-contract.ts";
 import { describe, expect, it } from "vitest";
-import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { WebSocketTransport } from "../../src/transport/websocket-transport.ts";
-import { until } from "../helpers/agents.ts";
 import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
-import { crypto, customerId, newIdentity } from "../helpers/records.ts";
 
 let links = 0;
 

@@ -8,10 +8,10 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { Driver, type DriverOptions } from "@arctic/core/host";
+import { crypto, foundedFor, newOperator } from "@arctic/testkit/agents/records.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import type { Snapshot, Store } from "../../src/store/store.ts";
-import { silentLog } from "./doubles/silent-log.ts";
-import { crypto, foundedFor, newOperator } from "./records.ts";
 
 export interface BareDriverParts
   extends Pick<DriverOptions, "transport">,

@@ -11,6 +11,11 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import type { Driver } from "@arctic/core/host";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import type { Authority } from "@arctic/testkit/agents/authority.ts";
+import type { TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto, recordOf } from "@arctic/testkit/agents/records.ts";
+import { stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
 import type { Client } from "../../src/api/client/index.ts";
 import type { RelayedRequest } from "../../src/api/relaying/relay.ts";
 import { systemClock } from "../../src/host/clock.ts";
@@ -18,13 +23,8 @@ import { databasePath } from "../../src/state/agent-files.ts";
 import { openSqliteStore } from "../../src/store/sqlite-store.ts";
 import type { Snapshot } from "../../src/store/store.ts";
 import { type Transport, WebSocketTransport } from "../../src/transport/websocket-transport.ts";
-import { until } from "./agents.ts";
-import type { Authority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
-import type { TestMember } from "./cluster.ts";
 import { createMemoryStore } from "./doubles/memory-store.ts";
-import { crypto, recordOf } from "./records.ts";
-import { stolenPeerKey } from "./tokens.ts";
 
 export interface BareMemberParts {
   readonly identity: Identity;

@@ -1,6 +1,6 @@
+import { startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll } from "vitest";
-import { startTestAgent, type TestAgent } from "./agents.ts";
-import { type Authority, createAuthority } from "./authority.ts";
 
 /** An agent that does not belong to a cluster yet, and the authority whose licenses the agent accepts. */
 export interface LoneAgent {

@@ -1,11 +1,11 @@
 import type { Decider, Input, LicenseTerms, Millis, SignedRecord } from "@arctic/core";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto, foundedFor, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import type { LocalPeer } from "../../src/peer/local-peer.ts";
-import { createAuthority } from "./authority.ts";
 import { bareDriver } from "./bare-driver.ts";
 import { createMemoryStore } from "./doubles/memory-store.ts";
 import { createMemoryNetwork } from "./doubles/memory-transport.ts";
-import { crypto, foundedFor, newIdentity, newOperator } from "./records.ts";
 
 /** Creates a real in-memory node for a single peer, as the API sees it, and the operator who founded its cluster. */
 export function loneNode(terms: Partial<LicenseTerms> = {}) {

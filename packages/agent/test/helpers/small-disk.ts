@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "./agents.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
 
 /** A file system of a few megabytes in its own mount namespace, which is removed when the test ends. Requires root. */
 export interface SmallDisk {

@@ -1,10 +1,10 @@
 import { createServer, type IncomingHttpHeaders, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient } from "../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../src/host/clock.ts";
-import { startCluster, type TestCluster } from "../helpers/cluster.ts";
 
 describe("requests that alternate between three agents", () => {
   let cluster: TestCluster;
@@ -28,7 +28,7 @@ describe("requests that alternate between three agents", () => {
   });
 
   beforeAll(async () => {
-    cluster = await startCluster(3, () => ({ clock }));
+    cluster = await startLoopbackCluster(3, () => ({ clock }));
     await new Promise<void>((resolve) => balancer.listen(0, "127.0.0.1", resolve));
     const { client_id: clientId, client_secret: clientSecret } = cluster.at(0).made;
     const endpoints = [`http://127.0.0.1:${(balancer.address() as AddressInfo).port}`];

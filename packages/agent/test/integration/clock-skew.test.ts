@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { type Bootstrapped, type Client, createClient } from "../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../src/host/clock.ts";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../helpers/agents.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
 import { loneAgent } from "../helpers/lone-agent.ts";
 
 const HOUR_MS = 3_600_000;

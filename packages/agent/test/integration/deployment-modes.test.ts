@@ -2,10 +2,10 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { rfc3339FromMs } from "@arctic/core";
+import { clientOf, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createClient } from "../../src/api/client/index.ts";
-import { clientOf, type TestAgent, until } from "../helpers/agents.ts";
-import { startCluster, type TestCluster, type TestMember } from "../helpers/cluster.ts";
 import { sendRaw } from "../helpers/network/raw-request.ts";
 
 describe("a cluster with a primary and a fallback", () => {
@@ -25,7 +25,7 @@ describe("a cluster with a primary and a fallback", () => {
   };
 
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
     [asked, server, fallback] = [cluster.at(0), cluster.at(1), cluster.at(2)];
     await asked.client.updatePeer(server.made.peer_id, { entry: { role: "server" } });
     await asked.client.updatePeer(fallback.made.peer_id, { entry: { role: "fallback" } });
@@ -115,7 +115,7 @@ describe("a peer that is internal", () => {
   let open: TestMember;
   let internal: TestMember;
   beforeAll(async () => {
-    cluster = await startCluster(2);
+    cluster = await startLoopbackCluster(2);
     [open, internal] = [cluster.at(0), cluster.at(1)];
     await open.client.updatePeer(internal.made.peer_id, { api_access: "internal" });
     await until("it says so", async () => (await open.client.getPeer(internal.made.peer_id)).api_access === "internal");

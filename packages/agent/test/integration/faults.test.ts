@@ -5,11 +5,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createTlsIdentity } from "@arctic/dataplane";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
-import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "../helpers/agent-process.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
-import { BAD_FRAMES } from "../helpers/network/bad-frames.ts";
+import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { BAD_FRAMES } from "@arctic/testkit/agents/bad-frames.ts";
 import {
   openLink,
   openPlain,
@@ -17,7 +15,9 @@ import {
   type RawSocket,
   USUAL_UPGRADE,
   upgradeRequest,
-} from "../helpers/network/raw-socket.ts";
+} from "@arctic/testkit/agents/raw-socket.ts";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
 
 /** RFC 8446 section 5.1. */
 const TLS_ALERT = 0x15;

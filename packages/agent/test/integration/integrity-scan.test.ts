@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { bootstrapped, clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { expect, it } from "vitest";
-import { bootstrapped, clientOf, until } from "../helpers/agents.ts";
 import { loneAgent } from "../helpers/lone-agent.ts";
 
 const lone = loneAgent();

@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerId } from "@arctic/core";
-import { afterAll, expect, it } from "vitest";
-import { ApiError, type Client, ConnectionError } from "../../src/api/client/index.ts";
 import {
   type AgentProcess,
   type LaunchedAgent,
   launchAgentProcess,
   loopbackEnvironment,
-} from "../helpers/agent-process.ts";
-import { until } from "../helpers/agents.ts";
-import { createAuthority } from "../helpers/authority.ts";
+} from "@arctic/testkit/agents/agent-process.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { afterAll, expect, it } from "vitest";
+import { ApiError, type Client, ConnectionError } from "../../src/api/client/index.ts";
 
 /** Log events that indicate a bug, regardless of the injected fault. */
 const ALARMS = ["registry.equivocation", "identity.duplicate", "driver.input_failed", "api.failed", "storage.failed"];

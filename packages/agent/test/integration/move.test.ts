@@ -1,6 +1,6 @@
+import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterEach, describe, expect, it } from "vitest";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../helpers/agents.ts";
-import { startCluster } from "../helpers/cluster.ts";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -9,7 +9,7 @@ afterEach(async () => {
 
 describe("a member whose owner opens it to another cluster", () => {
   it("moves when the named key asks, and then obeys only the operators of that cluster", async () => {
-    const cluster = await startCluster(3);
+    const cluster = await startLoopbackCluster(3);
     cleanups.push(() => cluster.remove());
     const a = cluster.at(0);
     const b = cluster.at(1);

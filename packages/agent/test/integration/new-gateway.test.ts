@@ -3,15 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { wireguardPublicKey } from "@arctic/core/access";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { startCluster } from "../helpers/cluster.ts";
-import { reportWith, startScriptedDataplane } from "../helpers/doubles/scripted-dataplane.ts";
 
 it("adds a device to a gateway whose data plane answers only after the request", async () => {
   const folder = mkdtempSync(join(tmpdir(), "arctic-sockets-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const dataplaneSocket = join(folder, "late.sock");
-  const cluster = await startCluster(1, undefined, () => ({ dataplaneSocket }));
+  const cluster = await startLoopbackCluster(1, undefined, () => ({ dataplaneSocket }));
   onTestFinished(() => cluster.remove());
   const { client, made } = cluster.at(0);
 

@@ -1,18 +1,18 @@
 import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, it } from "vitest";
-import { describeUnlessMissing, missingForUser } from "../../../../test/support/needs.ts";
 import {
   type AgentProcess,
   loopbackEnvironment,
   runAgentCommand,
   startAgentProcess,
-} from "../helpers/agent-process.ts";
-import { until } from "../helpers/agents.ts";
-import { createAuthority } from "../helpers/authority.ts";
+} from "@arctic/testkit/agents/agent-process.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { openLink, openPlain } from "@arctic/testkit/agents/raw-socket.ts";
+import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
+import { afterEach, describe, expect, it } from "vitest";
 import { datagramReceiver } from "../helpers/network/datagram-receiver.ts";
-import { openLink, openPlain } from "../helpers/network/raw-socket.ts";
 
 describe("the arctic-agent process", () => {
   const cleanups: (() => unknown)[] = [];

@@ -2,16 +2,16 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, st
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { Bootstrapped, Conflict } from "../../src/api/client/index.ts";
 import {
   type AgentProcess,
   loopbackEnvironment,
   runAgentCommand,
   startAgentProcess,
-} from "../helpers/agent-process.ts";
-import { until } from "../helpers/agents.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
+} from "@arctic/testkit/agents/agent-process.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import type { Bootstrapped, Conflict } from "../../src/api/client/index.ts";
 
 describe("a backup and its restore", () => {
   let directory = "";

@@ -8,14 +8,14 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
+import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import type { Client } from "../../src/api/client/index.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { clientOf, until } from "../helpers/agents.ts";
-import { createAuthority } from "../helpers/authority.ts";
 import { startBareMember } from "../helpers/bare-member.ts";
-import { startCluster, type TestCluster } from "../helpers/cluster.ts";
-import { crypto, newIdentity } from "../helpers/records.ts";
 
 const HOUR_MS = 3_600_000;
 const SEATS = 4;
@@ -29,7 +29,7 @@ beforeEach(async () => {
   const clock = { ...systemClock, now: () => Date.now() + offsetMs };
   const authority = createAuthority();
   const origin = { authority, license: authority.issue({ max_nodes: SEATS }), prefix: "peer" };
-  cluster = await startCluster(1, () => ({ clock }), undefined, origin);
+  cluster = await startLoopbackCluster(1, () => ({ clock }), undefined, origin);
   founder = cluster.at(0).client;
   stranger = cluster.at(0).agent.stranger();
 });

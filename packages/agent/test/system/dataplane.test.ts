@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { baseEnvironment, programArguments } from "@arctic/testkit/base/programs.ts";
+import { makeHosts, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { baseEnvironment, programArguments } from "../../../../test/support/programs.ts";
-import { makeHosts, missingForWorld, type World } from "../../../dataplane/test/system/support/world.ts";
 import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "../../src/api/client/index.ts";
-import { until } from "../helpers/agents.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
 import type { AgentAnswer, AgentCall } from "../helpers/call-agent.ts";
 import { parseMetrics } from "../helpers/prometheus.ts";
 

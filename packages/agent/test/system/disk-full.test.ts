@@ -1,14 +1,18 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { describeSystem } from "@arctic/testkit/base/system.ts";
+import {
+  reportWith,
+  type ScriptedDataplane,
+  startScriptedDataplane,
+} from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { describeSystem } from "../../../../test/support/system.ts";
 import { ApiError, type Bootstrapped, type Client } from "../../src/api/client/index.ts";
 import { createDeviceKeys, prepareTicket } from "../../src/api/client/portable/index.ts";
-import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "../helpers/agent-process.ts";
-import { until } from "../helpers/agents.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
-import { reportWith, type ScriptedDataplane, startScriptedDataplane } from "../helpers/doubles/scripted-dataplane.ts";
 import { createSmallDisk, type SmallDisk } from "../helpers/small-disk.ts";
 
 describeSystem("an agent whose disk is full", ["namespaces"], () => {

@@ -1,7 +1,7 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { emulateLine } from "@arctic/testkit/hosts/emulated-line.ts";
+import { makeHosts, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { emulateLine } from "../../../../test/support/emulated-line.ts";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { makeHosts, missingForWorld } from "../../../dataplane/test/system/support/world.ts";
 
 const LINE = { roundTripMs: 400, lossPercent: 0, downMbit: 10, upMbit: 10, queueMs: 100 };
 const SERVER = `require("node:http").createServer((_, reply) => reply.end()).listen(80, () => console.log("listening"))`;

@@ -1,11 +1,11 @@
 import { setImmediate } from "node:timers/promises";
 import type { PeerBody } from "@arctic/core";
 import type { DataplaneIdentity, NetworkPlan, Observation } from "@arctic/dataplane";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, test } from "vitest";
 import { type DataplaneLink, DataplaneSync } from "../../src/network/dataplane-sync.ts";
 import { updatedPeerBody } from "../../src/peer/own-record.ts";
-import { silentLog } from "../helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../helpers/moved-clock.ts";
 
 const identityWith = (publicKey: string): DataplaneIdentity => ({
   version: "0.0.0",

@@ -1,9 +1,9 @@
 import { chmodSync, chownSync } from "node:fs";
 import { dirname } from "node:path";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { describeUnlessMissing, missingForUser } from "../../../../test/support/needs.ts";
 import { loadLicenseRoots } from "../../src/state/license-roots.ts";
-import { type Authority, createAuthority } from "../helpers/authority.ts";
 
 describe("the file of license roots", () => {
   let authority: Authority;

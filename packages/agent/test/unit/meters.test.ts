@@ -1,7 +1,7 @@
+import { crypto } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import { createMeters } from "../../src/metrics/meters.ts";
 import { parseMetrics } from "../helpers/prometheus.ts";
-import { crypto } from "../helpers/records.ts";
 
 it("counts the signatures that are made, and those that are checked by their outcome", async () => {
   const meters = createMeters();

@@ -1,10 +1,10 @@
 import type { LiveRecord, PeerId } from "@arctic/core";
 import { Access, type Device, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
+import { newClusterId, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { describe, expect, it } from "vitest";
 import { capabilitiesOfDataplane, supportedPlan } from "../../src/compat/dataplane.ts";
 import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
-import { newClusterId, newIdentity, recordOf } from "../helpers/records.ts";
 
 const DATAPLANE_0_4 = capabilitiesOfDataplane({});
 

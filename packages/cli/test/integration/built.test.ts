@@ -5,10 +5,10 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { loadConfig } from "../../src/run.ts";
-import { samplePeer, sampleService } from "../support/samples.ts";
 
 /** The built CLI. `npm test` builds it first. */
 const ARCTIC = fileURLToPath(new URL("../../bin/arctic.js", import.meta.url));

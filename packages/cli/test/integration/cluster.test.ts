@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith, runArctic } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { personWith, runArctic } from "../support/arctic.ts";
 
 let directory = "";
 let agents: RunningAgent[] = [];

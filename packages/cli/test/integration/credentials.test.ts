@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { launcher, personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { launcher, personWith } from "../support/arctic.ts";
 
 const COMPLETIONS = fileURLToPath(new URL("../support/completions.bash", import.meta.url));
 const TABULATOR = fileURLToPath(new URL("../support/completed.zsh", import.meta.url));

@@ -3,10 +3,10 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runArctic } from "@arctic/testkit/cli/arctic.ts";
+import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
-import { runArctic } from "../support/arctic.ts";
-import { samplePeer } from "../support/samples.ts";
 
 const SECRET = "not-a-real-token";
 

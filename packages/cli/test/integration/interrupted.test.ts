@@ -4,10 +4,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { launcher, personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parseConfig } from "../../src/config/config-file.ts";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { launcher, personWith } from "../support/arctic.ts";
 
 const KILLS = 10;
 

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Ticket, ticketText } from "@arctic/agent/client/portable";
+import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith, runArctic, spawnArctic } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { describeUnlessMissing, missingForUser } from "../../../../test/support/needs.ts";
 import { redeem } from "../../src/ticket/redeem.ts";
 import { ticketFrom } from "../../src/ticket/ticket.ts";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { personWith, runArctic, spawnArctic } from "../support/arctic.ts";
 
 /** Hosts that form a cluster with tickets, without a license from a vendor. */
 const directory = mkdtempSync(join(tmpdir(), "arctic-join-"));

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isSuccessor, type License } from "@arctic/core";
+import { runArctic } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runArctic } from "../support/arctic.ts";
 
 let directory = "";
 const at = (name: string) => join(directory, name);

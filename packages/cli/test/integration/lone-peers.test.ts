@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { personWith } from "../support/arctic.ts";
 
 let directory = "";
 let agents: RunningAgent[] = [];

@@ -1,9 +1,9 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { personWith } from "../support/arctic.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "arctic-second-day-"));
 const at = (name: string) => join(directory, name);

@@ -1,9 +1,9 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type RunningAgent, startAgent } from "../support/agents.ts";
-import { personWith } from "../support/arctic.ts";
 
 /** A thief stole the first secret and locked the owner out. The owner recovers the cluster with its license. */
 let directory = "";

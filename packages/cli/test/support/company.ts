@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type RunningAgent, startAgent } from "./agents.ts";
-import { personWith } from "./arctic.ts";
+import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
 
 /**
  * Starts real agents on loopback, with simulated users who type command lines. The first host runs `init`, and

@@ -1,7 +1,7 @@
+import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 import { pickPeer, pickService } from "../../src/session/pick.ts";
 import { failureOf } from "../support/failure-of.ts";
-import { peerId, samplePeer, sampleService } from "../support/samples.ts";
 
 const alpha = samplePeer("alpha");
 const beta = samplePeer("beta");

@@ -1,8 +1,8 @@
+import { peerId, samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 import { agoText, bytesText } from "../../src/view/format.ts";
 import { peersTable } from "../../src/view/peers.ts";
 import { fields, table } from "../../src/view/table.ts";
-import { peerId, samplePeer } from "../support/samples.ts";
 
 const columns = [
   { head: "name", cell: (row: { name: string; count: number }) => row.name },

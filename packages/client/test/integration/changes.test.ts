@@ -1,7 +1,7 @@
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type GatewayCluster, startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterEach, beforeEach, expect, expectTypeOf, it } from "vitest";
-import { until } from "../../../agent/test/helpers/agents.ts";
-import { reportWith } from "../../../agent/test/helpers/doubles/scripted-dataplane.ts";
-import { type GatewayCluster, startGatewayCluster } from "../../../agent/test/helpers/gateway-cluster.ts";
 import {
   ApiError,
   type Client,

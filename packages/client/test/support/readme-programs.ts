@@ -3,14 +3,14 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { examplesIn } from "../../../../scripts/installs/readme-examples.mjs";
-import { startCluster } from "../../../agent/test/helpers/cluster.ts";
 import { fetchCertificate } from "../../src/index.ts";
 
 /** Runs each program with Node in a new folder under `project`. Throws if the output differs from the README. */
 export async function runReadmePrograms(project: string, nodeOptions: readonly string[] = []): Promise<number> {
   const examples = examplesIn(new URL("../../README.md", import.meta.url));
-  const cluster = await startCluster(1);
+  const cluster = await startLoopbackCluster(1);
   const cwd = mkdtempSync(join(project, "readme-"));
   try {
     const { agent, made } = cluster.at(0);

@@ -1,9 +1,9 @@
+import { by, identityOf, NOW, operatorOf, peerBody, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, MINUTE_MS } from "../../src/base/time.ts";
 import type { SignedRecord } from "../../src/registry/record.ts";
 import { admitPeer, createClient, revoke, rotateKey } from "../../src/trust/sign-decision.ts";
-import { by, identityOf, NOW, operatorOf, peerBody, recordOf } from "../support/fixtures.ts";
 import { memberLink } from "../support/member-link.ts";
 
 const alice = identityOf("alice");

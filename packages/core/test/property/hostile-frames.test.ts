@@ -1,10 +1,10 @@
+import { crypto, identityOf, licenseOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { checkRecordProof } from "../../src/registry/record.ts";
-import { crypto, identityOf, licenseOf, NOW } from "../support/fixtures.ts";
 import { memberLink } from "../support/member-link.ts";
-import { RawLink } from "../support/raw-link.ts";
-import type { TestPeer } from "../support/test-peer.ts";
 import { clusterOf } from "../support/world.ts";
 
 /** Frames exchanged by honest peers, covering every type that a cluster sends unprompted. */

@@ -2,6 +2,9 @@
  * Invariants that embedders rely on: other peers accept every write that a node accepts, no mutable state is shared,
  * and snapshots are stable.
  */
+
+import { CUSTOMER, crypto, identityOf, NOW, recordOf, revocationOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS } from "../../src/base/time.ts";
@@ -11,8 +14,6 @@ import type { Input } from "../../src/node/contract/input.ts";
 import type { KindDefinition } from "../../src/registry/kind.ts";
 import { type RecordBody, recordKey, type SignedRecord } from "../../src/registry/record.ts";
 import { signRecord, verifyRecord } from "../../src/registry/validation.ts";
-import { CUSTOMER, crypto, identityOf, NOW, recordOf, revocationOf, versionOf } from "../support/fixtures.ts";
-import { TestPeer } from "../support/test-peer.ts";
 import { clusterOf, worldOf } from "../support/world.ts";
 
 /** A kind with no rules of its own, so that only core's validation can reject a write. */

@@ -1,10 +1,10 @@
+import { crypto, hashed, identityOf, NOW, operatorOf, recordOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { kindTable } from "../../src/kinds/kinds.ts";
 import { compareRecords, type Hashed } from "../../src/registry/merge.ts";
 import { type RecordKey, recordKey } from "../../src/registry/record.ts";
 import { Registry } from "../../src/registry/registry.ts";
-import { crypto, hashed, identityOf, NOW, operatorOf, recordOf, versionOf } from "../support/fixtures.ts";
 
 const owners = [identityOf("a"), identityOf("b"), operatorOf("c")];
 

@@ -1,7 +1,7 @@
+import { identityOf } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Access, type Network } from "../../src/access.ts";
-import { identityOf } from "../support/fixtures.ts";
 
 const WORDS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 const word = fc.constantFrom(...WORDS);

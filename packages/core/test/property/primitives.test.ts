@@ -1,4 +1,6 @@
 /** Tests the handshake and the merge as used by a program that has no node. */
+
+import { bytesOf, crypto, identityOf, NOW, recordOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -10,7 +12,6 @@ import {
   startHandshake,
   verifyRecord,
 } from "../../src/index.ts";
-import { bytesOf, crypto, identityOf, NOW, recordOf, versionOf } from "../support/fixtures.ts";
 import { memberLink } from "../support/member-link.ts";
 
 const alice = { crypto, identity: identityOf("alice"), binding: bytesOf("channel") };

@@ -1,8 +1,8 @@
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS, SECOND_MS } from "../../src/base/time.ts";
 import { Network } from "../support/network.ts";
-import { TestPeer } from "../support/test-peer.ts";
 import { worldOf } from "../support/world.ts";
 
 function announced() {

@@ -1,9 +1,9 @@
+import { clusterOf, crypto } from "@arctic/testkit/core/fixtures.ts";
 import type { OperatorKey } from "../../src/identity/identity.ts";
 import type { SignedRecord } from "../../src/registry/record.ts";
 import { Authority, type AuthorityInput } from "../../src/trust/authority.ts";
 import { isConsented } from "../../src/trust/consent.ts";
 import { sortedDecisions } from "../../src/trust/decision.ts";
-import { clusterOf, crypto } from "./fixtures.ts";
 
 /** Computes the authority from the given records, in the cluster that `founder` founded. */
 export function authorityOf(

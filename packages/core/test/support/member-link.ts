@@ -1,9 +1,9 @@
+import { admissionOf, crypto, identityOf, operatorOf } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import { TestPeer, type TestPeerOptions } from "@arctic/testkit/core/test-peer.ts";
 import { rfc3339FromMs } from "../../src/base/time.ts";
 import type { Identity } from "../../src/identity/identity.ts";
 import { licenseHash } from "../../src/license/license.ts";
-import { admissionOf, crypto, identityOf, operatorOf } from "./fixtures.ts";
-import { RawLink } from "./raw-link.ts";
-import { TestPeer, type TestPeerOptions } from "./test-peer.ts";
 
 /**
  * Returns bob and a live link to him. The test acts as the member alice on the link, and has already sent her first

@@ -1,10 +1,10 @@
+import { admissionOf, bytesOf, clusterOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import type { Millis } from "../../src/base/time.ts";
 import type { OperatorKey } from "../../src/identity/identity.ts";
 import type { Step } from "../../src/node/contract/cluster-node.ts";
 import type { Effect } from "../../src/node/contract/effect.ts";
 import type { Input, LinkId } from "../../src/node/contract/input.ts";
-import { admissionOf, bytesOf, clusterOf, NOW } from "./fixtures.ts";
-import type { TestPeer } from "./test-peer.ts";
 
 interface End {
   readonly peer: TestPeer;

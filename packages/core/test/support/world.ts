@@ -1,6 +1,6 @@
-import { peerBody } from "./fixtures.ts";
+import { peerBody } from "@arctic/testkit/core/fixtures.ts";
+import { TestPeer, type TestPeerOptions } from "@arctic/testkit/core/test-peer.ts";
 import { Network } from "./network.ts";
-import { TestPeer, type TestPeerOptions } from "./test-peer.ts";
 
 /** A network with one bootstrapped peer for each name, each in a cluster of its own. */
 export function worldOf<N extends string>(options: Readonly<Record<N, TestPeerOptions>>) {

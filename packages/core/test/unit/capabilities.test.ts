@@ -1,7 +1,7 @@
+import { peerBody } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { capabilitiesOf, hasFeature } from "../../src/compat/capabilities.ts";
 import type { PeerBody } from "../../src/kinds/peer.ts";
-import { peerBody } from "../support/fixtures.ts";
 
 const pegasus = { port: 7000, tls_fingerprint: "a".repeat(64) };
 const agentWith = (features: readonly string[]) =>

@@ -1,6 +1,6 @@
+import { NOW, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, MINUTE_MS, type Now, SECOND_MS } from "../../src/base/time.ts";
-import { NOW, serviceBody, serviceIdOf } from "../support/fixtures.ts";
 import { memberLink } from "../support/member-link.ts";
 import { clusterOf } from "../support/world.ts";
 

@@ -1,3 +1,4 @@
+import { crypto, identityOf, licenseOf, NOW, peerBody, ROOT, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import {
   countingCredential,
@@ -8,7 +9,6 @@ import {
   type OldNodeOptions,
   type SignedRecord,
 } from "../../src/index.ts";
-import { crypto, identityOf, licenseOf, NOW, peerBody, ROOT, recordOf } from "../support/fixtures.ts";
 
 type Host = ReturnType<typeof hostOf>;
 

@@ -12,8 +12,8 @@ import {
   type NetworkPlan,
   type Trace,
 } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { type ControlHandler, type ControlServer, groupId, serveControl } from "../../src/control/control-server.ts";
 import { MAX_LINE_BYTES } from "../../src/control/line-reader.ts";
 import { plan, routed } from "../unit/support/example.ts";

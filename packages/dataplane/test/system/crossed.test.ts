@@ -2,15 +2,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { programArguments } from "../../../../test/support/programs.ts";
-import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "./support/plans.ts";
-import { type Host, makeCrossedWorld, missingForWorld, type World } from "./support/world.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Host, makeCrossedWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 
 const missing = await missingForWorld();
 const TAGGED = fileURLToPath(new URL("./support/tagged-udp.ts", import.meta.url));
-const CLIENT = fileURLToPath(new URL("./support/lan-client.ts", import.meta.url));
-const SERVER = fileURLToPath(new URL("./support/lan-server.ts", import.meta.url));
+const CLIENT = fileURLToPath(new URL("../../../../testkit/src/traffic/lan-client.ts", import.meta.url));
+const SERVER = fileURLToPath(new URL("../../../../testkit/src/traffic/lan-server.ts", import.meta.url));
 
 const serviceId = (number: number): string => `svc_01CX5ZZKBKACTAV9WEVGEMMVR${number}`;
 /** Routes from two LANs that use the same addresses to the server's LAN. */

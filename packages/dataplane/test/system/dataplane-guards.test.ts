@@ -1,13 +1,13 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { onLan, PEER_A, PEER_B, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { programArguments } from "../../../../test/support/programs.ts";
 import { overlayAddress, overlayMac, pairVni } from "../../src/addresses/overlay.ts";
 import { vxlanName } from "../../src/planning/names.ts";
-import { type Pair, startCarryingPair } from "./support/pair.ts";
-import { onLan, PEER_A, PEER_B, routed } from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
 
 const missing = await missingForWorld();
 

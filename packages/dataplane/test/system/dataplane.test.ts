@@ -1,9 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { vxlanName } from "../../src/planning/names.ts";
-import { type Pair, startPair } from "./support/pair.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import {
   onLan,
   PEER_A,
@@ -15,8 +13,10 @@ import {
   SERVICE_LAN,
   SERVICE_ROUTED,
   service,
-} from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
+} from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { vxlanName } from "../../src/planning/names.ts";
 
 const missing = await missingForWorld();
 

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { PlanService } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, SERVICE_ROUTED, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { overlayMac } from "../../src/addresses/overlay.ts";
 import { vxlanName } from "../../src/planning/names.ts";
 import type { Forgery } from "./support/forger.ts";
-import { type Pair, startPair } from "./support/pair.ts";
-import { PEER_A, PEER_B, SERVICE_ROUTED, service } from "./support/plans.ts";
-import { type Child, missingForWorld } from "./support/world.ts";
 
 const missing = await missingForWorld();
 const LISTENERS = fileURLToPath(new URL("./support/listeners.ts", import.meta.url));

@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 import type { PeerId } from "@arctic/core";
 import { Access, type Network } from "@arctic/core/access";
 import type { PlanPeer } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
+import { LAN_SERVER, SILENCE, startTwoExits, type TwoExits } from "@arctic/testkit/dataplanes/two-exits.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { planFromAccess } from "../../../agent/src/network/plan-from-access.ts";
-import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "./support/plans.ts";
-import { LAN_SERVER, SILENCE, startTwoExits, type TwoExits } from "./support/two-exits.ts";
-import { missingForWorld } from "./support/world.ts";
 
 const missing = await missingForWorld();
 const EXITS_SEEN = fileURLToPath(new URL("./support/exits-seen.ts", import.meta.url));

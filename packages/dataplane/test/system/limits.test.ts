@@ -1,10 +1,10 @@
 import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { vxlanName } from "../../src/planning/names.ts";
-import { type Pair, startPair } from "./support/pair.ts";
-import { PEER_A, PEER_B, routed, SERVICE_ROUTED } from "./support/plans.ts";
-import { type Child, missingForWorld } from "./support/world.ts";
 
 /**
  * Tests that a limit reaches the kernel and is shared with the workers. `limiter.test.ts` and `limit-shares.test.ts`
@@ -12,7 +12,7 @@ import { type Child, missingForWorld } from "./support/world.ts";
  */
 
 const missing = await missingForWorld();
-const STREAM = fileURLToPath(new URL("./support/stream.ts", import.meta.url));
+const STREAM = fileURLToPath(new URL("../../../../testkit/src/traffic/stream.ts", import.meta.url));
 const SERVER = "10.71.3.2";
 /** The limit is low enough that even a busy machine could exceed it. */
 const MBPS = 4;

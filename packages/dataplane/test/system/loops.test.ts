@@ -1,9 +1,9 @@
 import type { Observation, PlanService } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { type Pair, startPair } from "./support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, service } from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
 
 const missing = await missingForWorld();
 const THERE = "svc_01CX5ZZKBKACTAV9WEVGEMMVR1";

@@ -1,10 +1,10 @@
 import { fileURLToPath } from "node:url";
 import type { PlanService } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { type Pair, startPair } from "./support/pair.ts";
-import { PEER_A, PEER_B, service } from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
 
 /**
  * Tests every kind of service with every kind of traffic, all at once on one pair of hosts. Each case in the table is
@@ -60,7 +60,7 @@ function serviceOf(kind: Kind, role: "entry" | "exit"): PlanService {
   });
 }
 
-const CLIENT = fileURLToPath(new URL("./support/lan-client.ts", import.meta.url));
+const CLIENT = fileURLToPath(new URL("../../../../testkit/src/traffic/lan-client.ts", import.meta.url));
 const ECHO_PORT = 9_003;
 /**
  * Replies from the address that received the request. A single socket for all addresses would always reply from the

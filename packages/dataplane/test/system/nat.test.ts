@@ -1,7 +1,7 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { makeNatWorld, type NatKind, type NatWorld, type Site } from "@arctic/testkit/dataplanes/nat-world.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
-import { makeNatWorld, type NatKind, type NatWorld, type Site } from "./support/nat-world.ts";
-import { missingForWorld } from "./support/world.ts";
 
 /** `ARCTIC_NAT=all` tests every pair of NAT kinds, and prints how soon each new service carries traffic. */
 const isWhole = process.env.ARCTIC_NAT === "all";

@@ -1,11 +1,11 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../test/support/needs.ts";
 import { parseAddress } from "../../src/addresses/cidr.ts";
 import { createMatcher } from "../support/routes.ts";
-import { type Pair, startPair } from "./support/pair.ts";
-import { PEER_A, PEER_B, service } from "./support/plans.ts";
-import { missingForWorld } from "./support/world.ts";
 
 /** Nested networks, and hosts both inside and outside them. */
 const NETS = {

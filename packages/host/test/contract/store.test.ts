@@ -1,10 +1,10 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { backendContract, refusesSecondOpening } from "@arctic/testkit/contracts/backend-contract.ts";
 import { afterAll, describe, expect, it } from "vitest";
 import { memoryBackend } from "../../src/store/backend.ts";
 import { sqliteBackend } from "../../src/store/sqlite.ts";
-import { backendContract, refusesSecondOpening } from "../support/backend-contract.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "arctic-backend-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,7 +1,7 @@
 import { nobleCrypto } from "@arctic/core";
 import type { TransportEvent } from "@arctic/core/host";
+import { describeTransport, type Station } from "@arctic/testkit/contracts/transport-contract.ts";
 import { describe, expect, it } from "vitest";
-import { describeTransport, type Station } from "../../../../test/support/transport-contract.ts";
 import { clock } from "../../src/base/clock.ts";
 import { ChannelTransport } from "../../src/transport/channel-transport.ts";
 import { connectPage, listenPages } from "../../src/transport/pages.ts";

@@ -6,12 +6,12 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { format, promisify } from "node:util";
 import { openTeam } from "@arctic/team";
+import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { backendContract } from "@arctic/testkit/contracts/backend-contract.ts";
 import { build } from "esbuild";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as z from "zod";
-import { describeInBrowser, launchBrowser } from "../../../../test/support/browser.ts";
-import { backendContract } from "../../../host/test/support/backend-contract.ts";
 import { createPackedProject, type PackedProject, programsIn } from "../support/packed-project.ts";
 
 const [quickStart = ""] = programsIn("packages/team/README.md");

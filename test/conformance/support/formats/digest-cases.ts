@@ -1,9 +1,3 @@
-import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
-import { bucketHashes } from "../../../../packages/core/src/gossip/differences.ts";
-import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
-import { DIGEST_GROUPS } from "../../../../packages/core/src/registry/kind.ts";
-import { recordKey, type SignedRecord } from "../../../../packages/core/src/registry/record.ts";
-import { Registry } from "../../../../packages/core/src/registry/registry.ts";
 import {
   admissionOf,
   crypto,
@@ -16,7 +10,13 @@ import {
   revocationOf,
   serviceBody,
   serviceIdOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
+import { bucketHashes } from "../../../../packages/core/src/gossip/differences.ts";
+import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
+import { DIGEST_GROUPS } from "../../../../packages/core/src/registry/kind.ts";
+import { recordKey, type SignedRecord } from "../../../../packages/core/src/registry/record.ts";
+import { Registry } from "../../../../packages/core/src/registry/registry.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

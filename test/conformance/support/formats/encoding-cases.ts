@@ -1,6 +1,6 @@
+import { hexFromBytes } from "@arctic/testkit/core/fixtures.ts";
 import { canonicalJson } from "../../../../packages/core/src/encoding/canonical-json.ts";
 import { parseJson } from "../../../../packages/core/src/encoding/parse-json.ts";
-import { hexFromBytes } from "../../../../packages/core/test/support/fixtures.ts";
 
 /** `json` is the text of a message, and `canonical` is the text that is signed. */
 export function canonicalJsonVectors() {

@@ -1,6 +1,6 @@
+import { clusterOf, crypto, identityOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
 import { peerIdFromKey } from "../../../../packages/core/src/identity/id.ts";
-import { clusterOf, crypto, identityOf, NOW, operatorOf } from "../../../../packages/core/test/support/fixtures.ts";
 
 export function idVectors() {
   const alice = identityOf("alice");

@@ -1,8 +1,3 @@
-import * as LIMITS from "../../../../packages/core/src/base/limits.ts";
-import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
-import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
-import type { JsonObject, JsonValue } from "../../../../packages/core/src/encoding/json.ts";
-import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
 import {
   bytesOf,
   hexFromBytes,
@@ -12,7 +7,12 @@ import {
   peerBody,
   serviceBody,
   serviceIdOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import * as LIMITS from "../../../../packages/core/src/base/limits.ts";
+import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
+import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
+import type { JsonObject, JsonValue } from "../../../../packages/core/src/encoding/json.ts";
+import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
 
 const alice = identityOf("alice").peerId;
 const bob = identityOf("bob").peerId;

@@ -1,8 +1,3 @@
-import * as LIMITS from "../../../../packages/core/src/base/limits.ts";
-import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
-import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
-import type { JsonObject, JsonValue } from "../../../../packages/core/src/encoding/json.ts";
-import { decodeMessage } from "../../../../packages/core/src/gossip/message.ts";
 import {
   admissionOf,
   bytesOf,
@@ -13,7 +8,12 @@ import {
   NOW,
   operatorOf,
   serviceIdOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import * as LIMITS from "../../../../packages/core/src/base/limits.ts";
+import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
+import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
+import type { JsonObject, JsonValue } from "../../../../packages/core/src/encoding/json.ts";
+import { decodeMessage } from "../../../../packages/core/src/gossip/message.ts";
 
 const alice = identityOf("alice");
 const bytes32 = base64urlFromBytes(bytesOf("32 bytes"));

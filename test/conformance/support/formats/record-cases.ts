@@ -1,7 +1,3 @@
-import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
-import { contentHash, type SignedRecord } from "../../../../packages/core/src/registry/record.ts";
-import { Registry } from "../../../../packages/core/src/registry/registry.ts";
-import { createClient, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
 import {
   admissionOf,
   by,
@@ -16,8 +12,12 @@ import {
   serviceBody,
   serviceIdOf,
   versionOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
-import { twin } from "../rules/license-cases.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { twin } from "@arctic/testkit/core/license-cases.ts";
+import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
+import { contentHash, type SignedRecord } from "../../../../packages/core/src/registry/record.ts";
+import { Registry } from "../../../../packages/core/src/registry/registry.ts";
+import { createClient, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,7 +1,7 @@
+import { crypto, hexFromBytes, identityOf } from "@arctic/testkit/core/fixtures.ts";
 import { domain, type Purpose, signedBytes, signObject } from "../../../../packages/core/src/crypto/signed.ts";
 import { lengthPrefixed } from "../../../../packages/core/src/encoding/framing.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
-import { crypto, hexFromBytes, identityOf } from "../../../../packages/core/test/support/fixtures.ts";
 
 /** The signed bytes of several objects. */
 export function signedBytesVectors() {

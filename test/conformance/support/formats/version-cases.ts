@@ -1,14 +1,7 @@
+import { crypto, identityOf, NOW, recordOf, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { DAY_MS, MINUTE_MS, msFromRfc3339, rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
 import { nextVersion, recordKey, versionAt } from "../../../../packages/core/src/registry/record.ts";
 import { isAhead, isExpired, renewAt } from "../../../../packages/core/src/registry/retention.ts";
-import {
-  crypto,
-  identityOf,
-  NOW,
-  recordOf,
-  serviceBody,
-  serviceIdOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
 
 const alice = identityOf("alice");
 const at = (ms: number) => ms * 1024;

@@ -1,3 +1,4 @@
+import { by, clusterOf, crypto, identityOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import { DAY_MS, HOUR_MS, rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
 import type { ClientId, OwnerId, PeerId } from "../../../../packages/core/src/identity/id.ts";
@@ -17,15 +18,6 @@ import {
   revokeKeepingRemovals,
   rotateKey,
 } from "../../../../packages/core/src/trust/sign-decision.ts";
-import {
-  by,
-  clusterOf,
-  crypto,
-  identityOf,
-  NOW,
-  operatorOf,
-  recordOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
 
 const [founder, ann, ben, cat] = ["founder", "ann", "ben", "cat"].map((name) => operatorOf(name)) as [
   OperatorKey,

@@ -1,3 +1,5 @@
+import { by, crypto, hexFromBytes, identityOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
+import { twin } from "@arctic/testkit/core/license-cases.ts";
 import { domain } from "../../../../packages/core/src/crypto/signed.ts";
 import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
 import { concatBytes, lengthPrefixed } from "../../../../packages/core/src/encoding/framing.ts";
@@ -5,16 +7,6 @@ import { operatorKeyFrom } from "../../../../packages/core/src/identity/identity
 import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 import { isConsented } from "../../../../packages/core/src/trust/consent.ts";
 import { admitPeer, createClient, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
-import {
-  by,
-  crypto,
-  hexFromBytes,
-  identityOf,
-  NOW,
-  operatorOf,
-  recordOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
-import { twin } from "./license-cases.ts";
 
 const founder = operatorOf("founder");
 const ann = operatorOf("ann");

@@ -1,3 +1,4 @@
+import { bytesOf, crypto, hexFromBytes, identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
 import { base64urlFromBytes, bytesFromBase64url } from "../../../../packages/core/src/encoding/base64url.ts";
 import { concatBytes, lengthPrefixed } from "../../../../packages/core/src/encoding/framing.ts";
 import { peerIdFromKey } from "../../../../packages/core/src/identity/id.ts";
@@ -10,7 +11,6 @@ import {
   signTranscript,
   transcriptHash,
 } from "../../../../packages/core/src/trust/handshake.ts";
-import { bytesOf, crypto, hexFromBytes, identityOf, NOW } from "../../../../packages/core/test/support/fixtures.ts";
 import { recordOfMixedOrderKey } from "../odd-signatures.ts";
 
 const initiator = identityOf("initiator");

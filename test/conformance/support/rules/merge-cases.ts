@@ -1,6 +1,3 @@
-import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
-import { compareRecords } from "../../../../packages/core/src/registry/merge.ts";
-import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 import {
   hashed,
   identityOf,
@@ -10,7 +7,10 @@ import {
   serviceBody,
   serviceIdOf,
   versionOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
+import { compareRecords } from "../../../../packages/core/src/registry/merge.ts";
+import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,6 +1,6 @@
+import { identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
 import { DAY_MS, HOUR_MS } from "../../../../packages/core/src/base/time.ts";
 import { neighboursOf } from "../../../../packages/core/src/gossip/overlay.ts";
-import { identityOf, NOW } from "../../../../packages/core/test/support/fixtures.ts";
 
 const ids = Array.from({ length: 80 }, (_, index) => identityOf(`ring ${index}`).peerId).sort();
 

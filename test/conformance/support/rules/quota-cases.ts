@@ -1,3 +1,4 @@
+import { crypto, hashed, identityOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
 import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
 import { checkQuota } from "../../../../packages/core/src/node/replication/quota.ts";
@@ -5,7 +6,6 @@ import type { KindDefinition } from "../../../../packages/core/src/registry/kind
 import { UNKNOWN_KINDS } from "../../../../packages/core/src/registry/kind.ts";
 import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 import { Registry } from "../../../../packages/core/src/registry/registry.ts";
-import { crypto, hashed, identityOf, recordOf } from "../../../../packages/core/test/support/fixtures.ts";
 
 const alice = identityOf("alice");
 const LIMIT = 2;

@@ -1,14 +1,3 @@
-import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
-import { base64urlFromBytes, bytesFromBase64url } from "../../../../packages/core/src/encoding/base64url.ts";
-import type { ClusterId, PeerId } from "../../../../packages/core/src/identity/id.ts";
-import { type Identity, operatorKeyFrom } from "../../../../packages/core/src/identity/identity.ts";
-import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
-import { checkAnswering } from "../../../../packages/core/src/node/membership/admission-policy.ts";
-import { createClusterNode } from "../../../../packages/core/src/node/node.ts";
-import type { Dial } from "../../../../packages/core/src/node/state/dial.ts";
-import { NodeState } from "../../../../packages/core/src/node/state/state.ts";
-import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
-import type { Greeting } from "../../../../packages/core/src/trust/handshake.ts";
 import {
   admissionOf,
   CUSTOMER,
@@ -20,9 +9,20 @@ import {
   NOW,
   operatorOf,
   revocationOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
-import { greetingOf, RawLink, signed } from "../../../../packages/core/test/support/raw-link.ts";
-import type { TestPeer } from "../../../../packages/core/test/support/test-peer.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { greetingOf, RawLink, signed } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
+import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
+import { base64urlFromBytes, bytesFromBase64url } from "../../../../packages/core/src/encoding/base64url.ts";
+import type { ClusterId, PeerId } from "../../../../packages/core/src/identity/id.ts";
+import { type Identity, operatorKeyFrom } from "../../../../packages/core/src/identity/identity.ts";
+import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
+import { checkAnswering } from "../../../../packages/core/src/node/membership/admission-policy.ts";
+import { createClusterNode } from "../../../../packages/core/src/node/node.ts";
+import type { Dial } from "../../../../packages/core/src/node/state/dial.ts";
+import { NodeState } from "../../../../packages/core/src/node/state/state.ts";
+import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
+import type { Greeting } from "../../../../packages/core/src/trust/handshake.ts";
 import { FOUNDER, RECEIVER, receiverOptions } from "../receiver.ts";
 
 const [alice, bob, evil] = ["alice", "bob", "evil"].map((name) => identityOf(name)) as [Identity, Identity, Identity];

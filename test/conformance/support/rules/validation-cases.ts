@@ -1,9 +1,4 @@
-import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
-import { signedBytes } from "../../../../packages/core/src/crypto/signed.ts";
-import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
-import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
-import { createClient, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
-import { createTestCrypto } from "../../../../packages/core/test/support/crypto.ts";
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
 import {
   admissionOf,
   by,
@@ -21,7 +16,12 @@ import {
   serviceBody,
   serviceIdOf,
   versionOf,
-} from "../../../../packages/core/test/support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { DAY_MS } from "../../../../packages/core/src/base/time.ts";
+import { signedBytes } from "../../../../packages/core/src/crypto/signed.ts";
+import type { JsonObject } from "../../../../packages/core/src/encoding/json.ts";
+import type { SignedRecord } from "../../../../packages/core/src/registry/record.ts";
+import { createClient, rotateKey } from "../../../../packages/core/src/trust/sign-decision.ts";
 import { recordOfMixedOrderKey, signedOtherwise } from "../odd-signatures.ts";
 import { FOUNDER, RECEIVER, STARTED_AT, validate } from "../receiver.ts";
 

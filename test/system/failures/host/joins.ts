@@ -1,6 +1,6 @@
 /** Builds the sites for host events, and joins their networks and devices by plain routers or by Arctic. */
 import { readFile } from "node:fs/promises";
-import type { Child } from "../../../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import { type Cluster, type Gateways, plainRouters } from "../gateways.ts";
 import type { Gateway } from "../matrix.ts";
 import { addressOf, GATEWAYS, LANS, macOf, type Place, type Sites, shell, wireUp } from "../sites.ts";

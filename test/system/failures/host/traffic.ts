@@ -1,6 +1,6 @@
 /** Runs traffic.py on the server, the client and the devices of one copy of the sites. */
 import { fileURLToPath } from "node:url";
-import type { Child } from "../../../../packages/dataplane/test/system/support/world.ts";
+import type { Child } from "@arctic/testkit/hosts/world.ts";
 import type { Observation } from "../judge.ts";
 import type { Sites } from "../sites.ts";
 import { MACHINES, type Path, PORT, RULE_PORTS, subnetsAt } from "./layout.ts";

@@ -1,7 +1,7 @@
 /** Reads the reports of every site of a running cluster until they agree with the incidents, and receives its webhooks. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Child, World } from "../../../../packages/dataplane/test/system/support/world.ts";
+import type { Child, World } from "@arctic/testkit/hosts/world.ts";
 import { type Call, callsTo } from "../../networks/sites.ts";
 import {
   canPost,

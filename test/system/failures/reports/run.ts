@@ -1,6 +1,7 @@
 /** Plays the rows of rows.ts in clusters of three and four sites. Every site has a webhook. */
-import { type Child, makeHosts } from "../../../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../../support/cleanup.ts";
+
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { type Child, makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { formCluster } from "../../networks/cluster.ts";
 import type { Setup } from "../../networks/model/layout.ts";
 import { placesOf, type Sites, shell, wireUp } from "../../networks/sites.ts";

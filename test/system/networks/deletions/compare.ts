@@ -7,8 +7,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
-import { makeHosts } from "../../../../packages/dataplane/test/system/support/world.ts";
-import { withCleanup } from "../../../support/cleanup.ts";
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { formCluster } from "../cluster.ts";
 import { tunnelsOf } from "../device-tunnels.ts";
 import { commandsBetween } from "../model/commands.ts";

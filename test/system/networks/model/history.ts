@@ -1,6 +1,6 @@
 /** Draws set-ups and histories from seeds. Pure. */
 import { isDeepStrictEqual } from "node:util";
-import { createRandom, type Random } from "../../../simulation/random.ts";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { commandsBetween } from "./commands.ts";
 import {
   deviceLansOf,

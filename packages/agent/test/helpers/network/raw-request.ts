@@ -1,5 +1,5 @@
 import { request } from "node:https";
-import type { TestAgent } from "../agents.ts";
+import type { TestAgent } from "@arctic/testkit/agents/agents.ts";
 
 export interface RawRequest {
   readonly method: string;

@@ -2,12 +2,12 @@ import { request as httpRequest } from "node:http";
 import type { Operation } from "@arctic/client/schema";
 import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId } from "@arctic/core";
+import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
+import { createTokenForge, stolenPeerKey, tokenDefects } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Bootstrapped, type Client, SCOPES, type Scope, scopeName } from "../../../src/api/client/index.ts";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "../../helpers/agents.ts";
-import { type Authority, createAuthority } from "../../helpers/authority.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
-import { createTokenForge, stolenPeerKey, tokenDefects } from "../../helpers/tokens.ts";
 
 const rows = Object.entries(OPERATIONS) as [OperationName, Operation][];
 /**

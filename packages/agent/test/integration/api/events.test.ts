@@ -1,11 +1,11 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Client, ClusterEvent } from "../../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../../src/host/clock.ts";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 
 /** The system clock, except that 15 s intervals fire every 200 ms. */
 const hastyClock: Clock = {
@@ -43,7 +43,7 @@ function listen(client: Client) {
 describe("the events of a cluster of two", () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await startCluster(2);
+    cluster = await startLoopbackCluster(2);
   });
   afterAll(async () => {
     await cluster?.remove();

@@ -1,15 +1,15 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Change } from "../../../src/api/client/index.ts";
 import { gapAt } from "../../../src/history/gaps.ts";
 import { HistoryStore } from "../../../src/history/history-store.ts";
-import { clientOf, until } from "../../helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
 
 it("has each change of a service at once, and a comparison of everything finds no more", async () => {
-  const cluster = await startCluster(2);
+  const cluster = await startLoopbackCluster(2);
   onTestFinished(() => cluster.remove());
   const { client } = cluster.at(0);
   const actions = async () =>
@@ -29,7 +29,7 @@ it("has each change of a service at once, and a comparison of everything finds n
 });
 
 it("reports a gap while it cannot be written, and keeps that period as a gap", async () => {
-  const cluster = await startCluster(1);
+  const cluster = await startLoopbackCluster(1);
   onTestFinished(() => cluster.remove());
   const { client, made } = cluster.at(0);
   const put = (cidr: string) => client.putNetwork("hq", { cidr, peer_ids: [made.peer_id] });
@@ -50,7 +50,7 @@ describe("the history of a cluster", () => {
   const summariesAt = async (index: number) => (await changesAt(index)).map(({ summary }) => summary);
 
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
   });
   afterAll(() => cluster?.remove());
 

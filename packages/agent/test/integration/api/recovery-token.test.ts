@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createClient, revoke } from "@arctic/core";
+import { bootstrapped } from "@arctic/testkit/agents/agents.ts";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { beforeAll, expect, it } from "vitest";
 import type { Bootstrapped } from "../../../src/api/client/index.ts";
-import { bootstrapped } from "../../helpers/agents.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
 
 const lone = loneAgent();
 let made: Bootstrapped;

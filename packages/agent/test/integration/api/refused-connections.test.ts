@@ -1,12 +1,12 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { createTlsIdentity } from "@arctic/dataplane";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { upgradeRequest } from "@arctic/testkit/agents/raw-socket.ts";
 import { afterEach, expect, it } from "vitest";
 import { startApiServer } from "../../../src/api/http/server.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
-import { until } from "../../helpers/agents.ts";
-import { upgradeRequest } from "../../helpers/network/raw-socket.ts";
 
 const ends: (() => unknown)[] = [];
 afterEach(async () => {

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createId } from "@arctic/core";
+import { loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
+import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, ConnectionError, createClient } from "../../../src/api/client/index.ts";
-import { loopbackEnvironment, startAgentProcess } from "../../helpers/agent-process.ts";
-import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
-import { crypto } from "../../helpers/records.ts";
 
 let keys = 0;
 const newKey = () => {
@@ -19,7 +19,7 @@ const newKey = () => {
 describe("a request to another peer through this one", () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
   });
   afterAll(async () => {
     await cluster?.remove();
@@ -90,7 +90,7 @@ describe("a request to another peer through this one", () => {
 describe("a write that is repeated with its Idempotency-Key", () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await startCluster(2);
+    cluster = await startLoopbackCluster(2);
   });
   afterAll(async () => {
     await cluster?.remove();
@@ -189,7 +189,7 @@ describe("a write that is repeated with its Idempotency-Key", () => {
 
 describe("a write whose owner is away", () => {
   it("changes nothing while the owner is unreachable, and works later with the same key", async () => {
-    const cluster = await startCluster(2);
+    const cluster = await startLoopbackCluster(2);
     const a = cluster.at(0);
     const b = cluster.at(1);
     try {

@@ -1,15 +1,15 @@
 import { requestDigest, signToken, type TokenTerms } from "@arctic/client/signing";
 import { admitPeer, base64urlFromBytes, type OperatorKey, type PeerId } from "@arctic/core";
+import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto, newIdentity } from "@arctic/testkit/agents/records.ts";
+import { createTokenForge, operatorOf, stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { systemClock } from "../../../../client/src/base/clock.ts";
 import { createClient } from "../../../src/api/client/index.ts";
-import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
 import { type BareMember, stealMember } from "../../helpers/bare-member.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { type RawRequest, sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto, newIdentity } from "../../helpers/records.ts";
-import { createTokenForge, operatorOf, stolenPeerKey } from "../../helpers/tokens.ts";
 
 const MINUTE_MS = 60_000;
 const LIST = { method: "GET", path: "/v1/peers?limit=7" };
@@ -20,7 +20,7 @@ describe("a request that its operator signed", () => {
   let cluster: TestCluster;
   let operator: OperatorKey;
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
     operator = operatorOf(cluster.at(0).made);
   });
   afterAll(async () => {
@@ -148,7 +148,7 @@ describe("a member that relays a request", () => {
   let thief: BareMember;
   const operator = () => operatorOf(cluster.at(0).made);
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
     thief = await stealMember(cluster.at(2), cluster.authority);
     for (const { agent, made } of [cluster.at(0), cluster.at(1)]) await thief.linkTo(agent.address(), made.peer_id);
   });
@@ -208,7 +208,7 @@ describe("a member that relays a request", () => {
 
 describe("a client with several endpoints", () => {
   it("signs a request about the answering peer for the endpoint that answers", async () => {
-    const cluster = await startCluster(2);
+    const cluster = await startLoopbackCluster(2);
     const a = cluster.at(0);
     const b = cluster.at(1);
     const client = createClient({
@@ -236,7 +236,7 @@ describe("a client with several endpoints", () => {
 
 describe("an honest member that is given a token for an hour", () => {
   it("says that relayed requests must be signed individually", async () => {
-    const cluster = await startCluster(2);
+    const cluster = await startLoopbackCluster(2);
     const a = cluster.at(0);
     const b = cluster.at(1);
     const { access_token: token } = await a.client.getToken();

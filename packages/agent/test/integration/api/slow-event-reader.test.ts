@@ -1,13 +1,13 @@
 import { createServer, get } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { setImmediate } from "node:timers/promises";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { EventStreams } from "../../../src/api/events/event-streams.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 
 /** More events than both sockets' buffers and the stream's own queue can hold together. */

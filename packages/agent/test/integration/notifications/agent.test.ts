@@ -1,15 +1,15 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Notice } from "@arctic/core";
+import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { runArctic } from "@arctic/testkit/cli/arctic.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { runArctic } from "../../../../cli/test/support/arctic.ts";
 import { STATE_REPORT } from "../../../src/peer/state-report.ts";
 import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { notificationsPath } from "../../../src/state/agent-files.ts";
-import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import { startCluster } from "../../helpers/cluster.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 
 /**
@@ -117,7 +117,9 @@ it("reports a failing webhook without its URL, and delivers to the URL of a relo
 
 it("arctic notifications test reports the answer of any peer's receiver", async () => {
   const receiver = await startReceiver();
-  const cluster = await startCluster(2, undefined, (index) => (index === 1 ? { webhookUrl: receiver.url } : {}));
+  const cluster = await startLoopbackCluster(2, undefined, (index) =>
+    index === 1 ? { webhookUrl: receiver.url } : {},
+  );
   onTestFinished(cluster.remove);
   const { agent, made, client } = cluster.at(0);
   const { cluster_id } = await client.getIdentity();

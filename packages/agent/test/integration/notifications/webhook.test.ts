@@ -3,10 +3,10 @@ import type { ServerResponse } from "node:http";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { faultText } from "@arctic/core/faults";
 import { createTlsIdentity } from "@arctic/dataplane";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it, onTestFinished } from "vitest";
 import { type Outcome, sendPost } from "../../../src/notifications/webhook.ts";
-import { until } from "../../helpers/agents.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 
 const reasonOf = ({ failure }: Outcome) => failure && faultText(failure.fault);

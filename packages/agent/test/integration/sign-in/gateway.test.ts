@@ -8,7 +8,10 @@ import type { PageFile } from "@arctic/client/internal";
 import type { SignedRecord } from "@arctic/core";
 import { ENROLMENTS, personIdOf } from "@arctic/core/internal";
 import { createTlsIdentity, fingerprintOf } from "@arctic/dataplane";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { PageVisitor } from "@arctic/testkit/agents/page-visitor.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import {
   type Behaviour,
   CLIENT,
@@ -16,14 +19,11 @@ import {
   PUBLIC_CLIENT_ID,
   SCOPES,
   startIdentityProvider,
-} from "../../../../../test/support/identity-provider.ts";
+} from "@arctic/testkit/sign-in/identity-provider.ts";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
 import { createDeviceKeys } from "../../../src/api/client/portable/device-file.ts";
 import { signInPath } from "../../../src/state/agent-files.ts";
-import { until } from "../../helpers/agents.ts";
-import { startCluster, type TestCluster, type TestMember } from "../../helpers/cluster.ts";
-import { reportWith, startScriptedDataplane } from "../../helpers/doubles/scripted-dataplane.ts";
-import { PageVisitor } from "../../helpers/network/page-visitor.ts";
 
 const PAGE_URL = "https://vpn.example.com/staff";
 const folder = mkdtempSync(join(tmpdir(), "arctic-sign-in-"));
@@ -81,7 +81,7 @@ beforeAll(async () => {
   otherDataplane.devicePort = 51_841;
   provider = await startIdentityProvider({ redirectUris: [`${PAGE_URL}/callback`] });
   usual = { ...provider.behaviour };
-  cluster = await startCluster(
+  cluster = await startLoopbackCluster(
     2,
     (index) => ({
       onNotice: (notice) => {

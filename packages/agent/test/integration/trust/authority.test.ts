@@ -2,15 +2,15 @@ import { createServer, type Server } from "node:https";
 import { createSecret } from "@arctic/client/signing";
 import { admitPeer, createClient, type Identity, revoke, rfc3339FromMs, rotateKey } from "@arctic/core";
 import { createTlsIdentity } from "@arctic/dataplane";
+import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "@arctic/testkit/agents/records.ts";
+import { createTokenForge, operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterEach, describe, expect, it } from "vitest";
 import { WebSocketServer } from "ws";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "../../helpers/agents.ts";
-import { type Authority, createAuthority } from "../../helpers/authority.ts";
 import { push, startBareMember, stealMember } from "../../helpers/bare-member.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "../../helpers/records.ts";
-import { createTokenForge, operatorOf } from "../../helpers/tokens.ts";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -18,7 +18,7 @@ afterEach(async () => {
 });
 
 async function clusterOf(size: number): Promise<TestCluster> {
-  const cluster = await startCluster(size);
+  const cluster = await startLoopbackCluster(size);
   cleanups.push(() => cluster.remove());
   return cluster;
 }

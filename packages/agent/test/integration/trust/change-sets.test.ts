@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Client, PolicyChange } from "../../../src/api/client/index.ts";
-import { loopbackEnvironment, startAgentProcess } from "../../helpers/agent-process.ts";
-import { until } from "../../helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 
 let cluster: TestCluster;
 let client: Client;
@@ -28,7 +28,7 @@ const stateOf = async (reader: Client) =>
   [await reader.allNetworks(), await reader.allRules()].flat().map(({ etag }) => etag);
 
 beforeAll(async () => {
-  cluster = await startCluster(2);
+  cluster = await startLoopbackCluster(2);
   ({ client } = cluster.at(0));
   await client.applyChanges([rule("web"), network("lab", "10.2.0.0/24"), network("hq", "10.1.0.0/24")]);
 });

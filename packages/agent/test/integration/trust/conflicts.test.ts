@@ -1,14 +1,14 @@
 import { deviceStatements } from "@arctic/client/signing";
 import { signPolicy, wireguardPublicKey } from "@arctic/core/access";
+import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { type GatewayCluster, startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
+import { crypto } from "@arctic/testkit/agents/records.ts";
+import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Client } from "../../../src/api/client/index.ts";
 import { problemsOf } from "../../../src/problems/cluster-problems.ts";
-import { clientOf, until } from "../../helpers/agents.ts";
-import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";
-import { type GatewayCluster, startGatewayCluster } from "../../helpers/gateway-cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto } from "../../helpers/records.ts";
-import { operatorOf } from "../../helpers/tokens.ts";
 
 let cluster: GatewayCluster;
 let hq: Client;

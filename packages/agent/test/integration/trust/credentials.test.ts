@@ -1,10 +1,10 @@
 import type { ClientId } from "@arctic/core";
+import { clientOf, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { newOperator } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient, scopeName } from "../../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../../src/host/clock.ts";
-import { clientOf, type TestAgent, until } from "../../helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
-import { newOperator } from "../../helpers/records.ts";
 
 /**
  * The system clock, but without the heartbeats of event streams. A heartbeat would close a stream whose token is no
@@ -34,7 +34,7 @@ describe("credentials in a cluster of three", () => {
   };
 
   beforeAll(async () => {
-    cluster = await startCluster(3, () => ({ clock: withoutHeartbeats }));
+    cluster = await startLoopbackCluster(3, () => ({ clock: withoutHeartbeats }));
   });
   afterAll(async () => {
     for (const client of open) client.close();
@@ -271,7 +271,7 @@ describe("credentials in a cluster of three", () => {
 describe("a rotation by a peer whose clock is two minutes behind", () => {
   it("is still the current one", async () => {
     const slow: Clock = { ...systemClock, now: () => systemClock.now() - 120_000 };
-    const cluster = await startCluster(2, (index) => (index === 1 ? { clock: slow } : {}));
+    const cluster = await startLoopbackCluster(2, (index) => (index === 1 ? { clock: slow } : {}));
     try {
       const first = await cluster.at(0).client.rotateClusterCredentials();
       await cluster.settle();

@@ -1,11 +1,11 @@
 import { createId, issueRecord, rfc3339FromMs } from "@arctic/core";
+import { bootstrapped, clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { crypto, foundedFor, newIdentity } from "@arctic/testkit/agents/records.ts";
+import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { expect, it, vi } from "vitest";
 import { systemClock } from "../../../src/host/clock.ts";
-import { bootstrapped, clientOf, until } from "../../helpers/agents.ts";
 import { startBareMember } from "../../helpers/bare-member.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
-import { crypto, foundedFor, newIdentity } from "../../helpers/records.ts";
-import { operatorOf } from "../../helpers/tokens.ts";
 
 const lone = loneAgent();
 

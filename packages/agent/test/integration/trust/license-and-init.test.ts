@@ -1,12 +1,12 @@
 import { base64urlFromBytes, createId, createIdentity, type License, rfc3339FromMs } from "@arctic/core";
+import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { systemClock as clientClock } from "../../../../client/src/base/clock.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
-import { crypto } from "../../helpers/records.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -21,7 +21,7 @@ describe("a new license", () => {
     });
 
   beforeAll(async () => {
-    cluster = await startCluster(3);
+    cluster = await startLoopbackCluster(3);
   });
   afterAll(async () => {
     await cluster?.remove();
@@ -146,7 +146,7 @@ describe("cluster init", () => {
   });
 
   it("is refused if there are other members, and says what to do", async () => {
-    const cluster = await startCluster(2);
+    const cluster = await startLoopbackCluster(2);
     try {
       const a = cluster.at(0);
       const b = cluster.at(1);

@@ -3,11 +3,11 @@ import { DatabaseSync } from "node:sqlite";
 import type { Operation } from "@arctic/client/schema";
 import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId, type LicenseState, rfc3339FromMs } from "@arctic/core";
+import { bootstrapped, clientOf } from "@arctic/testkit/agents/agents.ts";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped } from "../../../src/api/client/index.ts";
-import { bootstrapped, clientOf } from "../../helpers/agents.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
 
 const DAY_MS = 86_400_000;
 // Skip `removeSelf`, which would break the tests of the other routes, and `bootstrap`, which has already run.

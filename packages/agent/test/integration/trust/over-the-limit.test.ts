@@ -1,9 +1,9 @@
+import { startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { expect, it } from "vitest";
-import { startTestAgent, until } from "../../helpers/agents.ts";
-import { startCluster } from "../../helpers/cluster.ts";
 
 it("a cluster with more members than its license allows warns, keeps its members and admits no others", async () => {
-  const cluster = await startCluster(2);
+  const cluster = await startLoopbackCluster(2);
   const one = await startTestAgent(cluster.authority.rootsPath);
   try {
     const smaller = cluster.authority.issue({

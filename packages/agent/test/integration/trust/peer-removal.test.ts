@@ -1,6 +1,6 @@
+import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterEach, describe, expect, it } from "vitest";
-import { bootstrapped, clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 
 describe("the removal of a peer", () => {
   const cleanups: (() => Promise<void> | void)[] = [];
@@ -9,7 +9,7 @@ describe("the removal of a peer", () => {
   });
 
   const clusterOf = async (size: number): Promise<TestCluster> => {
-    const cluster = await startCluster(size);
+    const cluster = await startLoopbackCluster(size);
     cleanups.push(() => cluster.remove());
     return cluster;
   };
@@ -89,7 +89,7 @@ describe("the removal of a peer", () => {
   });
 
   it("is not relayed through the removed peer", async () => {
-    const cluster = await startCluster(2);
+    const cluster = await startLoopbackCluster(2);
     cleanups.push(() => cluster.remove());
     const a = cluster.at(0);
     const b = cluster.at(1);
@@ -105,7 +105,7 @@ describe("the removal of a peer", () => {
 
 describe("the status of a cluster", () => {
   it("contains reachability reports, other licenses and equivocations", async () => {
-    const cluster = await startCluster(3);
+    const cluster = await startLoopbackCluster(3);
     try {
       const a = cluster.at(0);
       const b = cluster.at(1);

@@ -1,5 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
+import type { TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   type Bootstrapped,
@@ -8,11 +13,6 @@ import {
   createClient,
   type Service,
 } from "../../../src/api/client/index.ts";
-import { clientOf, startTestAgent, until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import type { TestCluster } from "../../helpers/cluster.ts";
-import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";
-import { startGatewayCluster } from "../../helpers/gateway-cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;

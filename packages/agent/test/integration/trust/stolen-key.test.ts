@@ -1,13 +1,13 @@
 import { requestDigest, signToken } from "@arctic/client/signing";
 import { createClient, createId, revoke, rfc3339FromMs, rotateKey, type SignedRecord } from "@arctic/core";
+import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
+import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "@arctic/testkit/agents/records.ts";
+import { createTokenForge, operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Bootstrapped, Client, Service } from "../../../src/api/client/index.ts";
-import { clientOf, until } from "../../helpers/agents.ts";
 import { push, startBareMember, stealMember, type Thief } from "../../helpers/bare-member.ts";
-import { startCluster, type TestCluster, type TestMember } from "../../helpers/cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "../../helpers/records.ts";
-import { createTokenForge, operatorOf } from "../../helpers/tokens.ts";
 
 const ATTACK_MS = 6_000;
 
@@ -25,7 +25,7 @@ describe("a member's key that was stolen", () => {
   const sayTo = new Map<TestMember, (message: object) => void>();
 
   beforeAll(async () => {
-    cluster = await startCluster(4);
+    cluster = await startLoopbackCluster(4);
     honest = cluster.members.slice(0, 3);
     const { client, made } = cluster.at(0);
     operators = [made, await client.createCredential(), await client.createCredential({ scopes: ["services.write"] })];

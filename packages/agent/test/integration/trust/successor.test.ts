@@ -1,12 +1,12 @@
 import { type Decider, replacePeer, revoke } from "@arctic/core";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { crypto } from "@arctic/testkit/agents/records.ts";
+import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createClient } from "../../../src/api/client/index.ts";
 import { reasonForReplacing } from "../../../src/compat/old-revocations.ts";
 import { successorOf } from "../../../src/history/configuration.ts";
-import { startCluster, type TestCluster } from "../../helpers/cluster.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
-import { crypto } from "../../helpers/records.ts";
-import { operatorOf } from "../../helpers/tokens.ts";
 
 let cluster: TestCluster;
 const idOf = (index: number) => cluster.at(index).made.peer_id;
@@ -20,7 +20,7 @@ async function successorAfterGossip(index: number): Promise<string> {
 }
 
 beforeAll(async () => {
-  cluster = await startCluster(7);
+  cluster = await startLoopbackCluster(7);
 });
 afterAll(() => cluster?.remove());
 

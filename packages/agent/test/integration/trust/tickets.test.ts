@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { base64urlFromBytes, createIdentity, rfc3339FromMs } from "@arctic/core";
+import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Client, createClient } from "../../../src/api/client/index.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
-import { crypto } from "../../helpers/records.ts";
 
 /**
  * Tests tickets from the inviting agent's side. That agent has one half of a newcomer's key, but never the other half.

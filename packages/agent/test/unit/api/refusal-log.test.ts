@@ -1,7 +1,7 @@
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { RefusalLog } from "../../../src/api/access/refusal-log.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
 
 it("logs at most one refused secret a second, with the number of unlogged ones", () => {
   const clock = createMovedClock();

@@ -1,9 +1,9 @@
 import { signToken } from "@arctic/client/signing";
 import { createClient, revoke, rotateKey, type Scope } from "@arctic/core";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { beforeEach, describe, expect, it } from "vitest";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { decideOn, loneNode } from "../../helpers/lone-node.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
 
 const NOW = Date.now();
 const HOUR = { ttlSeconds: 3600, tokenId: "a-token-of-a-test" };

@@ -1,6 +1,6 @@
 import { fault as typedFault } from "@arctic/core/faults";
+import { peerId, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, it } from "vitest";
-import { peerId, sampleService } from "../../../../cli/test/support/samples.ts";
 import { lastingFailure } from "../../../src/notifications/machine.ts";
 import { cluster, DOWN, fault, VirtualSite } from "./virtual-site.ts";
 

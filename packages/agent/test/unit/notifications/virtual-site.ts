@@ -1,5 +1,5 @@
 import type { Fault, Peer } from "@arctic/client/schema";
-import { samplePeer } from "../../../../cli/test/support/samples.ts";
+import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import {
   type Batch,
   type Failure,

@@ -1,14 +1,14 @@
 import { revoke } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto, foundedFor, newClusterId, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { describe, expect, it } from "vitest";
 import type { Store } from "../../../src/store/store.ts";
-import { until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
-import { crypto, foundedFor, newClusterId, newIdentity, newOperator } from "../../helpers/records.ts";
 
 function makeDriver() {
   const authority = createAuthority();

@@ -1,13 +1,13 @@
 import { type Effect, type Notice, type PeerBookEntry, recordKey } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { newClusterId, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { EffectExecutor } from "../../../../core/src/host/effect-executor.ts";
 import type { Change } from "../../../src/store/store.ts";
-import { createAuthority } from "../../helpers/authority.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
-import { newClusterId, newIdentity, recordOf } from "../../helpers/records.ts";
 
 const self = newIdentity();
 const other = newIdentity();

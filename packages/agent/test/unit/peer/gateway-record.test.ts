@@ -1,8 +1,8 @@
 import { fault, faultText } from "@arctic/core/faults";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { describe, expect, it } from "vitest";
 import { fittedReport } from "../../../src/peer/gateway-record.ts";
 import { MAX_REPORT_BYTES } from "../../../src/peer/state-report.ts";
-import { reportWith } from "../../helpers/doubles/scripted-dataplane.ts";
 
 /** Returns the report of a gateway that refuses `count` networks, with and without the faults' facts. */
 function reportsWith(count: number) {

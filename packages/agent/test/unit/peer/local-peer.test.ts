@@ -1,14 +1,14 @@
 import { base64urlFromBytes } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto, foundedFor, metadataOf, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { LocalPeer } from "../../../src/peer/local-peer.ts";
 import type { Change } from "../../../src/store/store.ts";
-import { createAuthority } from "../../helpers/authority.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
-import { crypto, foundedFor, metadataOf, newIdentity, newOperator } from "../../helpers/records.ts";
 
 const OWN_BODY = {
   name: "one",

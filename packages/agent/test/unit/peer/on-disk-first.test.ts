@@ -1,13 +1,13 @@
 import { admitPeer, rfc3339FromMs } from "@arctic/core";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { crypto, foundedFor, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import type { Change, Store } from "../../../src/store/store.ts";
 import type { Transport } from "../../../src/transport/websocket-transport.ts";
-import { until } from "../../helpers/agents.ts";
-import { createAuthority } from "../../helpers/authority.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
-import { crypto, foundedFor, newIdentity, newOperator } from "../../helpers/records.ts";
 
 const authority = createAuthority();
 const license = authority.issue();

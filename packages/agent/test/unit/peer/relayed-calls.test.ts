@@ -1,12 +1,12 @@
 import { requestDigest, signToken, type TokenTerms } from "@arctic/client/signing";
 import { createId, createIdentity } from "@arctic/core";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { describe, expect, it } from "vitest";
 import { createApi } from "../../../src/api/pipeline/app.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
 
 const NOW = Date.now();
 const member = createIdentity(crypto, NOW);

@@ -1,11 +1,11 @@
 import type { ClusterNode, Effect } from "@arctic/core";
 import { Driver, StoreError } from "@arctic/core/host";
+import { newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
+import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
-import { silentLog } from "../../helpers/doubles/silent-log.ts";
-import { createMovedClock } from "../../helpers/moved-clock.ts";
-import { newIdentity, recordOf } from "../../helpers/records.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,11 +1,11 @@
 import { createSecret } from "@arctic/client/signing";
 import { createClient, type OperatorKey, operatorKeyFrom, revoke, rfc3339FromMs, rotateKey } from "@arctic/core";
+import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import type { WantedDecision } from "../../../src/api/access/decision.ts";
 import { sharedClientHandlers } from "../../../src/api/resources/shared-client.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { decideOn, loneNode } from "../../helpers/lone-node.ts";
-import { crypto, newOperator } from "../../helpers/records.ts";
 
 const DAY_MS = 86_400_000;
 const inTwentyYears = () => ({ expires_at: rfc3339FromMs(Date.now() + 20 * 365 * DAY_MS) });

@@ -1,8 +1,8 @@
 import type { JsonObject } from "@arctic/core";
 import { personIdOf } from "@arctic/core/internal";
+import { newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import { type Entry, layOut, rosterFrom } from "../../../src/sign-in/people/roster.ts";
-import { newIdentity, recordOf } from "../../helpers/records.ts";
 
 const ISSUER = "https://example.com";
 

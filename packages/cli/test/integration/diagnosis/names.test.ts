@@ -1,6 +1,6 @@
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import { reportWith, type ScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { reportWith, type ScriptedDataplane } from "../../../../agent/test/helpers/doubles/scripted-dataplane.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 type Lookup = ReturnType<NonNullable<ScriptedDataplane["lookup"]>>;
 

@@ -1,9 +1,9 @@
 /** One `compose apply` takes any configuration to any other, or changes nothing. */
 import { writeFileSync } from "node:fs";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Office, startOffice } from "../../support/office.ts";
 
 let office: Office;
 beforeAll(async () => {

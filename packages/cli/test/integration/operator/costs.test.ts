@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { backUp } from "../../../../agent/src/state/backup.ts";
 import { restore } from "../../../../agent/src/state/restore.ts";
 import { readConfig, writeConfig } from "../../../src/config/config-file.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 let office: Office;
 const newKey = () => randomBytes(32).toString("base64");

@@ -4,8 +4,8 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { type Office, startOffice } from "../../support/office.ts";
 
 let office: Office;
 

@@ -5,11 +5,11 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { wireguardPublicKey } from "@arctic/core/access";
+import { clientOf } from "@arctic/testkit/agents/agents.ts";
+import { launcher } from "@arctic/testkit/cli/arctic.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { clientOf } from "../../../../agent/test/helpers/agents.ts";
-import { launcher } from "../../support/arctic.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 let office: Office;
 beforeAll(async () => {

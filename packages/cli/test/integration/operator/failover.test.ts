@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import type { ScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { backUp } from "../../../../agent/src/state/backup.ts";
 import { restore } from "../../../../agent/src/state/restore.ts";
-import { until } from "../../../../agent/test/helpers/agents.ts";
-import type { ScriptedDataplane } from "../../../../agent/test/helpers/doubles/scripted-dataplane.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 // The tests build on each other. peer-0 has the key, peer-1 receives it, and peer-2 is a bystander until it replaces
 // peer-1.

@@ -15,8 +15,8 @@ import {
 } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const { public_key } = createDeviceKeys();
 

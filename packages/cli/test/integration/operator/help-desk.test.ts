@@ -1,6 +1,6 @@
 import type { DeviceState } from "@arctic/agent/client";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const SERVER = "10.1.0.5";
 const ago = (ms: number) => new Date(Date.now() - ms).toISOString();

@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { personWith } from "@arctic/testkit/cli/arctic.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { until } from "../../../../agent/test/helpers/agents.ts";
-import { personWith } from "../../support/arctic.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const PATH = `${process.env.PATH}:/usr/sbin`;
 const isInstalled = (program: string, flag: string) => spawnSync(program, [flag], { env: { PATH } }).status === 0;

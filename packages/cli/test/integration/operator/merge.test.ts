@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import type { ScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterEach, expect, test } from "vitest";
-import type { ScriptedDataplane } from "../../../../agent/test/helpers/doubles/scripted-dataplane.ts";
 import { readConfig } from "../../../src/config/config-file.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const newKey = () => randomBytes(32).toString("base64");
 const names = (items: readonly { name: string }[]) => items.map(({ name }) => name).sort();

@@ -1,7 +1,7 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { wireguardKeyText } from "@arctic/agent/client/portable";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type Office, startOffice } from "../../support/office.ts";
 
 let office: Office;
 let founder: Office["founder"];

@@ -3,11 +3,11 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { wireguardPublicKey } from "@arctic/core/access";
+import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
+import { runArctic } from "@arctic/testkit/cli/arctic.ts";
+import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { startCluster, type TestCluster } from "../../../../agent/test/helpers/cluster.ts";
-import { reportWith, startScriptedDataplane } from "../../../../agent/test/helpers/doubles/scripted-dataplane.ts";
 import { knownPeerFrom } from "../../../src/session/update-config.ts";
-import { runArctic } from "../../support/arctic.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "arctic-plans-"));
 const configPath = join(folder, "config.yaml");
@@ -79,7 +79,7 @@ async function expectGap(line: string): Promise<void> {
 
 beforeAll(async () => {
   dataplane.devicePort = 51_820;
-  cluster = await startCluster(2, undefined, (index) => (index === 0 ? { dataplaneSocket } : {}));
+  cluster = await startLoopbackCluster(2, undefined, (index) => (index === 0 ? { dataplaneSocket } : {}));
   await saveConfig();
   await api().putNetwork("hq", { cidr: "10.0.0.0/24", peer_ids: [idOf(0)] });
   await api().putNetwork("shop", { cidr: "10.1.0.0/24", peer_ids: [idOf(1)] });

@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { until } from "@arctic/testkit/agents/agents.ts";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { until } from "../../../../agent/test/helpers/agents.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const HOUR_MS = 3_600_000;
 const daysAgo = (days: number) => new Date(Date.now() - days * 24 * HOUR_MS).toISOString();

@@ -1,8 +1,8 @@
 import { ApiError, type Client } from "@arctic/agent/client";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { readAccessMatrix, readOverview } from "../../../src/diagnosis/read-states.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const PATIENT = { timeout: 60_000 };
 let office: Office;

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import type { PeerId } from "@arctic/core";
 import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import { CLIENT, startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { CLIENT, startIdentityProvider } from "../../../../../test/support/identity-provider.ts";
 import { LocalPeer } from "../../../../agent/src/peer/local-peer.ts";
-import { type Office, startOffice } from "../../support/office.ts";
 
 const provider = await startIdentityProvider({ redirectUris: ["https://vpn.example/callback"] });
 const ISSUER = provider.issuer;

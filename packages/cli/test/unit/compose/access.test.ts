@@ -1,11 +1,11 @@
 import type { Network, Rule } from "@arctic/agent/client";
+import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { composeFrom } from "../../../src/compose/export.ts";
 import { composeText } from "../../../src/compose/format.ts";
 import { composePlan, type ObservedPeer } from "../../../src/compose/plan.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 import { isEqual, stepText } from "../../../src/compose/step-text.ts";
-import { samplePeer } from "../../support/samples.ts";
 
 const alpha = samplePeer("alpha");
 const beta = samplePeer("beta");

@@ -1,9 +1,9 @@
+import { samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 import { composeFrom } from "../../../src/compose/export.ts";
 import { composeText } from "../../../src/compose/format.ts";
 import { composePlan } from "../../../src/compose/plan.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
-import { samplePeer, sampleService } from "../../support/samples.ts";
 
 const alpha = samplePeer("alpha", { entry: { role: "server", claimed_at: "2026-01-01T00:00:00.000Z" } });
 const beta = samplePeer("beta", { api_access: "internal" });

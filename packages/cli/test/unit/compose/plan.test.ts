@@ -1,8 +1,8 @@
+import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { composePlan, type Observed, type ObservedPeer, type Plan } from "../../../src/compose/plan.ts";
 import { parseCompose } from "../../../src/compose/read.ts";
 import { planText, stepText } from "../../../src/compose/step-text.ts";
-import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 
 const FILE = `
 version: v1

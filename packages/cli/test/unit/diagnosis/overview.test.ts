@@ -1,7 +1,7 @@
 import type { Report } from "@arctic/agent/client";
 import { overviewOf } from "@arctic/agent/client/portable";
+import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 
 const report = { name: "alpha", links: [] };
 const alpha = samplePeer("alpha", { is_local: true });

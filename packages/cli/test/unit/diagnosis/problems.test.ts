@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import type { Fault, Report, Server } from "@arctic/agent/client";
 import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
 import { faultText } from "@arctic/core/faults";
+import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
 import { healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
 import { hiddenNamesWarnings } from "../../../src/compat/old-agents.ts";
-import { peerId, samplePeer, sampleService } from "../../support/samples.ts";
 
 const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });
 const cluster = (atAlpha: Fault[], atBeta: Fault[], more: Partial<ClusterView> = {}) =>

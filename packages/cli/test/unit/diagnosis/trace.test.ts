@@ -1,11 +1,11 @@
 import type { Hop, Trace } from "@arctic/agent/client";
 import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
 import { traceToName } from "@arctic/agent/internal";
+import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
 import { targetFrom, withAddresses } from "../../../src/diagnosis/trace.ts";
 import { failureOf } from "../../support/failure-of.ts";
-import { samplePeer } from "../../support/samples.ts";
 
 describe("the connection to trace", () => {
   test.each([

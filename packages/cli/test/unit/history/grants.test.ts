@@ -1,7 +1,7 @@
 import { grantsAccess, type Settings } from "@arctic/agent/client/portable";
 import { Access } from "@arctic/core/access";
+import { peerId } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { peerId } from "../../support/samples.ts";
 
 const hq = { name: "hq", cidr: "10.1.0.0/24", peer_ids: [peerId("a")], groups: [], masquerade: false };
 const lyon = { ...hq, name: "lyon", cidr: "10.2.0.0/24" };

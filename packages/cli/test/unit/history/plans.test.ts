@@ -9,10 +9,10 @@ import {
   type Subject,
   stepText,
 } from "@arctic/agent/client/portable";
+import { peerId, samplePeer } from "@arctic/testkit/cli/samples.ts";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { legaciesIn, replacementPlan } from "../../../src/history/replacement-plan.ts";
-import { peerId, samplePeer } from "../../support/samples.ts";
 
 const alpha = samplePeer("alpha");
 const beta = samplePeer("beta");

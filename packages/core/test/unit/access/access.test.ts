@@ -1,3 +1,4 @@
+import { identityOf, serviceBody } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -14,7 +15,6 @@ import {
 } from "../../../src/access.ts";
 import { type Cidr, type IpAddress, isInCidr, maskAddress, parseAddress } from "../../../src/encoding/cidr.ts";
 import type { ServiceBody } from "../../../src/kinds/service.ts";
-import { identityOf, serviceBody } from "../../support/fixtures.ts";
 
 const network = (name: string, cidr: string, more: Partial<Network> = {}): Network => ({
   name,

@@ -1,4 +1,5 @@
 import { createCipheriv, createPrivateKey, createPublicKey, diffieHellman, hkdfSync } from "node:crypto";
+import { by, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -14,7 +15,6 @@ import { lengthPrefixed } from "../../../src/encoding/framing.ts";
 import type { JsonObject } from "../../../src/encoding/json.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 import { createClient } from "../../../src/trust/sign-decision.ts";
-import { by, operatorOf } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const peer = (digit: number): PeerId => `peer_${String(digit).repeat(26)}`;

@@ -1,8 +1,8 @@
+import { by } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { Policy, type Subject, signPolicy } from "../../../src/access.ts";
 import type { LiveRecord } from "../../../src/registry/record.ts";
-import { by } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const { network, alice, bob } = clusterOf({ alice: {}, bob: {} });

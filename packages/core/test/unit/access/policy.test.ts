@@ -1,3 +1,5 @@
+import { by, operatorOf } from "@arctic/testkit/core/fixtures.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Policy, type Subject, signNoProxy, signPolicy } from "../../../src/access.ts";
@@ -6,8 +8,6 @@ import type { OperatorKey } from "../../../src/identity/identity.ts";
 import type { LiveRecord, SignedRecord } from "../../../src/registry/record.ts";
 import type { Scope } from "../../../src/trust/scope.ts";
 import { createClient, revoke } from "../../../src/trust/sign-decision.ts";
-import { by, operatorOf } from "../../support/fixtures.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const ann = operatorOf("ann");

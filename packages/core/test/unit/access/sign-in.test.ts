@@ -1,10 +1,10 @@
+import { by } from "@arctic/testkit/core/fixtures.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { faultsOfRule, keyTarget, Policy, removalSubject, type Subject, signPolicy } from "../../../src/access.ts";
 import { parseAddress } from "../../../src/encoding/cidr.ts";
 import { DELEGATION, ENROLMENTS, enrolledNameOf, groupsForClaims, personIdOf } from "../../../src/internal.ts";
 import { type LiveRecord, VERSION_PER_MS } from "../../../src/registry/record.ts";
-import { by } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const { network, alice, bob, carol } = clusterOf({ alice: {}, bob: {}, carol: {} });

@@ -1,3 +1,5 @@
+import { by } from "@arctic/testkit/core/fixtures.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -11,8 +13,6 @@ import {
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { base64urlFromBytes } from "../../../src/encoding/base64url.ts";
 import type { LiveRecord } from "../../../src/registry/record.ts";
-import { by } from "../../support/fixtures.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const keyOf = (number: number) => base64urlFromBytes(new Uint8Array(32).fill(number));

@@ -1,6 +1,6 @@
+import { peerBody } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import { peerBody } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f"] as const;

@@ -1,6 +1,6 @@
+import { admissionOf, identityOf, NOW, peerBody, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import { expect, it } from "vitest";
 import type { Effect } from "../../../src/index.ts";
-import { admissionOf, identityOf, NOW, peerBody, recordOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
 
 const ADDRESSES = ["192.0.2.1:8080", "198.51.100.1:8080"];

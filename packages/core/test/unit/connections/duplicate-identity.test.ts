@@ -1,6 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import type { Notice } from "../../../src/node/contract/effect.ts";
 import {
   admissionOf,
   identityOf,
@@ -9,10 +6,13 @@ import {
   recordOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
+import { describe, expect, it } from "vitest";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
+import type { Notice } from "../../../src/node/contract/effect.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const alice = identityOf("alice");

@@ -1,9 +1,9 @@
+import { identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { SECOND_MS } from "../../../src/base/time.ts";
-import { identityOf, NOW } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
 
 const carol = identityOf("carol");
 

@@ -1,9 +1,3 @@
-import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../../src/base/limits.ts";
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import type { SignedRecord } from "../../../src/registry/record.ts";
-import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
-import { issueVoucher } from "../../../src/trust/voucher.ts";
 import {
   admissionOf,
   by,
@@ -15,11 +9,17 @@ import {
   revocationOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
+import { describe, expect, it } from "vitest";
+import * as LIMITS from "../../../src/base/limits.ts";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
+import type { SignedRecord } from "../../../src/registry/record.ts";
+import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
+import { issueVoucher } from "../../../src/trust/voucher.ts";
 import { memberLink, refusalsOf } from "../../support/member-link.ts";
 import type { Network } from "../../support/network.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 /** Submits decisions to a peer, as its API does. */

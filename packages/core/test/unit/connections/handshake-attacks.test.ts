@@ -1,12 +1,12 @@
+import { add, decode, encode, torsion } from "@arctic/testkit/core/edwards.ts";
+import { bytesOf, crypto, hexFromBytes, identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import { greetingOf, RawLink } from "@arctic/testkit/core/raw-link.ts";
 import { describe, expect, it } from "vitest";
-import { add, decode, encode, torsion } from "../../../../../test/conformance/support/edwards.ts";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { SECOND_MS } from "../../../src/base/time.ts";
 import { peerIdFromKey } from "../../../src/identity/id.ts";
 import { checkGreeting, type Greeting, transcriptHash } from "../../../src/trust/handshake.ts";
-import { bytesOf, crypto, hexFromBytes, identityOf, NOW } from "../../support/fixtures.ts";
 import type { Network } from "../../support/network.ts";
-import { greetingOf, RawLink } from "../../support/raw-link.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
 /** Returns the transcript without the pings, and clears it. */

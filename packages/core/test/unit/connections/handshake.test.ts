@@ -1,10 +1,10 @@
+import { by, crypto, customerIdOf, identityOf, licenseIdOf, licenseOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
 import { describe, expect, it } from "vitest";
 import { SECOND_MS } from "../../../src/base/time.ts";
 import { peerIdFromKey } from "../../../src/identity/id.ts";
 import { revoke } from "../../../src/trust/sign-decision.ts";
-import { by, crypto, customerIdOf, identityOf, licenseIdOf, licenseOf, NOW } from "../../support/fixtures.ts";
 import type { Network } from "../../support/network.ts";
-import { RawLink } from "../../support/raw-link.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
 /** Returns the transcript without pings and reachability reports, and clears it. */

@@ -1,10 +1,10 @@
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { identityOf, NOW, peerBody, recordOf } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
-import { identityOf, NOW, peerBody, recordOf } from "../../support/fixtures.ts";
 import { memberLink, refusalsOf } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,9 +1,9 @@
+import { peerBody } from "@arctic/testkit/core/fixtures.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import { peerBody } from "../../support/fixtures.ts";
 import type { Network } from "../../support/network.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 type Obstacle = "refused" | "silent";

@@ -1,7 +1,7 @@
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { SECOND_MS } from "../../../src/base/time.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 /** Creates three members and cuts c off for twenty seconds. The names determine which peer watches which. */

@@ -1,10 +1,10 @@
+import { by, CUSTOMER, crypto, identityOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import type { Crypto } from "../../../src/crypto/crypto.ts";
 import { encodeMessage } from "../../../src/gossip/message.ts";
 import { SignatureChecks, type SignatureChecksOptions } from "../../../src/host/signature-checks.ts";
 import { issueRecord, nextVersion, type SignedRecord } from "../../../src/registry/record.ts";
 import { createClient } from "../../../src/trust/sign-decision.ts";
-import { by, CUSTOMER, crypto, identityOf, NOW, operatorOf } from "../../support/fixtures.ts";
 
 /** Signature checks that each take two milliseconds on a fake clock. */
 function slowChecks(options: Partial<SignatureChecksOptions> = {}) {

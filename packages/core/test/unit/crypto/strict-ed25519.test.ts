@@ -1,22 +1,13 @@
 import * as nodeCrypto from "node:crypto";
 import { createHash } from "node:crypto";
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { add, BASE, decode, encode, isEqual, multiply, numberOf, torsion } from "@arctic/testkit/core/edwards.ts";
+import { bytesFromHex, bytesOf, hexFromBytes } from "@arctic/testkit/core/fixtures.ts";
+import { signatureCases } from "@arctic/testkit/core/signature-cases.ts";
 import { describe, expect, it } from "vitest";
-import {
-  add,
-  BASE,
-  decode,
-  encode,
-  isEqual,
-  multiply,
-  numberOf,
-  torsion,
-} from "../../../../../test/conformance/support/edwards.ts";
-import { signatureCases } from "../../../../../test/conformance/support/formats/signature-cases.ts";
 import { nobleCrypto } from "../../../src/crypto/noble-crypto.ts";
 import { cryptoFromNode } from "../../../src/crypto/node-crypto.ts";
 import { isAcceptableKey, verifySignature } from "../../../src/crypto/strict-ed25519.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
-import { bytesFromHex, bytesOf, hexFromBytes } from "../../support/fixtures.ts";
 
 const providers = {
   noble: nobleCrypto,

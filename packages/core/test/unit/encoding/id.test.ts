@@ -1,3 +1,5 @@
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { crypto, identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import {
   createId,
@@ -9,8 +11,6 @@ import {
   ulidOf,
 } from "../../../src/identity/id.ts";
 import { createIdentity } from "../../../src/identity/identity.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
-import { crypto, identityOf, NOW } from "../../support/fixtures.ts";
 
 describe("ids", () => {
   it("an id contains its creation time and sorts by it", () => {

@@ -1,11 +1,11 @@
+import { admissionOf, identityOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import { rfc3339FromMs, SECOND_MS } from "../../../src/base/time.ts";
 import type { SignedRecord } from "../../../src/registry/record.ts";
-import { admissionOf, identityOf, NOW, operatorOf, recordOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
 import { Network } from "../../support/network.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,8 +1,3 @@
-import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../../src/base/limits.ts";
-import { SECOND_MS } from "../../../src/base/time.ts";
-import { neighboursOf } from "../../../src/gossip/overlay.ts";
-import type { Effect } from "../../../src/node/contract/effect.ts";
 import {
   admissionOf,
   identityOf,
@@ -11,7 +6,12 @@ import {
   recordOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import * as LIMITS from "../../../src/base/limits.ts";
+import { SECOND_MS } from "../../../src/base/time.ts";
+import { neighboursOf } from "../../../src/gossip/overlay.ts";
+import type { Effect } from "../../../src/node/contract/effect.ts";
 import { memberLink } from "../../support/member-link.ts";
 import { clusterOf } from "../../support/world.ts";
 

@@ -1,7 +1,7 @@
+import { identityOf, licenseOf, NOW, recordOf, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { SECOND_MS } from "../../../src/base/time.ts";
-import { identityOf, licenseOf, NOW, recordOf, serviceBody, serviceIdOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
 import { worldOf } from "../../support/world.ts";
 

@@ -1,9 +1,17 @@
+import {
+  bytesOf,
+  identityOf,
+  NOW,
+  recordOf,
+  serviceBody,
+  serviceIdOf,
+  versionOf,
+} from "@arctic/testkit/core/fixtures.ts";
+import type { TestPeer, TestPeerOptions } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { HOUR_MS, MINUTE_MS, rfc3339FromMs, SECOND_MS } from "../../../src/base/time.ts";
-import { bytesOf, identityOf, NOW, recordOf, serviceBody, serviceIdOf, versionOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
-import type { TestPeer, TestPeerOptions } from "../../support/test-peer.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
 const write = (label: string) =>

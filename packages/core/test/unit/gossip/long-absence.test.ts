@@ -1,6 +1,6 @@
+import { peerBody, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { expect, it } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import { peerBody, serviceBody, serviceIdOf } from "../../support/fixtures.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const gone = serviceIdOf("deleted while it slept");

@@ -1,10 +1,19 @@
+import {
+  admissionOf,
+  by,
+  identityOf,
+  licenseOf,
+  NOW,
+  operatorOf,
+  peerBody,
+  recordOf,
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
 import type { Effect } from "../../../src/node/contract/effect.ts";
 import { createClient, revoke } from "../../../src/trust/sign-decision.ts";
-import { admissionOf, by, identityOf, licenseOf, NOW, operatorOf, peerBody, recordOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
 
 const VICTIM = "victim.example:443";
 const alice = identityOf("alice");

@@ -1,7 +1,7 @@
+import { identityOf, licenseIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import * as LIMITS from "../../../src/base/limits.ts";
 import { decodeMessage } from "../../../src/gossip/message.ts";
-import { identityOf, licenseIdOf } from "../../support/fixtures.ts";
 
 const bytes32 = "A".repeat(43);
 const hello = {

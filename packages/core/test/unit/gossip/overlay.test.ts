@@ -1,8 +1,8 @@
+import { identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS } from "../../../src/base/time.ts";
 import { neighboursOf as drawn, nextDrawAt } from "../../../src/gossip/overlay.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
-import { identityOf, NOW } from "../../support/fixtures.ts";
 
 const peers = Array.from({ length: 500 }, (_, index) => identityOf(`peer ${index}`).peerId);
 

@@ -1,10 +1,4 @@
-import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../../src/base/limits.ts";
-import { DAY_MS, MINUTE_MS } from "../../../src/base/time.ts";
-import type { Crypto } from "../../../src/crypto/crypto.ts";
-import { recordKey, type SignedRecord } from "../../../src/registry/record.ts";
-import { createClient } from "../../../src/trust/sign-decision.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
 import {
   admissionOf,
   by,
@@ -16,7 +10,13 @@ import {
   serviceBody,
   serviceIdOf,
   versionOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import * as LIMITS from "../../../src/base/limits.ts";
+import { DAY_MS, MINUTE_MS } from "../../../src/base/time.ts";
+import type { Crypto } from "../../../src/crypto/crypto.ts";
+import { recordKey, type SignedRecord } from "../../../src/registry/record.ts";
+import { createClient } from "../../../src/trust/sign-decision.ts";
 import { memberLink, refusalsOf } from "../../support/member-link.ts";
 
 const alice = identityOf("alice");

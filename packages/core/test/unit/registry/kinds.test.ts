@@ -1,9 +1,9 @@
+import { by, identityOf, NOW, operatorOf, peerBody, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { kindTable } from "../../../src/kinds/kinds.ts";
 import type { KindDefinition } from "../../../src/registry/kind.ts";
 import { isTombstone } from "../../../src/registry/record.ts";
 import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
-import { by, identityOf, NOW, operatorOf, peerBody, serviceBody, serviceIdOf } from "../../support/fixtures.ts";
 
 const owner = identityOf("owner").peerId;
 const other = identityOf("other").peerId;

@@ -1,6 +1,14 @@
+import {
+  hashed,
+  hexFromBytes,
+  identityOf,
+  NOW,
+  operatorOf,
+  recordOf,
+  versionOf,
+} from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { compareRecords, isEquivocation } from "../../../src/registry/merge.ts";
-import { hashed, hexFromBytes, identityOf, NOW, operatorOf, recordOf, versionOf } from "../../support/fixtures.ts";
 
 const owner = identityOf("owner");
 const live = (version: number, text = "a") => hashed(recordOf(owner, "app.x", "x", { body: { text } }, { version }));

@@ -1,7 +1,3 @@
-import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../../src/base/limits.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import { recordKey, versionAt } from "../../../src/registry/record.ts";
 import {
   admissionOf,
   identityOf,
@@ -14,9 +10,13 @@ import {
   serviceBody,
   serviceIdOf,
   versionOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
+import { describe, expect, it } from "vitest";
+import * as LIMITS from "../../../src/base/limits.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
+import { recordKey, versionAt } from "../../../src/registry/record.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const target = identityOf("target").peerId;

@@ -1,3 +1,15 @@
+import {
+  admissionOf,
+  crypto,
+  identityOf,
+  NOW,
+  operatorOf,
+  peerBody,
+  recordOf,
+  serviceBody,
+  serviceIdOf,
+  versionOf,
+} from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { signedBytes } from "../../../src/crypto/signed.ts";
@@ -13,18 +25,6 @@ import {
   versionAt,
 } from "../../../src/registry/record.ts";
 import { isAhead, isDurable, isExpired, renewAt } from "../../../src/registry/retention.ts";
-import {
-  admissionOf,
-  crypto,
-  identityOf,
-  NOW,
-  operatorOf,
-  peerBody,
-  recordOf,
-  serviceBody,
-  serviceIdOf,
-  versionOf,
-} from "../../support/fixtures.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,11 +1,4 @@
-import { describe, expect, it } from "vitest";
-import type { JsonObject } from "../../../src/encoding/json.ts";
-import type { ClusterNode, NodeOptions } from "../../../src/node/contract/cluster-node.ts";
-import type { Input } from "../../../src/node/contract/input.ts";
-import { createClusterNode } from "../../../src/node/node.ts";
-import { createRecordsNode } from "../../../src/node/records-node.ts";
-import type { SignedRecord } from "../../../src/registry/record.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
 import {
   clusterOf,
   foundingOf,
@@ -17,7 +10,14 @@ import {
   recordOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import type { JsonObject } from "../../../src/encoding/json.ts";
+import type { ClusterNode, NodeOptions } from "../../../src/node/contract/cluster-node.ts";
+import type { Input } from "../../../src/node/contract/input.ts";
+import { createClusterNode } from "../../../src/node/node.ts";
+import { createRecordsNode } from "../../../src/node/records-node.ts";
+import type { SignedRecord } from "../../../src/registry/record.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

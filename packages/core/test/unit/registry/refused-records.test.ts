@@ -1,7 +1,7 @@
+import type { TestPeerOptions } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS } from "../../../src/base/time.ts";
 import type { KindDefinition } from "../../../src/registry/kind.ts";
-import type { TestPeerOptions } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const note: KindDefinition = {

@@ -1,8 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { kindTable } from "../../../src/kinds/kinds.ts";
-import { BUCKETS } from "../../../src/registry/digest.ts";
-import { recordKey, type SignedRecord } from "../../../src/registry/record.ts";
-import { Registry } from "../../../src/registry/registry.ts";
 import {
   admissionOf,
   crypto,
@@ -14,7 +9,12 @@ import {
   recordOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import { kindTable } from "../../../src/kinds/kinds.ts";
+import { BUCKETS } from "../../../src/registry/digest.ts";
+import { recordKey, type SignedRecord } from "../../../src/registry/record.ts";
+import { Registry } from "../../../src/registry/registry.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

@@ -1,11 +1,11 @@
+import { crypto, identityOf, licenseOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { operatorKeyFrom } from "../../../src/identity/identity.ts";
 import { follow } from "../../../src/registry/proven-time.ts";
 import { recordKey, type SignedRecord } from "../../../src/registry/record.ts";
 import { admitPeer, createClient, type Decider, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
-import { crypto, identityOf, licenseOf, NOW, operatorOf, recordOf } from "../../support/fixtures.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 
 const YEAR_MS = 365 * DAY_MS;
 const founder = operatorOf("bob");

@@ -1,8 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
-import { peerIdFromKey } from "../../../src/identity/id.ts";
-import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
-import { authorityOf } from "../../support/authority.ts";
 import {
   admissionOf,
   by,
@@ -13,7 +8,12 @@ import {
   operatorOf,
   recordOf,
   revocationOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
+import { peerIdFromKey } from "../../../src/identity/id.ts";
+import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
+import { authorityOf } from "../../support/authority.ts";
 
 const founder = operatorOf("founder");
 const ann = operatorOf("ann");

@@ -1,3 +1,4 @@
+import { by, foundingOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, rfc3339FromMs } from "../../../src/base/time.ts";
 import { base64urlFromBytes } from "../../../src/encoding/base64url.ts";
@@ -6,7 +7,6 @@ import type { AuthorityInput } from "../../../src/trust/authority.ts";
 import type { Scope } from "../../../src/trust/scope.ts";
 import { createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
 import { authorityOf } from "../../support/authority.ts";
-import { by, foundingOf, NOW, operatorOf, recordOf } from "../../support/fixtures.ts";
 
 const founder = operatorOf("founder");
 const ann = operatorOf("ann");

@@ -1,9 +1,9 @@
+import { admissionOf, by, identityOf, NOW, operatorOf, revocationOf } from "@arctic/testkit/core/fixtures.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
 import type { SignedRecord } from "../../../src/registry/record.ts";
 import { createClient, foundCluster, revoke } from "../../../src/trust/sign-decision.ts";
-import { admissionOf, by, identityOf, NOW, operatorOf, revocationOf } from "../../support/fixtures.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 import { clusterOf } from "../../support/world.ts";
 
 const ann = operatorOf("ann");

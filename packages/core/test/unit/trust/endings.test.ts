@@ -1,7 +1,3 @@
-import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../../src/base/limits.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
-import { createClient, revoke } from "../../../src/trust/sign-decision.ts";
 import {
   admissionOf,
   by,
@@ -15,9 +11,13 @@ import {
   revocationOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import { describe, expect, it } from "vitest";
+import * as LIMITS from "../../../src/base/limits.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
+import { createClient, revoke } from "../../../src/trust/sign-decision.ts";
 import { memberLink, refusalsOf } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
 
 const alice = identityOf("alice");
 const operator = operatorOf("bob");

@@ -1,10 +1,10 @@
+import { by, crypto, foundingOf, identityOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, rfc3339FromMs } from "../../../src/base/time.ts";
 import { operatorKeyFrom } from "../../../src/identity/identity.ts";
 import { endOfInvite } from "../../../src/trust/invites.ts";
 import { admitPeer, createClient, revoke, rotateKey } from "../../../src/trust/sign-decision.ts";
 import { authorityOf } from "../../support/authority.ts";
-import { by, crypto, foundingOf, identityOf, NOW, operatorOf } from "../../support/fixtures.ts";
 
 const founder = operatorOf("founder");
 const ticket = operatorOf("ticket");

@@ -1,7 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { DAY_MS, HOUR_MS, MINUTE_MS, rfc3339FromMs } from "../../../src/base/time.ts";
-import { advanceLicense, type LicenseProgress, type LicenseState } from "../../../src/license/license-state.ts";
-import type { SignedRecord } from "../../../src/registry/record.ts";
 import {
   admissionOf,
   bytesOf,
@@ -11,10 +7,14 @@ import {
   revocationOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
+import { describe, expect, it } from "vitest";
+import { DAY_MS, HOUR_MS, MINUTE_MS, rfc3339FromMs } from "../../../src/base/time.ts";
+import { advanceLicense, type LicenseProgress, type LicenseState } from "../../../src/license/license-state.ts";
+import type { SignedRecord } from "../../../src/registry/record.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import { TestPeer } from "../../support/test-peer.ts";
 
 const at = (state: LicenseState, behindMs = 0): LicenseProgress => ({ state, behindMs });
 const ticks = (from: LicenseProgress, byDates: LicenseState, count: number, skewsMs: readonly number[] = []) => {

@@ -1,13 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { DAY_MS, rfc3339FromMs } from "../../../src/base/time.ts";
-import {
-  checkLicense,
-  complaintOfLicenseRoot,
-  isSuccessor,
-  issueLicense,
-  licenseHash,
-} from "../../../src/license/license.ts";
-import { licenseStateAt } from "../../../src/license/license-state.ts";
 import {
   bytesOf,
   CUSTOMER,
@@ -19,7 +9,17 @@ import {
   NOW,
   ROOT,
   ROOT_SECRET,
-} from "../../support/fixtures.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { describe, expect, it } from "vitest";
+import { DAY_MS, rfc3339FromMs } from "../../../src/base/time.ts";
+import {
+  checkLicense,
+  complaintOfLicenseRoot,
+  isSuccessor,
+  issueLicense,
+  licenseHash,
+} from "../../../src/license/license.ts";
+import { licenseStateAt } from "../../../src/license/license-state.ts";
 
 const license = licenseOf();
 const codeOf = (document: unknown, roots = [ROOT]) => {

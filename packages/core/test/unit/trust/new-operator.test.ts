@@ -1,7 +1,7 @@
+import { admissionOf, licenseOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { expect, it } from "vitest";
 import { DAY_MS, rfc3339FromMs } from "../../../src/base/time.ts";
 import { base64urlFromBytes } from "../../../src/encoding/base64url.ts";
-import { admissionOf, licenseOf, NOW, operatorOf } from "../../support/fixtures.ts";
 import { worldOf } from "../../support/world.ts";
 
 it("the operator that a new license names adds a peer that has the old license", () => {

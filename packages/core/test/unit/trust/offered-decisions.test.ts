@@ -1,5 +1,5 @@
+import { NOW, versionOf } from "@arctic/testkit/core/fixtures.ts";
 import { expect, it } from "vitest";
-import { NOW, versionOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
 
 it("an offered decision is wanted if its version is lower, and then replaces the stored one", () => {

@@ -1,7 +1,7 @@
+import { by, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
 import { createClient, revoke } from "../../../src/trust/sign-decision.ts";
-import { by, operatorOf } from "../../support/fixtures.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
 describe("two members that were revoked while they were disconnected", () => {

@@ -1,10 +1,10 @@
+import { by, clusterOf, foundingOf, identityOf, NOW, operatorOf, recordOf } from "@arctic/testkit/core/fixtures.ts";
 import { expect, it } from "vitest";
 import { DAY_MS } from "../../../src/base/time.ts";
 import type { SignedRecord } from "../../../src/registry/record.ts";
 import { Authority } from "../../../src/trust/authority.ts";
 import { sortedDecisions } from "../../../src/trust/decision.ts";
 import { rotateKey } from "../../../src/trust/sign-decision.ts";
-import { by, clusterOf, foundingOf, identityOf, NOW, operatorOf, recordOf } from "../../support/fixtures.ts";
 
 const founder = operatorOf("founder");
 const { peerId } = identityOf("alice");

@@ -1,6 +1,3 @@
-import { describe, expect, it } from "vitest";
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
-import type { Identity } from "../../../src/identity/identity.ts";
 import {
   admissionOf,
   clusterOf as clusterIdOf,
@@ -14,9 +11,12 @@ import {
   recordOf,
   serviceBody,
   serviceIdOf,
-} from "../../support/fixtures.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import type { TestPeer, TestPeerOptions } from "../../support/test-peer.ts";
+} from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer, TestPeerOptions } from "@arctic/testkit/core/test-peer.ts";
+import { describe, expect, it } from "vitest";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../src/base/time.ts";
+import type { Identity } from "../../../src/identity/identity.ts";
 import { clusterOf, worldOf } from "../../support/world.ts";
 
 const alice = identityOf("alice");

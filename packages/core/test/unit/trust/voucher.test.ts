@@ -1,11 +1,11 @@
+import { createTestCrypto } from "@arctic/testkit/core/crypto.ts";
+import { CUSTOMER, crypto, identityOf, NOW } from "@arctic/testkit/core/fixtures.ts";
+import { voucherVectors } from "@arctic/testkit/core/voucher-cases.ts";
 import { describe, expect, it } from "vitest";
-import { voucherVectors } from "../../../../../test/conformance/support/rules/voucher-cases.ts";
 import { DAY_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { nobleCrypto } from "../../../src/crypto/noble-crypto.ts";
 import { signObject } from "../../../src/crypto/signed.ts";
 import { checkVoucher, issueVoucher } from "../../../src/trust/voucher.ts";
-import { createTestCrypto } from "../../support/crypto.ts";
-import { CUSTOMER, crypto, identityOf, NOW } from "../../support/fixtures.ts";
 
 const signer = identityOf("signer");
 const newcomer = identityOf("newcomer");

@@ -1,10 +1,10 @@
+import { admissionOf, crypto, identityOf, licenseOf, NOW, peerBody, recordOf } from "@arctic/testkit/core/fixtures.ts";
+import { RawLink } from "@arctic/testkit/core/raw-link.ts";
+import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
 import { issueVoucher } from "../../../src/trust/voucher.ts";
-import { admissionOf, crypto, identityOf, licenseOf, NOW, peerBody, recordOf } from "../../support/fixtures.ts";
 import { memberLink } from "../../support/member-link.ts";
-import { RawLink } from "../../support/raw-link.ts";
-import type { TestPeer } from "../../support/test-peer.ts";
 
 const alice = identityOf("alice");
 const bob = identityOf("bob");

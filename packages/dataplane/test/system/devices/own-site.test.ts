@@ -1,6 +1,6 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { missingForWorld } from "../support/world.ts";
 import { CLOUD, LAN, LAPTOP, MAPPED, type Place, type Site, startSite } from "./site.ts";
 
 const PROTOCOLS = ["tcp", "udp"];

@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { PlanResolver } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Child, missingForWorld } from "../support/world.ts";
 import { LAN, LAPTOP, type Place, type Site, startSite } from "./site.ts";
 
-const QUERIES = fileURLToPath(new URL("./queries.py", import.meta.url));
+const QUERIES = fileURLToPath(new URL("../../../../../testkit/src/traffic/queries.py", import.meta.url));
 const GATEWAY = "10.71.3.1";
 const FIXED = "198.19.0.53";
 const WIKI = "wiki.arctic.internal";

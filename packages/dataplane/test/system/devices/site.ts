@@ -8,9 +8,9 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { deviceIpv6Address, wireguardPublicKey } from "@arctic/core/access";
 import { connectDataplane, type DataplaneClient, type PlanAccess, type PlanResolver } from "@arctic/dataplane";
-import { programArguments } from "../../../../../test/support/programs.ts";
-import { PEER_A, planOf } from "../support/plans.ts";
-import { type Child, makeHosts, type World } from "../support/world.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { PEER_A, planOf } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 
 const PLACES = ["laptop", "router", "gateway", "server"] as const;
 export type Place = (typeof PLACES)[number];

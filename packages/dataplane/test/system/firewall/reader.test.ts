@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { createRandom } from "@arctic/testkit/base/random.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { createRandom } from "../../../../../test/simulation/random.ts";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { passageOf } from "../../../src/diagnose/firewall-walk.ts";
-import { missingForWorld } from "../support/world.ts";
 import { arrivals, makeRouter, PROBES, type Router, readerOn } from "./router.ts";
 import { NO_FIREWALL, randomFirewall } from "./rulesets.ts";
 

@@ -1,7 +1,7 @@
+import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { parseAddress, single } from "../../../src/addresses/cidr.ts";
 import type { Probe } from "../../../src/diagnose/firewall-walk.ts";
 import type { ForeignChain } from "../../../src/diagnose/foreign-chain.ts";
-import { makeHosts, type World } from "../support/world.ts";
 
 /**
  * The topology is client ── lan0 router arx-0 ── server. Each probe has its own DSCP, so that the server can identify

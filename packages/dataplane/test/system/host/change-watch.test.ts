@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { makeWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const SOURCE = fileURLToPath(new URL("../../../src/linux/netlink/change-watch.ts", import.meta.url));
 

@@ -1,11 +1,11 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { programArguments } from "../../../../../test/support/programs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { routed, SERVICE_ROUTED } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 

@@ -1,11 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, SERVICE_LAN, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { serviceLinkName } from "../../../src/planning/names.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { PEER_A, PEER_B, SERVICE_LAN, service } from "../support/plans.ts";
-import { type Child, missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 const LINK = serviceLinkName(SERVICE_LAN);

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { type LeakProbe, startLeakProbe } from "@arctic/testkit/traffic/leak-probe.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LeakProbe, startLeakProbe } from "../../../../../test/chaos/leak-probe.ts";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 

@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 describeUnlessMissing(await missingForWorld(), "a data plane's child processes", () => {
   let pair: Pair;

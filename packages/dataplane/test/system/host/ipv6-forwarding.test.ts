@@ -1,6 +1,6 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { makeWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const source = (path: string): string => JSON.stringify(new URL(`../../../${path}`, import.meta.url).pathname);
 

@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { startPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 describeUnlessMissing(await missingForWorld(), "hosts whose owners have switched IPv6 off", () => {
   test("carry all of IPv4, also after the setting is loaded again, and keep IPv6 off on their own links", async () => {

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** A minimal Debian lacks the `netbase` package, so nft cannot look up protocol or port names there. */
 const WITHOUT_NAMES = `

@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, planOf } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { PEER_A, planOf } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** Sends to another site's server from ports that the kernel chooses, and prints how many different ports it got. */
 const SEND = `

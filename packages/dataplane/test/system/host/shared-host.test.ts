@@ -1,9 +1,9 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, routed, SERVICE_ROUTED, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { programArguments } from "../../../../../test/support/programs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { PEER_A, PEER_B, routed, SERVICE_ROUTED, service } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** Other activity on a host that carries services: new network cards, its own traffic, Docker. */
 

@@ -1,9 +1,9 @@
-import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { onLan, SERVICE_LAN } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { onLan, SERVICE_LAN } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 describeUnlessMissing(await missingForWorld(), "a service's own address that another host on the LAN has", () => {
   let pair: Pair;
@@ -33,10 +33,9 @@ describeUnlessMissing(await missingForWorld(), "a service's own address that ano
   });
 
   test("gets no address and no route from a router advertisement", async () => {
-    const probes = fileURLToPath(new URL("../../../../../test/system/gateway/probes.py", import.meta.url));
     await pair.world.inside("client", "sh", "-ec", "ip link add eth0 link c0 up type macvlan mode bridge");
     const advertised = async () => {
-      await pair.world.inside("client", "python3", probes, "advertise");
+      await pair.world.inside("client", "python3", PROBES, "try", "advertise");
       return pair.world.inside("a", "ip", "-o", "address", "show", "to", "fd99::/64");
     };
     await expect.poll(advertised, { timeout: 20_000 }).toContain("lan0");

@@ -1,10 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, makeWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { onLan, PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
-import { type Child, makeWorld, missingForWorld, type World } from "../support/world.ts";
 
 const missing = await missingForWorld();
 const MAIN = fileURLToPath(new URL("../../../src/main.ts", import.meta.url));

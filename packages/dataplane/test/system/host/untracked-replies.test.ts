@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** Sends a segment with these TCP flags from the server, for a connection that no gateway knows. */
 const SEGMENT = `

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { EVIDENCE_MS } from "../../../src/nftables/endpoint-chains.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { type Child, missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 

@@ -1,9 +1,9 @@
 import { fileURLToPath } from "node:url";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { routed, SERVICE_ROUTED } from "../support/plans.ts";
-import { type Child, missingForWorld } from "../support/world.ts";
 
 const missing = await missingForWorld();
 

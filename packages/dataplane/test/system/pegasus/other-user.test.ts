@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { startPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const without = (capabilities: string) => ["setpriv", `--bounding-set=${capabilities}`];
 const HOLD = "exec 3<>/dev/tcp/10.71.3.2/9000 && echo open && cat <&3";

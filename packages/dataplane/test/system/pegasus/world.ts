@@ -1,7 +1,8 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { DIVERT_CHAIN } from "@arctic/testkit/dataplanes/divert.ts";
+import { type World as Hosts, makeWorld, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import type { PegasusCounters, PegasusPlan } from "../../../src/pegasus/contract.ts";
-import { type World as Hosts, makeWorld, missingForWorld } from "../support/world.ts";
 
 /**
  * Four network namespaces in a row, client - A - B - server, with IPv4 and IPv6. Pegasus runs on A and B. The rules
@@ -148,12 +149,6 @@ const PROBE_RULES = `table inet probe {
     meta l4proto tcp tproxy ip to :1
   }
 }`;
-
-/** Matches packets of connections that already belong to a transparent socket. */
-export const DIVERT_CHAIN = `chain divert {
-    type filter hook prerouting priority mangle - 1; policy accept;
-    meta l4proto tcp socket transparent 1 socket wildcard 0 meta mark set 0x1 accept
-  }`;
 
 /** Port 9100 represents a service's own interface: connections to it are captured to that service's port. */
 const CAPTURE_RULES = `table inet pegasus {

@@ -1,12 +1,12 @@
 import { faultText } from "@arctic/core/faults";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { KernelModules } from "../../../src/diagnose/kernel-modules.ts";
 import { desiredState } from "../../../src/gateway/desired-state.ts";
 import { probeNeighbour } from "../../../src/linux/netlink/neighbour-probes.ts";
 import { createRunner, type Runner } from "../../../src/linux/runner.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
-import { missingForWorld } from "../support/world.ts";
 import { testNamespace } from "./namespace.ts";
 
 /** Runs the real programs, but replaces `word` in their input with a name that the kernel does not support. */

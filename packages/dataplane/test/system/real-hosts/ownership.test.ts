@@ -1,9 +1,9 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { removeFormerPolicies } from "../../../src/compat/kernel/xfrm-policies.ts";
-import { startPair } from "../support/pair.ts";
-import { routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 import { testNamespace } from "./namespace.ts";
 import { KERNEL_WIREGUARD, standIns } from "./stand-ins.ts";
 

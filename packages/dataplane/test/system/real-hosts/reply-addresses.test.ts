@@ -1,13 +1,13 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { PEER_A, PEER_B, planOf } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { encodeStun } from "../../../src/pegasus/paths/stun.ts";
 import { TunnelSocket } from "../../../src/pegasus/paths/tunnel-socket.ts";
 import { LINE_PROBE_PORT, STUN_PORT } from "../../../src/planning/allocation.ts";
 import { UdpProbes } from "../../../src/uplinks/udp-probes.ts";
-import { PEER_A, PEER_B, planOf } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 import { type TestNamespace, testNamespace } from "./namespace.ts";
 
 /** The routes would choose the client's own address as the source of a reply. */

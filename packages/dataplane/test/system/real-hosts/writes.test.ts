@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { onLan, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { startPair } from "../support/pair.ts";
-import { onLan, routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 import { KERNEL_WIREGUARD, standIns } from "./stand-ins.ts";
 
 /** Logs each command and its input on one line. */

@@ -1,11 +1,19 @@
 /** Like a router, a gateway picks up a tunnelled TCP connection that it has forgotten, if a rule allows the packet. */
 import { fileURLToPath } from "node:url";
 import type { NetworkPlan, PlanAccess } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import {
+  PEER_A,
+  PEER_B,
+  planOf,
+  planPeer,
+  SERVICE_LAN,
+  SERVICE_ROUTED,
+  service,
+} from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, SERVICE_LAN, SERVICE_ROUTED, service } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const SCRIPT = fileURLToPath(new URL("./forgotten-flow.py", import.meta.url));
 const LANS = { a: "10.71.1.0/24", b: "10.71.3.0/24" };

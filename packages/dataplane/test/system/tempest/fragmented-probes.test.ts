@@ -1,8 +1,8 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { startPair } from "../support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const ADDRESSES = {
   4: { a: "10.71.2.1", b: "10.71.2.2" },

@@ -1,7 +1,7 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** Drops large packets without an ICMP message, and fragments too, as many paths do. */
 const NARROW = `table inet narrow { chain narrow { type filter hook prerouting priority -500;

@@ -1,9 +1,9 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { joinNetworks, legTowardB, networksPlan, TOWARD_B } from "@arctic/testkit/dataplanes/networks.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_C } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { joinNetworks, legTowardB, networksPlan, TOWARD_B } from "../support/networks.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { PEER_C } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 const SERVERS = { 4: "10.71.3.2", 6: "fd71:3::2" } as const;
 const TOWARD_C = "svc_7CX5ZZKBKACTAV9WEVGEMMVR02";

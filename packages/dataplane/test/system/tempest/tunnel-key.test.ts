@@ -1,11 +1,11 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { programArguments } from "../../../../../test/support/programs.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { routed, SERVICE_ROUTED } from "../support/plans.ts";
-import { type Child, missingForWorld } from "../support/world.ts";
 
 /** Real WireGuard between two data planes. `npm run bench -- continuity` measures the pause that a rotation causes. */
 const WAIT = { timeout: 30_000, interval: 200 };

@@ -1,9 +1,9 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { COUNT, hasGro, type Received, sendBursts } from "@arctic/testkit/traffic/udp-bursts.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { SERVICE_ROUTED } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
-import { COUNT, hasGro, type Received, sendBursts } from "./udp-bursts.ts";
 
 let pair: Pair;
 let received: Received;

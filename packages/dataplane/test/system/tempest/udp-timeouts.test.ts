@@ -1,7 +1,7 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** Sends two datagrams from each of `count` ports, in small bursts. */
 const SEND = `

@@ -1,12 +1,12 @@
 import { appendFile, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient, type FlowQuery, type FlowSide } from "@arctic/dataplane";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { LAN, LAPTOP, MAPPED, type Site, startSite } from "../devices/site.ts";
-import { type Pair, startPair } from "../support/pair.ts";
-import { routed, SERVICE_ROUTED } from "../support/plans.ts";
-import { missingForWorld, type World } from "../support/world.ts";
 
 const USERS = fileURLToPath(new URL("./users.py", import.meta.url));
 const PORT = 7100;

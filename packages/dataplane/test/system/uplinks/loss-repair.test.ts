@@ -1,9 +1,9 @@
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
+import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
 import { LINE_PROBE_PREFIX } from "../../../src/planning/names.ts";
-import { type Pair, startCarryingPair } from "../support/pair.ts";
-import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
-import { missingForWorld } from "../support/world.ts";
 
 /** The path from a to b loses packets, and the return path does not. A client pings the server continuously. */
 const SERVER = "10.71.3.2";

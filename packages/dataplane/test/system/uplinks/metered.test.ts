@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { makeNatWorld, type NatWorld } from "@arctic/testkit/dataplanes/nat-world.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { makeNatWorld, type NatWorld } from "../support/nat-world.ts";
-import { missingForWorld } from "../support/world.ts";
 
 describeUnlessMissing(await missingForWorld(), "a metered site behind a carrier's NAT", () => {
   let sites: NatWorld;

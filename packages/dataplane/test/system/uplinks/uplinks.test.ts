@@ -1,11 +1,11 @@
 import { fileURLToPath } from "node:url";
 import { connectDataplane, type DataplaneClient } from "@arctic/dataplane";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { useCubic } from "../../../../../test/support/congestion-control.ts";
-import { describeUnlessMissing } from "../../../../../test/support/needs.ts";
-import { programArguments } from "../../../../../test/support/programs.ts";
-import { PEER_A, PEER_B, planOf, planPeer, routed } from "../support/plans.ts";
-import { type Child, makeHosts, missingForWorld, type World } from "../support/world.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { type Child, makeHosts, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 
 /**
  * Each uplink has a NAT that accepts only addresses from its own network. Host a has a strict reverse path filter and
@@ -17,7 +17,7 @@ import { type Child, makeHosts, missingForWorld, type World } from "../support/w
 
 const HOSTS = ["client", "a", "nat0", "nat1", "b", "server"] as const;
 type Host = (typeof HOSTS)[number];
-const support = (name: string): string => fileURLToPath(new URL(`../support/${name}`, import.meta.url));
+const support = (name: string): string => fileURLToPath(new URL(`../../../../../testkit/src/traffic/${name}`, import.meta.url));
 const WAIT = { timeout: 60_000, interval: 200 };
 
 describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind NAT", () => {

@@ -1,4 +1,4 @@
-import { createRandom, type Random } from "../../../../../test/simulation/random.ts";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import type { Probe } from "../../../src/uplinks/line-health.ts";
 import { LineSelector } from "../../../src/uplinks/line-selector.ts";
 
