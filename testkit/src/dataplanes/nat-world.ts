@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { connectDataplane, type DataplaneClient, type PlanPeer, type PlanService } from "@arctic/dataplane";
+import type { DataplaneClient, PlanPeer, PlanService } from "@arctic/dataplane";
+import { dataplanesOn, startCluster } from "../cluster/cluster.ts";
 import { useCubic } from "../hosts/congestion-control.ts";
-import { programArguments } from "../base/programs.ts";
-import { planOf, planPeer, service } from "./plans.ts";
 import { type Child, makeHosts, type World } from "../hosts/world.ts";
+import { planOf, planPeer, service } from "./plans.ts";
 
 /**
  * Sites behind routers of different kinds, and a relay on the internet between them. Each site has a host with a data
@@ -227,19 +227,7 @@ async function build(world: World<string>, site: Site, sites: readonly Site[]): 
 }
 
 async function start(world: World<string>, number: number, built?: string): Promise<DataplaneClient> {
-  const socket = `${world.folder}/${number}.sock`;
-  const child = world.start(
-    `host${number}`,
-    process.execPath,
-    ...(built === undefined ? programArguments("arctic-dataplane") : [built]),
-    "--state-dir",
-    `${world.folder}/${number}`,
-    "--control-socket",
-    socket,
-    "--remove-on-stop",
-    "--log-format",
-    "text",
-  );
-  await child.waitFor(/dataplane_started/);
-  return connectDataplane(socket);
+  const host = `host${number}`;
+  const gateways = dataplanesOn([host], { file: built, flags: ["--remove-on-stop", "--log-format", "text"] });
+  return (await startCluster({ world, gateways })).dataplane(host);
 }

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { connectDataplane, type DataplaneClient, type Observation, type PlanService } from "@arctic/dataplane";
-import { programArguments, withNodeOptions } from "../base/programs.ts";
-import { PEER_A, PEER_B, planOf, planPeer, routed } from "./plans.ts";
+import type { DataplaneClient, Observation, PlanService } from "@arctic/dataplane";
+import { dataplanesOn, type Options, startCluster } from "../cluster/cluster.ts";
 import { type Child, type Host, makeWorld, type World } from "../hosts/world.ts";
+import { PEER_A, PEER_B, planOf, planPeer, routed } from "./plans.ts";
 
 const CLIENT = fileURLToPath(new URL("../traffic/lan-client.ts", import.meta.url));
 const SERVER = fileURLToPath(new URL("../traffic/lan-server.ts", import.meta.url));
@@ -46,8 +46,7 @@ export async function startPair(
 ): Promise<Pair> {
   const world = await makeWorld();
   try {
-    const program = main === undefined ? programArguments("arctic-dataplane") : withNodeOptions(main);
-    return await pairIn(world, wrapper, [process.execPath, ...program, ...flags]);
+    return await pairIn(world, { flags: [...flags, "--remove-on-stop", "--log-format", "text"], file: main, wrapper });
   } catch (error) {
     await world.destroy();
     throw error;
@@ -67,43 +66,40 @@ export async function startCarryingPair(): Promise<Pair> {
   }
 }
 
-async function pairIn(world: World, firstWrapper: readonly string[], node: readonly string[]): Promise<Pair> {
-  const command = [...firstWrapper, ...node];
+async function pairIn(world: World, options: Options): Promise<Pair> {
   const before = { a: await world.kernelStateOf("a"), b: await world.kernelStateOf("b") };
   await world.start("server", process.execPath, SERVER).waitFor(/listening/);
-  const [a, b] = await Promise.all([startHost(world, "a", command), startHost(world, "b", command)]);
-  const children = { a, b };
-  const clients = { a: await connect(world, "a"), b: await connect(world, "b") };
+  const cluster = await startCluster({ world, gateways: dataplanesOn<Host>(["a", "b"], options) });
+  const client = (host: DataplaneHost): DataplaneClient => cluster.dataplane(host);
   return {
     world,
-    process: (host) => children[host],
-    client: (host) => clients[host],
+    process: (host) => cluster.process(host, "arctic-dataplane"),
+    client,
     kernelBefore: (host) => before[host],
-    restart: async (host, more = [], wrapper = firstWrapper) => {
-      children[host] = await startHost(world, host, [...wrapper, ...node, ...more]);
-      clients[host] = await connect(world, host);
+    restart: async (host, flags = [], wrapper = options.wrapper) => {
+      await cluster.start(host, "arctic-dataplane", { flags, wrapper });
     },
     startAndKill: async (host, afterMs) => {
-      const child = launch(world, host, command);
+      const child = cluster.launch(host, "arctic-dataplane");
       await sleep(afterMs);
       await child.end("SIGKILL");
     },
     apply: async (entries, exits) => {
-      const [identityA, identityB] = await Promise.all([clients.a.identity(), clients.b.identity()]);
-      await clients.b.apply(planOf(PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], identityA)], exits));
-      await clients.a.apply(planOf(PEER_A, [planPeer(PEER_B, "b", ["10.71.2.2"], identityB)], entries));
+      const [identityA, identityB] = await Promise.all([client("a").identity(), client("b").identity()]);
+      await client("b").apply(planOf(PEER_B, [planPeer(PEER_A, "a", ["10.71.2.1"], identityA)], exits));
+      await client("a").apply(planOf(PEER_A, [planPeer(PEER_B, "b", ["10.71.2.2"], identityB)], entries));
     },
     active: async (host) => {
       const endsAt = performance.now() + 100_000;
       for (;;) {
-        const observation = await clients[host].observe();
+        const observation = await client(host).observe();
         if (observation.services.every((entry) => entry.state === "active")) return observation;
         if (performance.now() > endsAt) throw new Error(`not active: ${JSON.stringify(observation.services)}`);
         await sleep(100);
       }
     },
     service: async (host, serviceId) => {
-      const { services } = await clients[host].observe();
+      const { services } = await client(host).observe();
       const found = services.find((entry) => entry.service_id === serviceId);
       if (found === undefined) throw new Error(`${serviceId} is not in the observation`);
       return found;
@@ -113,32 +109,8 @@ async function pairIn(world: World, firstWrapper: readonly string[], node: reado
     ping: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -i 0.2 -W 2 ${address} || true`),
     pingAtOnce: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -l 3 -W 5 ${address} || true`),
     destroy: async () => {
-      clients.a.close();
-      clients.b.close();
+      cluster.close();
       await world.destroy();
     },
   };
-}
-
-const connect = (world: World, host: DataplaneHost): Promise<DataplaneClient> =>
-  connectDataplane(`${world.folder}/${host}.sock`);
-
-async function startHost(world: World, host: DataplaneHost, command: readonly string[]): Promise<Child> {
-  const child = launch(world, host, command);
-  await child.waitFor(/dataplane_started/);
-  return child;
-}
-
-function launch(world: World, host: DataplaneHost, command: readonly string[]): Child {
-  return world.start(
-    host,
-    ...command,
-    "--state-dir",
-    `${world.folder}/${host}`,
-    "--control-socket",
-    `${world.folder}/${host}.sock`,
-    "--remove-on-stop",
-    "--log-format",
-    "text",
-  );
 }

@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
-import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
-import { programArguments } from "../base/programs.ts";
-import { PEER_A, PEER_B, PEER_C, planOf, planPeer, SERVICE_LAN, SERVICE_ROUTED, service } from "./plans.ts";
+import type { DataplaneClient, PlanService } from "@arctic/dataplane";
+import { dataplanesOn, startCluster } from "../cluster/cluster.ts";
 import { makeTwoExitWorld, type World } from "../hosts/world.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer, SERVICE_LAN, SERVICE_ROUTED, service } from "./plans.ts";
 
 type Host = "a" | "b" | "c";
 type Routing = Partial<PlanService["routes"][number]>;
@@ -26,14 +26,14 @@ export async function startTwoExits(): Promise<TwoExits> {
   const world = await makeTwoExitWorld();
   try {
     await world.start("server", process.execPath, LAN_SERVER).waitFor(/listening/);
-    const [a, b, c] = await Promise.all([start(world, "a"), start(world, "b"), start(world, "c")]);
-    const clients = { a, b, c };
+    const cluster = await startCluster<Host>({ world, gateways: dataplanesOn(["a", "b", "c"]) });
+    const clients = { a: cluster.dataplane("a"), b: cluster.dataplane("b"), c: cluster.dataplane("c") };
     return {
       world,
       on: (host) => clients[host],
       apply: (toB, toC) => apply(clients, toB, toC),
       destroy: async () => {
-        for (const client of Object.values(clients)) client.close();
+        cluster.close();
         await world.destroy();
       },
     };
@@ -41,13 +41,6 @@ export async function startTwoExits(): Promise<TwoExits> {
     await world.destroy();
     throw error;
   }
-}
-
-async function start(world: World, host: Host): Promise<DataplaneClient> {
-  const flags = ["--state-dir", `${world.folder}/${host}`, "--control-socket", `${world.folder}/${host}.sock`];
-  const child = world.start(host, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
-  await child.waitFor(/dataplane_started/);
-  return connectDataplane(`${world.folder}/${host}.sock`);
 }
 
 async function apply(on: Record<Host, DataplaneClient>, toB: Routing, toC: Routing): Promise<void> {

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import type { DataplaneClient, PlanService } from "@arctic/dataplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
-import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Host, makeCrossedWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
+import { afterAll, beforeAll, expect, test } from "vitest";
 
 const missing = await missingForWorld();
 const TAGGED = fileURLToPath(new URL("./support/tagged-udp.ts", import.meta.url));
@@ -54,12 +54,8 @@ describeUnlessMissing(missing, "three hosts, two of them with the same LAN addre
     for (const name of ["client", "twin"] as const) {
       await world.start(name, process.execPath, TAGGED, "serve", name, "7777").waitFor(/listening/);
     }
-    for (const host of ["a", "b", "c"] as const) {
-      const flags = ["--state-dir", `${world.folder}/${host}`, "--control-socket", `${world.folder}/${host}.sock`];
-      const child = world.start(host, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
-      await child.waitFor(/dataplane_started/);
-      clients.set(host, await connectDataplane(`${world.folder}/${host}.sock`));
-    }
+    const cluster = await startCluster({ world, gateways: dataplanesOn<Host>(["a", "b", "c"]) });
+    for (const host of cluster.hosts) clients.set(host, cluster.dataplane(host));
     const [a, b, c] = await Promise.all([on("a").identity(), on("b").identity(), on("c").identity()]);
     const peers = [planPeer(PEER_A, "a", ["10.71.2.1"], a), planPeer(PEER_C, "c", ["10.71.4.1"], c)];
     await on("b").apply(

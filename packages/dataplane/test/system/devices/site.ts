@@ -3,12 +3,13 @@
  *
  *     laptop ── router ── wan0 gateway lan0 ── server
  */
+
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { deviceIpv6Address, wireguardPublicKey } from "@arctic/core/access";
-import { connectDataplane, type DataplaneClient, type PlanAccess, type PlanResolver } from "@arctic/dataplane";
-import { programArguments } from "@arctic/testkit/base/programs.ts";
+import type { DataplaneClient, PlanAccess, PlanResolver } from "@arctic/dataplane";
+import { Cluster, dataplanesOn } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, planOf } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 
@@ -83,15 +84,12 @@ async function wireUp(world: World<Place>): Promise<void> {
 }
 
 async function siteIn(world: World<Place>): Promise<Site> {
-  const socketPath = `${world.folder}/gateway.sock`;
-  const settings = [
-    `ARCTIC_DATAPLANE_STATE_DIR=${world.folder}/gateway`,
-    `ARCTIC_DATAPLANE_SOCKET=${socketPath}`,
+  const settings = {
     // A device has only IPv4, but each setting may name both families.
-    "ARCTIC_EXIT_ALLOW_HOST=10.71.3.1/32,fd71:3::1/128",
-    `ARCTIC_EXIT_ALLOW=${MAPPED},${LAN},${CLOUD},${LAPTOP}/32,fd71:3::/64`,
-    "ARCTIC_EXIT_SOURCES=10.0.0.0/8,fd71::/16",
-  ];
+    ARCTIC_EXIT_ALLOW_HOST: "10.71.3.1/32,fd71:3::1/128",
+    ARCTIC_EXIT_ALLOW: `${MAPPED},${LAN},${CLOUD},${LAPTOP}/32,fd71:3::/64`,
+    ARCTIC_EXIT_SOURCES: "10.0.0.0/8,fd71::/16",
+  };
   const resolvConf = await world.file("resolv.conf", "nameserver 203.0.113.1\n");
   const withResolvConf = ["sh", "-ec", 'mount --bind "$0" /etc/resolv.conf; umask 077; exec "$@"', resolvConf];
   const capabilities = /^CapabilityBoundingSet=(.+)$/m.exec(readFileSync(UNIT, "utf8"))?.[1] ?? "";
@@ -100,14 +98,13 @@ async function siteIn(world: World<Place>): Promise<Site> {
     "--no-new-privs",
     `--bounding-set=-all${capabilities.toLowerCase().replace(/ ?cap_/g, ",+")}`,
   ];
-  const program = [process.execPath, ...programArguments("arctic-dataplane")];
-  const command = [...withResolvConf, ...withUnitsRights, "env", ...settings, ...program];
+  const wrapper = [...withResolvConf, ...withUnitsRights];
+  const cluster = new Cluster({ world, gateways: dataplanesOn<Place>(["gateway"], { settings, wrapper }) });
   const gatewayKey = randomBytes(32);
   const laptopKey = randomBytes(32);
   const start = async () => {
-    const dataplane = world.start("gateway", ...command);
-    await dataplane.waitFor(/dataplane_started/);
-    const client = await connectDataplane(socketPath);
+    const dataplane = await cluster.start("gateway", "arctic-dataplane");
+    const client = cluster.dataplane("gateway");
     await client.devices({ private_key: gatewayKey.toString("base64url") });
     return { dataplane, client };
   };

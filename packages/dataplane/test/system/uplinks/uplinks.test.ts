@@ -1,11 +1,11 @@
 import { fileURLToPath } from "node:url";
-import { connectDataplane, type DataplaneClient } from "@arctic/dataplane";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
+import type { DataplaneClient } from "@arctic/dataplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
-import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
+import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { type Child, makeHosts, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
+import { afterAll, beforeAll, expect, test } from "vitest";
 
 /**
  * Each uplink has a NAT that accepts only addresses from its own network. Host a has a strict reverse path filter and
@@ -17,7 +17,8 @@ import { type Child, makeHosts, missingForWorld, type World } from "@arctic/test
 
 const HOSTS = ["client", "a", "nat0", "nat1", "b", "server"] as const;
 type Host = (typeof HOSTS)[number];
-const support = (name: string): string => fileURLToPath(new URL(`../../../../../testkit/src/traffic/${name}`, import.meta.url));
+const support = (name: string): string =>
+  fileURLToPath(new URL(`../../../../../testkit/src/traffic/${name}`, import.meta.url));
 const WAIT = { timeout: 60_000, interval: 200 };
 
 describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind NAT", () => {
@@ -47,11 +48,9 @@ describeUnlessMissing(await missingForWorld(), "a host with two uplinks behind N
   }
 
   async function start(host: "a" | "b", ...flags: string[]): Promise<typeof a> {
-    const socket = `${world.folder}/${host}.sock`;
-    const places = ["--state-dir", `${world.folder}/${host}`, "--control-socket", socket, "--remove-on-stop"];
-    const child = world.start(host, process.execPath, ...programArguments("arctic-dataplane"), ...places, ...flags);
-    await child.waitFor(/dataplane_started/);
-    return { child, client: await connectDataplane(socket) };
+    const gateways = dataplanesOn([host], { flags: ["--remove-on-stop", ...flags] });
+    const cluster = await startCluster({ world, gateways });
+    return { child: cluster.process(host, "arctic-dataplane"), client: cluster.dataplane(host) };
   }
 
   const lines = async () =>
