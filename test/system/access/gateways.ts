@@ -1,12 +1,13 @@
 /** Real data planes whose plans are derived from networks and rules, as their agents would derive them. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerId } from "@arctic/core";
 import { Access, type Network, type Rule } from "@arctic/core/access";
-import { connectDataplane, type DataplaneClient, type PlanService } from "@arctic/dataplane";
-import { planFromAccess } from "../../../packages/agent/src/network/plan-from-access.ts";
+import type { DataplaneClient, PlanService } from "@arctic/dataplane";
+import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
 import type { Child, World } from "@arctic/testkit/hosts/world.ts";
-import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { planFromAccess } from "../../../packages/agent/src/network/plan-from-access.ts";
 
 export const PEERS = { a: PEER_A, b: PEER_B, c: PEER_C } as const satisfies Record<string, PeerId>;
 export type Gateway = keyof typeof PEERS;
@@ -28,7 +29,13 @@ interface ApplyOptions {
 
 /** @param addresses the address at which one host reaches another, keyed by both names: `ab` is for a to reach b. */
 export async function startGateways(world: World, addresses: Readonly<Record<string, string>>): Promise<Gateways> {
-  const started = await Promise.all(ALL.map((host) => startGateway(world, host)));
+  const cluster = await startCluster<Gateway>({
+    world,
+    gateways: dataplanesOn(ALL, { flags: ["--denial-log", "on"] }),
+  });
+  const started = await Promise.all(
+    ALL.map(async (host) => ({ client: cluster.dataplane(host), identity: await cluster.dataplane(host).identity() })),
+  );
   const at = (host: Gateway) => started[ALL.indexOf(host)] as (typeof started)[number];
   const applyAt = async (host: Gateway, access: Access, more: readonly PlanService[]) => {
     const others = ALL.filter((other) => addresses[host + other] !== undefined);
@@ -44,25 +51,14 @@ export async function startGateways(world: World, addresses: Readonly<Record<str
   };
   return {
     client: (host) => at(host).client,
-    process: (host) => at(host).child,
+    process: (host) => cluster.process(host, "arctic-dataplane"),
     apply: async (networks, rules, { only, services = {} } = {}) => {
       const access = new Access(networks, rules);
       await Promise.all((only ?? ALL).map((host) => applyAt(host, access, services[host] ?? [])));
       if (only === undefined) await Promise.all(started.map(({ client }) => untilActive(client)));
     },
-    close: () => {
-      for (const { client } of started) client.close();
-    },
+    close: () => cluster.close(),
   };
-}
-
-async function startGateway(world: World, host: Gateway) {
-  const socket = `${world.folder}/${host}.sock`;
-  const flags = ["--state-dir", `${world.folder}/${host}`, "--control-socket", socket, "--denial-log", "on"];
-  const child = world.start(host, process.execPath, ...programArguments("arctic-dataplane"), ...flags);
-  await child.waitFor(/dataplane_started/);
-  const client = await connectDataplane(socket);
-  return { child, client, identity: await client.identity() };
 }
 
 async function untilActive(client: DataplaneClient): Promise<void> {
