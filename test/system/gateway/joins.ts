@@ -1,22 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  connectDataplane,
-  type DataplaneClient,
-  type PlanRoute,
-  type Trace,
-  type TraceRequest,
-} from "@arctic/dataplane";
-import { joinHops } from "../../../packages/cli/src/diagnosis/trace.ts";
-import {
-  PEER_A,
-  PEER_B,
-  PEER_C,
-  planOf,
-  planPeer,
-  service,
-} from "@arctic/testkit/dataplanes/plans.ts";
+import type { DataplaneClient, PlanRoute, Trace, TraceRequest } from "@arctic/dataplane";
+import { type Options, startCluster } from "@arctic/testkit/cluster/cluster.ts";
+import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
 import type { Child } from "@arctic/testkit/hosts/world.ts";
-import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { joinHops } from "../../../packages/cli/src/diagnosis/trace.ts";
 import { cable, FAR_NETWORKS, type Gateway, type Sites, STRANGER, shell } from "./sites.ts";
 
 /** The two ways to join the sites. */
@@ -137,31 +124,14 @@ export async function arcticJoin(
   isTransparent: boolean,
   addresses: Readonly<Record<Gateway, string>>,
 ): Promise<ArcticJoin> {
-  const running = new Map<Gateway, { child: Child; client: DataplaneClient }>();
-  const launch = (gateway: Gateway, ...more: string[]): Child => {
-    const flags = ["--state-dir", `${sites.folder}/${gateway}`, "--control-socket", `${sites.folder}/${gateway}.sock`];
-    const program = [process.execPath, ...programArguments("arctic-dataplane"), ...flags, "--log-format", "text"];
-    return sites.start(
-      gateway,
-      "sh",
-      "-c",
-      `${NAMES}; exec "$@"`,
-      `${sites.folder}/${gateway}-configuration`,
-      ...program,
-      ...more,
-    );
-  };
-  const start = async (gateway: Gateway): Promise<void> => {
-    const child = launch(gateway);
-    await child.waitFor(/dataplane_started/);
-    running.set(gateway, { child, client: await connectDataplane(`${sites.folder}/${gateway}.sock`) });
-  };
-  const clientOf = (gateway: Gateway | undefined): DataplaneClient => {
-    const found = gateway && running.get(gateway);
-    if (found === undefined) throw new Error(`${gateway} has no data plane`);
-    return found.client;
-  };
-  await Promise.all(path.map(start));
+  const optionsOf = (gateway: Gateway): Options => ({
+    wrapper: ["sh", "-c", `${NAMES}; exec "$@"`, `${sites.folder}/${gateway}-configuration`],
+    flags: ["--log-format", "text"],
+  });
+  const gateways = Object.fromEntries(path.map((gateway) => [gateway, { "arctic-dataplane": optionsOf(gateway) }]));
+  const cluster = await startCluster<Gateway>({ world: sites, gateways });
+  const clientOf = (gateway: Gateway): DataplaneClient => cluster.dataplane(gateway);
+  const processOf = (gateway: Gateway): Child => cluster.process(gateway, "arctic-dataplane");
   const more = {
     fully_transparent: isTransparent,
     routes: routes.map((route, at) => ({ ...route, route_id: at + 1, priority: 0 })),
@@ -185,8 +155,8 @@ export async function arcticJoin(
     afterFlush: async () => {},
     crash: async (gateway) => {
       clientOf(gateway).close();
-      await running.get(gateway)?.child.end("SIGKILL");
-      await start(gateway);
+      await processOf(gateway).end("SIGKILL");
+      await cluster.startHost(gateway);
     },
     trace: async (request) => {
       const near = await clientOf("entry").trace(request);
@@ -194,8 +164,8 @@ export async function arcticJoin(
       return joinHops(near.hops, far.hops);
     },
     logs: () =>
-      [...running].flatMap(([gateway, { child }]) =>
-        child
+      path.flatMap((gateway) =>
+        processOf(gateway)
           .output()
           .trim()
           .split("\n")
@@ -204,17 +174,17 @@ export async function arcticJoin(
       ),
     kill: async () => {
       for (const gateway of ENDS) clientOf(gateway).close();
-      await Promise.all(ENDS.map((gateway) => running.get(gateway)?.child.end("SIGKILL")));
+      await Promise.all(ENDS.map((gateway) => processOf(gateway).end("SIGKILL")));
     },
     cleanUp: async () => {
-      for (const child of ENDS.map((gateway) => launch(gateway, "--cleanup"))) {
+      for (const child of ENDS.map((gateway) =>
+        cluster.launch(gateway, "arctic-dataplane", { flags: ["--cleanup"] }),
+      )) {
         await child.ended;
         if (child.process.exitCode !== 0) throw new Error(`the clean-up failed: ${child.output()}`);
       }
     },
-    close: () => {
-      for (const { client } of running.values()) client.close();
-    },
+    close: () => cluster.close(),
   };
 }
 
