@@ -1,7 +1,13 @@
 /** The two ways to join the sites: plain routers, and a real cluster. */
-import { join } from "node:path";
-import type { Child } from "@arctic/testkit/hosts/world.ts";
+
 import { programArguments, withNodeOptions } from "@arctic/testkit/base/programs.ts";
+import {
+  AGENT_PORT,
+  builtFileIn,
+  Cluster as Launcher,
+  PROGRAMS,
+  type Program,
+} from "@arctic/testkit/cluster/cluster.ts";
 import type { Gateway } from "./matrix.ts";
 import { addressOf, GATEWAYS, LANS, type Sites, shell } from "./sites.ts";
 
@@ -28,13 +34,6 @@ export interface Cluster extends Gateways {
 /** Environment variables for a gateway's programs. */
 export type Settings = (gateway: Gateway) => Readonly<Record<string, string>>;
 
-const BUILT_FILES = {
-  arctic: "packages/cli/bin/arctic.js",
-  "arctic-agent": "packages/agent/dist/main.js",
-  "arctic-dataplane": "packages/dataplane/dist/main.js",
-} as const;
-const AGENT_PORT = 8080;
-
 /** The provider routes each site's networks, and the kernels of the gateways forward. */
 export function plainRouters(sites: Sites, networksOf = (gateway: Gateway) => [`${LANS[gateway]}.0/24`]): Gateways {
   const reroute = async (gateway: Gateway, address: string): Promise<void> => {
@@ -53,34 +52,28 @@ export function plainRouters(sites: Sites, networksOf = (gateway: Gateway) => [`
 
 /** @param checkout a built checkout whose programs run instead of the programs under test. */
 export function arcticGateways(sites: Sites, checkout?: string, settings?: Settings): Cluster {
-  const started: { gateway: Gateway; child: Child }[] = [];
-  const commandLine = (gateway: Gateway, program: keyof typeof BUILT_FILES): string[] => [
-    "env",
-    "LOG_FORMAT=text",
-    `API_PORT=${AGENT_PORT}`,
-    `ARCTIC_CONFIG=${sites.folder}/${gateway}.json`,
-    `ARCTIC_STATE_DIR=${sites.folder}/${gateway}-agent`,
-    `ARCTIC_DATAPLANE_STATE_DIR=${sites.folder}/${gateway}`,
-    `ARCTIC_DATAPLANE_SOCKET=${sites.folder}/${gateway}.sock`,
-    ...Object.entries(settings?.(gateway) ?? {}).map(([name, value]) => `${name}=${value}`),
-    process.execPath,
-    ...(checkout === undefined ? programArguments(program) : withNodeOptions(join(checkout, BUILT_FILES[program]))),
-  ];
-  const start = async (gateway: Gateway): Promise<void> => {
-    const dataplane = sites.start(gateway, ...commandLine(gateway, "arctic-dataplane"));
-    const agent = sites.start(gateway, ...commandLine(gateway, "arctic-agent"));
-    started.push({ gateway, child: dataplane }, { gateway, child: agent });
-    await Promise.all([dataplane.waitFor(/dataplane_started/), agent.waitFor(/agent.listening/)]);
+  const settingsOf = (gateway: Gateway) => ({ LOG_FORMAT: "text", ...settings?.(gateway) });
+  const optionsOf = (gateway: Gateway, program: Program) => ({
+    settings: settingsOf(gateway),
+    file: checkout && builtFileIn(checkout, program),
+  });
+  const programsOf = (gateway: Gateway) => Object.fromEntries(PROGRAMS.map((one) => [one, optionsOf(gateway, one)]));
+  const gateways = Object.fromEntries(GATEWAYS.map((gateway) => [gateway, programsOf(gateway)]));
+  const launcher = new Launcher<Gateway>({ world: sites, gateways });
+  const arctic = (gateway: Gateway, words: string): Promise<string> => {
+    const variables = Object.entries({
+      ARCTIC_CONFIG: `${sites.folder}/${gateway}.json`,
+      ARCTIC_STATE_DIR: `${sites.folder}/${gateway}-agent`,
+      ARCTIC_DATAPLANE_SOCKET: `${sites.folder}/${gateway}.sock`,
+      ...settingsOf(gateway),
+    }).map((pair) => pair.join("="));
+    const cli = checkout === undefined ? programArguments("arctic") : withNodeOptions(builtFileIn(checkout, "arctic"));
+    return sites.inside(gateway, "env", ...variables, process.execPath, ...cli, ...words.split(" "));
   };
-  const arctic = (gateway: Gateway, words: string): Promise<string> =>
-    sites.inside(gateway, ...commandLine(gateway, "arctic"), ...words.split(" "));
-  const identity = (gateway: Gateway): string =>
-    `--name ${gateway} --url https://127.0.0.1:${AGENT_PORT} --recovery-token-file ${sites.folder}/${gateway}-agent/recovery.token`;
   const form = async (): Promise<void> => {
-    await Promise.all(GATEWAYS.map(start));
+    await launcher.startAll();
     // The entry joins, because it may be behind NAT.
-    const created = await arctic("exit", `init ${identity("exit")} --license-key ${sites.folder}/license.key`);
-    await arctic("entry", `join ${/arctic1:\S+/.exec(created)?.[0]} ${identity("entry")}`);
+    await launcher.form(["exit", "entry"], arctic, () => `https://127.0.0.1:${AGENT_PORT}`);
   };
   return {
     form,
@@ -90,19 +83,11 @@ export function arcticGateways(sites: Sites, checkout?: string, settings?: Setti
       for (const gateway of GATEWAYS) await arctic("exit", `networks add ${LANS[gateway]}.0/24 --peer ${gateway}`);
       await arctic("exit", "access allow --name mesh --from all --to all");
     },
-    start,
+    start: (gateway) => launcher.startHost(gateway),
     killMainProcesses: async (gateway) => {
-      const own = started.filter((one) => one.gateway === gateway);
-      for (const { child } of own) child.process.kill("SIGKILL");
+      for (const program of PROGRAMS) launcher.process(gateway, program).process.kill("SIGKILL");
     },
     reroute: async () => {},
-    logs: () =>
-      started.flatMap(({ gateway, child }) =>
-        child
-          .output()
-          .trimEnd()
-          .split("\n")
-          .map((line) => `${gateway}: ${line}`),
-      ),
+    logs: () => launcher.logs(),
   };
 }
