@@ -2,12 +2,13 @@
  * A real cluster on the gateways, formed and changed with the CLI. The operator works from the wire,
  * through gateway a.
  */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { baseEnvironment } from "@arctic/testkit/base/programs.ts";
 import type { Ran } from "@arctic/testkit/cli/arctic.ts";
-import type { Child } from "@arctic/testkit/hosts/world.ts";
-import { baseEnvironment, programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Gateway as Programs, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import type { Program } from "./model/history.ts";
 import { cidrOf, connectedLans, type Gateway, type Host, type Setup, uplinkOf } from "./model/layout.ts";
 import type { Answer, Question } from "./questions.ts";
@@ -24,7 +25,6 @@ export interface Cluster {
 }
 
 export const PROGRAMS = ["arctic-dataplane", "arctic-agent"] as const;
-const IS_READY = { "arctic-dataplane": /dataplane_started/, "arctic-agent": /agent.listening/ };
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const isBuilt = (): boolean => process.env.ARCTIC_TEST_BUILT === "1";
 const nodeOptions = (): string[] => [
@@ -42,67 +42,49 @@ export async function formCluster(
   setup: Setup,
   agentSettings: Partial<Record<Gateway, readonly string[]>> = {},
 ): Promise<Cluster> {
-  const running = new Map<string, Child>();
-  const start = async (gateway: Gateway, program: Program) => {
-    const host = setup.hosts.find(({ name }) => name === gateway) as Host;
-    const settings = program === "arctic-agent" ? (agentSettings[gateway] ?? []) : [];
-    const child = sites.start(gateway, "env", ...settings, ...commandLineOf(sites, setup, host, program));
-    running.set(`${gateway} ${program}`, child);
-    await child.waitFor(IS_READY[program]);
-  };
-  const [run] = await Promise.all([
-    startCommand(sites),
-    ...setup.hosts.flatMap(({ name }) => PROGRAMS.map((program) => start(name, program))),
-  ]);
+  const gateways = Object.fromEntries(
+    setup.hosts.map((host) => [host.name, programsOf(setup, host, agentSettings[host.name] ?? [])]),
+  );
+  const [run, cluster] = await Promise.all([startCommand(sites), startCluster<Gateway>({ world: sites, gateways })]);
   const configOf = (gateway: Gateway) => `${sites.folder}/${gateway}.json`;
   const arctic = async (line: string, gateway: Gateway = "a") => {
     const { code, stdout, stderr } = await run(line, configOf(gateway));
     if (code !== 0) throw new Error(`arctic ${line} ended with ${code}: ${stderr.trim()}`);
     return stdout + stderr;
   };
-  const own = (name: Gateway) =>
-    `--name ${name} --url ${urlOf(name)} --recovery-token-file ${sites.folder}/${name}-agent/recovery.token`;
-  await arctic(`init ${own("a")} --license-key ${sites.folder}/license.key`);
-  for (const { name } of setup.hosts.filter((host) => host.name !== "a")) {
-    const ticket = /arctic1:\S+/.exec(await arctic("peers invite"))?.[0];
-    await arctic(`join ${ticket} ${own(name)}`, name);
-  }
+  const others = cluster.hosts.filter((name) => name !== "a");
+  await cluster.form(["a", ...others], (gateway, line) => arctic(line, gateway), urlOf);
   const questions = [process.execPath, ...nodeOptions(), pathOf("./questions.ts"), configOf("a"), urlOf("a")];
   const call = callsTo(sites.start("wire", ...questions));
   return {
     arctic,
     run: (line) => run(line, configOf("a")),
     ask: (asked) => call("ask", asked),
-    start,
-    stop: async (gateway, program, signal) => running.get(`${gateway} ${program}`)?.end(signal),
+    start: async (gateway, program) => {
+      await cluster.start(gateway, program);
+    },
+    stop: (gateway, program, signal) => cluster.process(gateway, program).end(signal),
   };
 }
 
-function commandLineOf(sites: Sites, setup: Setup, host: Host, program: Program): string[] {
+function programsOf(setup: Setup, host: Host, agentSettings: readonly string[]): Programs {
   const { name, allowHost, hasNamespace, isMetered, hasFlowLog } = host;
   const lans = connectedLans(setup, name).filter(({ link }) => link === "lan0");
-  const settings = {
-    "arctic-agent": [
-      `API_PORT=${AGENT_PORT}`,
-      `ARCTIC_ADVERTISE=${uplinkOf(name)}:${AGENT_PORT}`,
-      `ARCTIC_STATE_DIR=${sites.folder}/${name}-agent`,
-      ...(isMetered ? ["ARCTIC_METERED=on"] : []),
-    ],
-    "arctic-dataplane": [
-      `ARCTIC_DATAPLANE_STATE_DIR=${sites.folder}/${name}`,
-      ...(allowHost === "none" ? [] : [`ARCTIC_EXIT_ALLOW_HOST=${lans.map((lan) => cidrOf(lan[allowHost]))}`]),
-      ...(hasFlowLog ? ["ARCTIC_FLOW_LOG=on"] : []),
-    ],
-  }[program];
-  return [
-    ...(hasNamespace ? [] : ["setpriv", "--bounding-set=-sys_admin"]),
-    "env",
-    "LOG_FORMAT=text",
-    `ARCTIC_DATAPLANE_SOCKET=${sites.folder}/${name}.sock`,
-    ...settings,
-    process.execPath,
-    ...programArguments(program),
-  ];
+  const wrapper = hasNamespace ? [] : ["setpriv", "--bounding-set=-sys_admin"];
+  const ofAgent = {
+    ...Object.fromEntries(agentSettings.map((text) => text.split(/=(.*)/, 2))),
+    API_PORT: String(AGENT_PORT),
+    ARCTIC_ADVERTISE: `${uplinkOf(name)}:${AGENT_PORT}`,
+    ...(isMetered && { ARCTIC_METERED: "on" }),
+  };
+  const ofDataplane = {
+    ...(allowHost !== "none" && { ARCTIC_EXIT_ALLOW_HOST: lans.map((lan) => cidrOf(lan[allowHost])).join() }),
+    ...(hasFlowLog && { ARCTIC_FLOW_LOG: "on" }),
+  };
+  return {
+    "arctic-agent": { wrapper, settings: { ...ofAgent, LOG_FORMAT: "text" } },
+    "arctic-dataplane": { wrapper, settings: { ...ofDataplane, LOG_FORMAT: "text" } },
+  };
 }
 
 /** Keeps the CLI loaded in one process on the wire, so that commands take a tenth of the time. */
