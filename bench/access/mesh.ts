@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
+import { startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { probe, serve } from "@arctic/testkit/probes/probes.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
@@ -86,14 +87,12 @@ async function startSite(world: World<string>, number: number, rootsPath: string
   await shell(site, cable, "ip link set lo up", up("wan0", `10.70.0.${number}/24`), up("lan0", `10.71.${number}.1/24`));
   await shell(lan, up("eth0", `10.71.${number}.2/24`), `ip route add default via 10.71.${number}.1`);
   await serve(world, lan, [`10.71.${number}.2`], PORTS);
-  const path = `${world.folder}/${site}`;
-  const socket = `ARCTIC_DATAPLANE_SOCKET=${path}.sock`;
-  const dataplane = world.start(site, "env", socket, process.execPath, BUILT, "--state-dir", path, "--workers", "1");
-  await dataplane.waitFor(/dataplane_started/);
-  const settings = [socket, `ARCTIC_STATE_DIR=${path}-agent`, `ARCTIC_LICENSE_ROOTS=${rootsPath}`, "API_PORT=8080"];
-  const agent = world.start(site, "env", ...settings, process.execPath, AGENT);
-  await agent.waitFor(/agent\.listening/);
-  return { agent, dataplane };
+  const programs = {
+    "arctic-dataplane": { file: BUILT, flags: ["--workers", "1"] },
+    "arctic-agent": { file: AGENT, settings: { ARCTIC_LICENSE_ROOTS: rootsPath } },
+  };
+  const cluster = await startCluster({ world, gateways: { [site]: programs } });
+  return { agent: cluster.process(site, "arctic-agent"), dataplane: cluster.process(site, "arctic-dataplane") };
 }
 
 function composeLines(numbers: readonly number[]): string[] {

@@ -2,11 +2,12 @@ import { mkdtempSync, openSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { License, PeerId } from "@arctic/core";
-import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
-import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/linux/namespace.ts";
+import { startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { MAIN, programEnvironment, programOptions } from "../agent/program.ts";
+import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
+import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/linux/namespace.ts";
+import { MAIN, programEnvironment } from "../agent/program.ts";
 import { namespaceNamed, pidsOf } from "../dataplane/load.ts";
 import { makeMemoryGroup } from "../dataplane/memory-group.ts";
 import { BUILT, NODE } from "../dataplane/testbeds.ts";
@@ -47,19 +48,14 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
   const hubPids = () => pidsOf(namespaceNamed(world.name("hub")), /./);
 
   const startHub = async (): Promise<string> => {
-    const settings = {
-      ...programEnvironment(),
-      ARCTIC_DATAPLANE_SOCKET: `${world.folder}/hub.sock`,
-      ARCTIC_LICENSE_ROOTS: rootsPath,
-      API_PORT: "8080",
-    };
     // A real hub does not share its CPUs with its branches, so give the hub the highest priority.
-    const inGroup = `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`;
-    const start = (...argv: string[]) => world.start("hub", "sh", "-c", inGroup, "sh", "env", ...argv);
-    const node = [...Object.entries(settings).map((pair) => pair.join("=")), process.execPath];
-    const plane = start(...node.slice(-4), dataplane, "--state-dir", `${world.folder}/hub`, "--workers", "1");
-    const agent = start(`ARCTIC_STATE_DIR=${world.folder}/agent`, ...node, ...programOptions(), MAIN);
-    await plane.waitFor(/dataplane_started/);
+    const wrapper = ["sh", "-c", `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`, "sh"];
+    const settings = { ...programEnvironment(), ARCTIC_LICENSE_ROOTS: rootsPath };
+    const hub = {
+      "arctic-dataplane": { wrapper, file: dataplane, flags: ["--workers", "1"] },
+      "arctic-agent": { wrapper, file: MAIN, settings },
+    };
+    const agent = (await startCluster({ world, gateways: { hub } })).process("hub", "arctic-agent");
     return JSON.parse(await agent.waitFor(/^.*"agent\.listening".*}$/m)).tls_fingerprint;
   };
 
