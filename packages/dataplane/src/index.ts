@@ -1,6 +1,6 @@
 export type { ActivityReport } from "./activity/contract.ts";
 export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
-export { connectDataplane, type ObservedChange } from "./compat/exports/watch.ts";
+export type { ObservedChange } from "./compat/exports/watch.ts";
 export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
 export { decide, type Flow, type Verdict } from "./contract/decide.ts";
 export { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "./contract/gateway-report.ts";
@@ -23,6 +23,7 @@ export {
 } from "./contract/plan.ts";
 export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./contract/route-table.ts";
 export { UPLINK_STATES, type UplinkObservation } from "./contract/uplinks.ts";
+export { connectDataplane } from "./control/connect.ts";
 export type { DataplaneClient } from "./control/control-client.ts";
 export { ControlError } from "./control/control-protocol.ts";
 export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";

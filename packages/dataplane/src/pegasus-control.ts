@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, type FaultCode, fault, faultText } from "@arctic/core/faults";
 import type { RunSettings } from "./config.ts";
-import type { Site } from "./contract/gateway-report.ts";
+import type { SiteReport } from "./contract/gateway-report.ts";
 import type { Finding } from "./contract/inspection.ts";
 import type { NetworkPlan } from "./contract/plan.ts";
 import { messageOf } from "./linux/log.ts";
@@ -57,7 +57,7 @@ export class PegasusControl {
   }
 
   /** Records the reconciler's view of this host. Returns whether the plan must be sent to Pegasus again. */
-  noteSite(site: Site, faults: readonly Finding<FaultCode>[]): boolean {
+  noteSite(site: SiteReport, faults: readonly Finding<FaultCode>[]): boolean {
     const lostServiceIds = new Set(
       faults.filter(({ part }) => part === "exit").flatMap(({ serviceId }) => serviceId ?? []),
     );

@@ -1,5 +1,5 @@
 import type { ExitReports } from "./contract/exit-report.ts";
-import type { Site } from "./contract/gateway-report.ts";
+import type { SiteReport } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
 import { isMeteredPath, type NetworkPlan } from "./contract/plan.ts";
 import type { PegasusPeer, PegasusPlan } from "./pegasus/contract.ts";
@@ -15,7 +15,7 @@ export interface ExitStates {
   /** The peers on metered paths with little or no traffic. */
   restingIds?: ReadonlySet<string>;
   /** Until the host has been read, every address is assumed to be in one of its LANs. */
-  site: Site;
+  site: SiteReport;
 }
 
 export const initialExitStates = (): ExitStates => ({

@@ -160,7 +160,7 @@ export function serviceIdsInto(network: Network, entry: PeerId): string[] {
 const ALL_DEVICES = ".devices";
 
 /** The fields that identify a derived service. */
-interface Leg {
+interface DerivedPath {
   /** The destination network. */
   readonly name: string;
   readonly entry: PeerId;
@@ -207,7 +207,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
 /** The name of the services into a network. */
 export const legNameInto = (network: string): string => `network ${network}`;
 
-function serviceOf(id: string, { name, entry, exit, isMasked }: Leg, self: PeerId): PlanService {
+function serviceOf(id: string, { name, entry, exit, isMasked }: DerivedPath, self: PeerId): PlanService {
   return {
     service_id: id,
     name: legNameInto(name),
@@ -225,7 +225,7 @@ const BASE32 = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 /**
  * Derives a service id. It begins with 7, which the timestamp in a created service's id will not reach for millennia.
  */
-function serviceIdOf({ name, entry, exit, isMasked }: Leg): string {
+function serviceIdOf({ name, entry, exit, isMasked }: DerivedPath): string {
   const hash = createHash("sha256").update(`arctic/network-service/v1 ${entry} ${exit} ${name} ${isMasked}`).digest();
   return `svc_7${hash.subarray(0, 25).reduce((text, byte) => text + BASE32[byte % 32], "")}`;
 }

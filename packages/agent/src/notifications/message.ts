@@ -3,13 +3,13 @@ import type { ProblemEvent } from "./events.ts";
 import type { Batch } from "./machine.ts";
 
 /** The peer that posts. */
-export interface Site {
+export interface Sender {
   readonly id: string;
   readonly name: string;
 }
 
 export interface Message extends Batch {
-  readonly site: Site;
+  readonly site: Sender;
   readonly is_test: boolean;
 }
 
@@ -25,11 +25,11 @@ const EVENT_LINES_BYTES = 3_200;
 const PROBLEM_CHARS = 600;
 const NAME_CHARS = 100;
 
-export function eventsMessage(site: Site, batch: Batch): Message {
+export function eventsMessage(site: Sender, batch: Batch): Message {
   return { site, is_test: false, ...batch };
 }
 
-export function testMessage(site: Site): Message {
+export function testMessage(site: Sender): Message {
   return { site, is_test: true, events: [], dropped: 0 };
 }
 

@@ -17,7 +17,7 @@ import {
   savedPart,
   step,
 } from "./machine.ts";
-import { eventsMessage, type Site, testMessage } from "./message.ts";
+import { eventsMessage, type Sender, testMessage } from "./message.ts";
 import { observe } from "./observation.ts";
 import { StateFile } from "./state-file.ts";
 import { type Outcome, sendPost } from "./webhook.ts";
@@ -38,7 +38,7 @@ export interface NotifierOptions {
 
 /** The running peer. */
 export interface NotifierSource {
-  site(): Site;
+  site(): Sender;
   view(): ClusterView;
 }
 

@@ -11,13 +11,13 @@ import { countText } from "../view/format.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
-type Site = Omit<Overview["sites"][number], "state"> & { readonly state: ReturnType<typeof siteState> };
-type Shown = Omit<Overview, "sites"> & { readonly sites: readonly Site[] };
+type SiteRow = Omit<Overview["sites"][number], "state"> & { readonly state: ReturnType<typeof siteState> };
+type Shown = Omit<Overview, "sites"> & { readonly sites: readonly SiteRow[] };
 
 /** The number of rows shown per list, so that all lists fit on one screen. */
 const MAX_ROWS = 8;
 
-const REPAIR: Column<Site> = {
+const REPAIR: Column<SiteRow> = {
   head: "repair",
   cell: ({ repair_bps }) => (repair_bps === undefined ? "" : `${Math.round(repair_bps / 1000)} kbit/s`),
   align: "right",
@@ -69,7 +69,7 @@ function overviewText(
       lines.join("") +
       more(problems) +
       (not_checked.length === 0 ? "" : `\nNot checked: ${missingText(not_checked)}.`),
-    section<Site>(
+    section<SiteRow>(
       [
         { head: "site", cell: ({ name }) => name },
         state,

@@ -1,7 +1,7 @@
 /** Serves agents of 0.3 to 0.5, which know no descriptions, no names and no rules that expire. */
 import { EXIT, Failure } from "../host/failure.ts";
 
-interface Rule {
+interface RuleEnds {
   readonly name: string;
   readonly expires_at?: string | undefined;
 }
@@ -10,7 +10,7 @@ interface Rule {
 interface Sections {
   readonly networks?: readonly object[] | undefined;
   readonly devices?: readonly object[] | undefined;
-  readonly access?: readonly Rule[] | undefined;
+  readonly access?: readonly RuleEnds[] | undefined;
 }
 
 export function withoutDescriptions<T extends Sections>(file: T): T {
@@ -28,7 +28,7 @@ export function asOldAgentSees<T extends Sections>(file: T): T {
 }
 
 /** Throws a Failure if a rule expires. The agent would refuse that rule only after it has stored the earlier changes. */
-export function requireNoExpiry(rules: readonly Rule[], agent: string): void {
+export function requireNoExpiry(rules: readonly RuleEnds[], agent: string): void {
   const expiring = rules.find(({ expires_at }) => expires_at !== undefined);
   if (expiring === undefined) return;
   const message = `the rule ${expiring.name} has expires_at, and the agent of ${agent} is too old to know that field.`;

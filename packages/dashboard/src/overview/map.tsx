@@ -4,13 +4,13 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { countText, lossText, millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 
-type Site = Overview["sites"][number];
+type SiteSummary = Overview["sites"][number];
 
 const TONES = { idle: "calm", busy: "busy", lossy: "warn", broken: "bad" } as const;
 const MARGIN = { x: 60, y: 45 };
 
 interface Position {
-  readonly site: Site;
+  readonly site: SiteSummary;
   readonly x: number;
   readonly y: number;
   /** In degrees, clockwise from the top. */
@@ -21,7 +21,13 @@ interface Position {
  * Draws the sites on a circle, and the paths between them. A path is thicker with more traffic, and colored if it has a
  * problem.
  */
-export function ClusterMap({ sites, paths }: { readonly sites: readonly Site[]; readonly paths: readonly Path[] }) {
+export function ClusterMap({
+  sites,
+  paths,
+}: {
+  readonly sites: readonly SiteSummary[];
+  readonly paths: readonly Path[];
+}) {
   const [frame, width] = useWidth();
   const height = Math.min(420, Math.max(280, width * 0.55));
   // Sort by name, so that a site keeps its position when its state changes.
@@ -84,7 +90,7 @@ function SiteMark({ position: { site, x, y, angle } }: { position: Position }) {
   );
 }
 
-function layOut(sites: readonly Site[], width: number, height: number): Position[] {
+function layOut(sites: readonly SiteSummary[], width: number, height: number): Position[] {
   const radiusX = Math.max(60, width / 2 - MARGIN.x);
   const radiusY = Math.max(60, height / 2 - MARGIN.y);
   const round = Math.min(radiusX, radiusY);

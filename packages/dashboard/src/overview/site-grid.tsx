@@ -4,13 +4,19 @@ import { siteState } from "@arctic/agent/internal";
 import { millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 
-type Site = Overview["sites"][number];
+type SiteSummary = Overview["sites"][number];
 
 const TONES = { down: "bad", lossy: "warn", unknown: "calm", up: "good" } as const;
 const WORST_FIRST = Object.keys(TONES);
 
 /** Lists the sites, the worst first. A healthy site shows its traffic or, if it is idle, its round trip. */
-export function SiteGrid({ sites, paths }: { readonly sites: readonly Site[]; readonly paths: readonly Path[] }) {
+export function SiteGrid({
+  sites,
+  paths,
+}: {
+  readonly sites: readonly SiteSummary[];
+  readonly paths: readonly Path[];
+}) {
   const pathsByReporter = Map.groupBy(paths, ({ reporter_id }) => reporter_id);
   const pathsByPeer = Map.groupBy(paths, ({ peer_id }): string => peer_id);
   const items = sites.map((site) => {

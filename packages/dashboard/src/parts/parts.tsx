@@ -3,7 +3,7 @@ import { siteState } from "@arctic/agent/internal";
 import type { ComponentChildren } from "preact";
 import type { RequestError } from "../api/request.ts";
 
-type Site = Overview["sites"][number];
+type SiteSummary = Overview["sites"][number];
 
 const TONES: Readonly<Record<string, string>> = {
   active: "good",
@@ -39,11 +39,11 @@ export function StateBadge({ state }: { readonly state: string }) {
 }
 
 /** The state that `arctic status` shows for a peer. A follower is not a site. */
-export function peerWord(peer: Peer, site: Site | undefined): string {
+export function peerWord(peer: Peer, site: SiteSummary | undefined): string {
   return site ? siteState(site) : peer.is_follower ? "follower" : "unknown";
 }
 
-export function PeerBadge({ peer, site }: { peer: Peer; site: Site | undefined }) {
+export function PeerBadge({ peer, site }: { peer: Peer; site: SiteSummary | undefined }) {
   return <StateBadge state={peerWord(peer, site)} />;
 }
 

@@ -16,7 +16,7 @@ import { joinsNetworks, type Leg } from "./legs.ts";
 import { policyWithinSite } from "./mapped-addresses.ts";
 import type { RouteKind, RouteMatch } from "./match.ts";
 import type { PlanRoute, PlanService } from "./plan.ts";
-import { atOtherSites, atThisSite, type RouteTable, type Rule } from "./route-table.ts";
+import { type AllowedMatch, atOtherSites, atThisSite, type RouteTable } from "./route-table.ts";
 
 /**
  * Decides what happens to a flow. Pegasus at both ends, `access check`, `trace` and the deletion of outdated flows all
@@ -278,7 +278,12 @@ export function refusalOf(leg: Pick<Leg | PlanService, "refuse"> | undefined): R
   return leg?.refuse === undefined ? undefined : fault("service_refused", { refusal: leg.refuse });
 }
 
-function carried(legs: Carried["legs"], route: Carried["route"], next: Traffic, rules: readonly Rule[]): Carried {
+function carried(
+  legs: Carried["legs"],
+  route: Carried["route"],
+  next: Traffic,
+  rules: readonly AllowedMatch[],
+): Carried {
   const isProxied = next.protocol === PROTOCOLS.tcp && rules.every((rule) => rule.isProxied);
   return { type: "carried", legs, route, source: next.source, destination: next.destination, isProxied };
 }

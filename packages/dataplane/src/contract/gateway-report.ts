@@ -58,4 +58,4 @@ export const gatewayReportSchema = z.object({
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;
 
 /** The part of the report that is derived from the host's interfaces and routes. */
-export type Site = Pick<GatewayReport, "links" | "lans" | "port_forwards" | "faults">;
+export type SiteReport = Pick<GatewayReport, "links" | "lans" | "port_forwards" | "faults">;

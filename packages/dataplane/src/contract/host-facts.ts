@@ -1,5 +1,5 @@
 import { formatAddress, type IpAddress, networkOf, Prefixes, parseAddress, single } from "../addresses/cidr.ts";
-import type { GatewayReport, Site } from "./gateway-report.ts";
+import type { GatewayReport, SiteReport } from "./gateway-report.ts";
 import type { ExitPolicy } from "./plan.ts";
 
 /** What a decision needs to know about the host. */
@@ -19,7 +19,9 @@ export interface HostFacts {
 }
 
 /** Builds the facts from a gateway's report. A missing field imposes no restriction. */
-export function hostFactsOf(report: Partial<Site> & { readonly exit_policy?: ExitPolicy | undefined } = {}): HostFacts {
+export function hostFactsOf(
+  report: Partial<SiteReport> & { readonly exit_policy?: ExitPolicy | undefined } = {},
+): HostFacts {
   const { links = [], lans = [], faults = [], exit_policy = { allowHost: [], allow: [], sources: [] } } = report;
   const cidrs = links.flatMap(({ addresses }) => addresses);
   const networks = cidrs.flatMap((cidr) => networkOf(cidr) ?? []);

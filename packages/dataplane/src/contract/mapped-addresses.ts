@@ -1,7 +1,7 @@
 import { contains, overlaps, without } from "@arctic/core/match";
 import { type Cidr, formatCidr, moved, outermost, parseCidr } from "../addresses/cidr.ts";
 import type { ExitPolicy } from "./plan.ts";
-import type { RouteTable, Rule } from "./route-table.ts";
+import type { AllowedMatch, RouteTable } from "./route-table.ts";
 
 /** Converts address lists between real and mapped form, to match packets on either side of the mapping. */
 
@@ -45,7 +45,7 @@ export function policyWithinSite(table: RouteTable, policy: ExitPolicy): ExitPol
  * Returns the rules for packets that carry this site's real addresses. If nothing is mapped, returns the table's own
  * list.
  */
-export function realRules({ mapped, networks, rules }: RouteTable): readonly Rule[] {
+export function realRules({ mapped, networks, rules }: RouteTable): readonly AllowedMatch[] {
   if (mapped.length === 0) return rules;
   const reals = mapped.map(({ real }) => real);
   const own = (list: readonly Cidr[]): Cidr[] =>

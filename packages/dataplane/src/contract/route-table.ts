@@ -22,7 +22,7 @@ import type { NetworkPlan, PlanAccess, PlanDevices, PlanRoute } from "./plan.ts"
  */
 
 /** Connections that a rule allows, in mapped addresses. */
-export interface Rule extends Match {
+export interface AllowedMatch extends Match {
   readonly isProxied: boolean;
 }
 
@@ -39,7 +39,7 @@ export interface Lookup {
   /** The routes whose addresses and ports match, with the preferred route first. */
   readonly routes: readonly RouteMatch<Leg>[];
   /** The rules that allow the connection, whichever route carries it. */
-  readonly rules: readonly Rule[];
+  readonly rules: readonly AllowedMatch[];
 }
 
 export interface RouteTableInput {
@@ -76,7 +76,7 @@ export class RouteTable {
    * addresses.
    */
   readonly devicesSeeingMapped: readonly Cidr[];
-  readonly rules: readonly Rule[];
+  readonly rules: readonly AllowedMatch[];
   readonly hasResolver?: boolean;
   /** The routes of entry legs use the clients' real addresses. */
   readonly legs: readonly Leg[];
@@ -85,7 +85,7 @@ export class RouteTable {
   readonly #routesByKey = new Map<string, RankedRoute<Leg>[]>();
   readonly #matcherByKey = new Map<string, Matcher<Leg>>();
   #legsByKey: Map<string, { leg: Leg }[]> | undefined;
-  #rulesFor: ((traffic: Traffic) => Rule[]) | undefined;
+  #rulesFor: ((traffic: Traffic) => AllowedMatch[]) | undefined;
 
   constructor({ services, access, cannotMap = false, hasResolver = false }: RouteTableInput) {
     this.hasResolver = hasResolver;
@@ -156,7 +156,7 @@ export class RouteTable {
   }
 
   /** The rules that allow a connection, given in mapped addresses. */
-  rulesFor(traffic: Traffic): Rule[] {
+  rulesFor(traffic: Traffic): AllowedMatch[] {
     if (this.rules.length === 0) return [];
     this.#rulesFor ??= ruleIndex(this.rules);
     return this.#rulesFor(traffic);
@@ -211,7 +211,7 @@ function translated(mapped: readonly OwnNetwork[], address: IpAddress, from: Sid
 type Side = "real" | "seen";
 
 /** Indexes the rules by source and destination, so that a lookup costs no more for large sets than for small sets. */
-function ruleIndex(rules: readonly Rule[]): (traffic: Traffic) => Rule[] {
+function ruleIndex(rules: readonly AllowedMatch[]): (traffic: Traffic) => AllowedMatch[] {
   const bySources = Map.groupBy(rules, ({ sources }) => sources);
   const sets = new Set(rules.flatMap(({ sources, destinations }) => [sources, destinations]));
   const members = [...sets].flatMap((set) => set.map((network) => ({ set, network })));

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import * as z from "zod";
 import { activityReportSchema } from "../activity/contract.ts";
+import { createLineReader } from "../base/line-reader.ts";
 import { lookupRequestSchema, lookupSchema } from "../contract/dns/lookup.ts";
 import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
 import {
@@ -18,7 +19,6 @@ import {
   observationSchema,
 } from "../contract/plan.ts";
 import { flowQuerySchema, flowSearchSchema, topReportSchema, topRequestSchema } from "../traffic/contract.ts";
-import { createLineReader } from "./line-reader.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
 

@@ -1,7 +1,7 @@
 import { type Fault, faultText } from "@arctic/core/faults";
 import { type Cidr, formatCidr, isInCidr, parseAddress } from "../addresses/cidr.ts";
 import { RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/dns/resolver.ts";
-import type { NetworkFaultCode, Site } from "../contract/gateway-report.ts";
+import type { NetworkFaultCode, SiteReport } from "../contract/gateway-report.ts";
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -50,7 +50,7 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   /** The routes into those networks. The caller passes them to the next run. */
   readonly expectedRoutes: readonly HostRoute[];
   readonly routes: RouteTable;
-  readonly site: Site;
+  readonly site: SiteReport;
   /** Undefined if the plan has no resolver. */
   readonly resolver: ResolverAddresses | undefined;
   /** Why this host cannot serve a network, by the network's real address range. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { isWholeProtocol, type Match, type PortRange, PROTOCOLS } from "@arctic/core/match";
 import { type Cidr, formatCidr } from "../addresses/cidr.ts";
-import type { Rule } from "../contract/route-table.ts";
+import type { AllowedMatch } from "../contract/route-table.ts";
 import { ENTRY_ROLE, EXIT_ROLE, markText, REFUSE_ROLE } from "../planning/mark.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
@@ -85,7 +85,7 @@ export const countDenial = ({ access }: Ruleset): string[] => (access === undefi
 export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet[]; chains: Chain[] } {
   const sets = new AddressSets();
   const { real = [], mapped = real } = access ?? {};
-  const unproxied = (rules: readonly Rule[], direction: Direction) =>
+  const unproxied = (rules: readonly AllowedMatch[], direction: Direction) =>
     sets.conditionsOf(
       rules.filter(({ isProxied }) => !isProxied),
       direction,

@@ -2,7 +2,7 @@ import type { LinkTraffic } from "../activity/contract.ts";
 import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExcessClient } from "../contract/excess.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
-import type { Site } from "../contract/gateway-report.ts";
+import type { SiteReport } from "../contract/gateway-report.ts";
 import type { Leg } from "../contract/legs.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
@@ -85,7 +85,7 @@ export interface PegasusPlan extends RouteTableInput {
   readonly stunPort?: number;
   /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
-  readonly site?: Site;
+  readonly site?: SiteReport;
 }
 
 export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };

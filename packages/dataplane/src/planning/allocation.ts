@@ -24,7 +24,7 @@ const LAST_CAPTURE_PORT = 65_000;
 /** The UDP port on which Pegasus exchanges STUN with other hosts. */
 export const STUN_PORT = FIRST_CAPTURE_PORT;
 /** The UDP port on which the data plane exchanges the probes of uplinks. */
-export const LINE_PROBE_PORT = STUN_PORT - 1;
+export const UPLINK_PROBE_PORT = STUN_PORT - 1;
 /** The loopback UDP port for a peer's tunnel packets while they travel over links. Indices begin at 1. */
 export const packetPort = (peerIndex: number): number => FIRST_CAPTURE_PORT + peerIndex;
 

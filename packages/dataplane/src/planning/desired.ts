@@ -1,5 +1,5 @@
 import type { FaultCode } from "@arctic/core/faults";
-import type { Site } from "../contract/gateway-report.ts";
+import type { SiteReport } from "../contract/gateway-report.ts";
 import type { Finding } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
@@ -58,7 +58,7 @@ export interface DesiredKernel extends DesiredObjects {
   /** The WireGuard interface. Absent if no peer has a tunnel. */
   readonly tunnel?: DesiredTunnel | undefined;
   readonly table: RouteTable;
-  readonly site: Omit<Site, "faults">;
+  readonly site: Omit<SiteReport, "faults">;
   readonly ruleset: Ruleset;
   /** The services' own addresses. These objects belong to the host's namespace. */
   readonly interfaces: InterfaceParts;

@@ -93,7 +93,7 @@ export function connectedListener(packetLogGroup: number): Readonly<Record<4 | 6
 export const TRACE_PAYLOAD = "4172637469635472";
 
 /** The first bytes of the STUN transaction id in an uplink probe and its answer, as hexadecimal digits. */
-export const LINE_PROBE_PREFIX = "6c696e65";
+export const UPLINK_PROBE_PREFIX = "6c696e65";
 
 /** The user id of Pegasus' workers. It is below systemd's dynamic range, and no distribution assigns it. */
 export const WORKER_UID = 60961;

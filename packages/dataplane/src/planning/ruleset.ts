@@ -1,7 +1,7 @@
 import type { Cidr } from "../addresses/cidr.ts";
 import type { RouteClass, RoutePorts } from "../contract/match.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
-import type { OwnNetwork, Rule } from "../contract/route-table.ts";
+import type { AllowedMatch, OwnNetwork } from "../contract/route-table.ts";
 import type { PlainNetworks } from "./plain/plain-networks.ts";
 
 /** The contents of the inner nftables table, as data. `nft.ts` converts it to text. */
@@ -70,8 +70,8 @@ export interface AccessRuleset {
   /**
    * `real` has the rules for packets with this site's real addresses, and `mapped` the rules for packets in tunnels.
    */
-  readonly real: readonly Rule[];
-  readonly mapped: readonly Rule[];
+  readonly real: readonly AllowedMatch[];
+  readonly mapped: readonly AllowedMatch[];
   /** Destinations that no rule opens: other gateways, and the LANs of an exit to the internet. */
   readonly closed: readonly Cidr[];
   /** The host's addresses whose port forwards count as part of the internet. */

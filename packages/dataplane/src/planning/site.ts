@@ -1,6 +1,6 @@
 import { contains, overlaps } from "@arctic/core/match";
 import { type Cidr, formatAddress, formatCidr, type IpAddress, isInCidr, outermost } from "../addresses/cidr.ts";
-import type { Site } from "../contract/gateway-report.ts";
+import type { SiteReport } from "../contract/gateway-report.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./host-info.ts";
 import { addressesOn, connectedNetworksOf, isContainerLink, isForeignLink, isTunnelLink } from "./host-links.ts";
@@ -46,7 +46,7 @@ export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
 }
 
 /** Describes the host's site: its interfaces, its LANs and its addresses for port forwards. Pure. */
-export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostConfig): Omit<Site, "faults"> {
+export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostConfig): Omit<SiteReport, "faults"> {
   const outward = outwardLinks(table, host);
   const links = host.links.filter(
     (link) => addressesOn(link).length > 0 && !link.isLoopback && link.name !== DEVICE_LINK,

@@ -39,12 +39,12 @@ export class QuickTable {
   set(rules: readonly string[], written = (): void => {}): void {
     const table = `inet ${this.#name}`;
     const chain = `inet ${this.#name} sent`;
-    const lines = rules.map((rule) => `add rule ${chain} ${rule}`);
+    const uplinks = rules.map((rule) => `add rule ${chain} ${rule}`);
     const text = [
       `add table ${table}`,
       `flush table ${table}`,
       `add chain ${chain} { ${hookText(this.#hook)}; }`,
-      ...lines,
+      ...uplinks,
     ];
     if (this.#wanted === text.join("\n")) return;
     this.#wanted = text.join("\n");

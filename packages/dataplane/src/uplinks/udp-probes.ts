@@ -3,8 +3,8 @@ import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.t
 import type { NetworkPlan } from "../contract/plan.ts";
 import { decodeStun, encodeStun, type ProbeCounts } from "../pegasus/paths/stun.ts";
 import { type Datagram, WildcardUdpPort } from "../pegasus/paths/wildcard-udp-port.ts";
-import { LINE_PROBE_PORT } from "../planning/allocation.ts";
-import { LINE_PROBE_PREFIX } from "../planning/names.ts";
+import { UPLINK_PROBE_PORT } from "../planning/allocation.ts";
+import { UPLINK_PROBE_PREFIX } from "../planning/names.ts";
 import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
 /**
@@ -65,7 +65,7 @@ export class UdpProbes {
     this.#plan = plan;
     this.#ownPrefix = prefixFor(plan.peer_id);
     if (plan.peers.length === 0) this.close();
-    else this.#port ??= new WildcardUdpPort(LINE_PROBE_PORT, (datagram) => this.#receive(datagram));
+    else this.#port ??= new WildcardUdpPort(UPLINK_PROBE_PORT, (datagram) => this.#receive(datagram));
   }
 
   /** Sends a probe, and calls `answered` if the peer answers. */
@@ -137,4 +137,4 @@ export class UdpProbes {
 }
 
 const prefixFor = (peerId: string): string =>
-  LINE_PROBE_PREFIX + createHash("sha256").update(peerId).digest("hex").slice(0, 8);
+  UPLINK_PROBE_PREFIX + createHash("sha256").update(peerId).digest("hex").slice(0, 8);

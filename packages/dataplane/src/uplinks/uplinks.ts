@@ -12,11 +12,11 @@ import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { UPLINKS_TABLE } from "../planning/names.ts";
 import type { TunnelController } from "../tempest/tunnel-controller.ts";
 import type { WireguardEndpoint } from "../tempest/wireguard.ts";
-import { type HostLine, hostLine, sourceFor, type Target, tcpTargets, udpTargets } from "./host-lines.ts";
-import type { Probe } from "./line-health.ts";
-import { UDP_PACE } from "./line-monitor.ts";
-import { LineSelector } from "./line-selector.ts";
+import type { Probe } from "./health.ts";
+import { type HostUplink, hostUplink, sourceFor, type Target, tcpTargets, udpTargets } from "./host-uplinks.ts";
+import { UDP_PACE } from "./monitor.ts";
 import { QuickTable, type QuickTableAccess } from "./quick-table.ts";
+import { UplinkSelector } from "./selector.ts";
 import { askByTcp } from "./tcp-probe.ts";
 import { type Steering, steeringRules } from "./tunnel-steering.ts";
 import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
@@ -54,13 +54,13 @@ const FAULT_BY_STATE: Readonly<Partial<Record<UplinkState, Fault>>> = {
 export class Uplinks {
   readonly #options: UplinksOptions;
   readonly #names: readonly string[];
-  readonly #selector: LineSelector;
+  readonly #selector: UplinkSelector;
   readonly #probes: UdpProbes;
   readonly #table: QuickTable;
   readonly #traffic = new UplinkRates();
   #user: UplinksUser | undefined;
   #known: { readonly plan: NetworkPlan; readonly hostInfo: HostInfo } | undefined;
-  #lineByName: ReadonlyMap<string, HostLine> = new Map();
+  #uplinkByName: ReadonlyMap<string, HostUplink> = new Map();
   #udpTargets: ReadonlyMap<string, Target> = new Map();
   #tcpTargets: ReadonlyMap<string, WireguardEndpoint> = new Map();
   /** The tunnel's endpoints from which the targets were derived. */
@@ -82,7 +82,7 @@ export class Uplinks {
   constructor(options: UplinksOptions) {
     this.#options = options;
     this.#names = options.uplinkSettings.map(({ name }) => name);
-    this.#selector = new LineSelector(options.uplinkSettings);
+    this.#selector = new UplinkSelector(options.uplinkSettings);
     // Do not answer probes on a standby uplink, so that peers do not keep it busy.
     this.#probes = new UdpProbes({
       answersAt: (address) => !this.#standby.some(({ addresses }) => addresses.includes(address)),
@@ -98,9 +98,9 @@ export class Uplinks {
   }
 
   /** The uplinks that TCP may use now, best first. */
-  get usable(): readonly HostLine[] {
+  get usable(): readonly HostUplink[] {
     return this.#selector.usable.flatMap(({ name, state }) =>
-      state === "missing" ? [] : (this.#lineByName.get(name) ?? []),
+      state === "missing" ? [] : (this.#uplinkByName.get(name) ?? []),
     );
   }
 
@@ -116,7 +116,7 @@ export class Uplinks {
     this.#isMetered = plan.is_metered === true;
     if (this.#names.length === 0) return;
     this.#known = { plan, hostInfo };
-    this.#lineByName = new Map(this.#names.map((name) => [name, hostLine(name, this.#names, hostInfo)]));
+    this.#uplinkByName = new Map(this.#names.map((name) => [name, hostUplink(name, this.#names, hostInfo)]));
     this.#tcpTargets = tcpTargets(plan, this.#names, hostInfo);
     this.#selector.tcp.setTargets([...this.#tcpTargets.keys()]);
     this.#endpoints = undefined;
@@ -129,7 +129,7 @@ export class Uplinks {
    */
   isBackup(address?: IpAddress): boolean {
     if (address === undefined) return this.#selector.usable[0]?.isBackup === true;
-    const hasAddress = (name: string) => this.#lineByName.get(name)?.addresses.includes(formatAddress(address));
+    const hasAddress = (name: string) => this.#uplinkByName.get(name)?.addresses.includes(formatAddress(address));
     return this.#options.uplinkSettings.some(({ name, isBackup }) => isBackup && hasAddress(name));
   }
 
@@ -151,16 +151,16 @@ export class Uplinks {
   /** Returns the state of each uplink, or undefined if no uplinks are configured. */
   observe(): UplinkObservation[] | undefined {
     if (this.#names.length === 0) return undefined;
-    const { lines, usable } = this.#selector;
-    return lines.map((line) => {
-      const { name, state, rttMs, loss } = line;
-      const { addresses = [] } = this.#lineByName.get(name) ?? {};
+    const { uplinks, usable } = this.#selector;
+    return uplinks.map((uplink) => {
+      const { name, state, rttMs, loss } = uplink;
+      const { addresses = [] } = this.#uplinkByName.get(name) ?? {};
       const { bytesIn, bytesOut } = this.#traffic.totalOf(name);
       const [rateIn, rateOut] = this.#traffic.bitsPerSecond(name);
-      const place = state === "down" || state === "missing" ? -1 : usable.indexOf(line);
+      const place = state === "down" || state === "missing" ? -1 : usable.indexOf(uplink);
       return {
         name,
-        is_backup: line.isBackup,
+        is_backup: uplink.isBackup,
         state,
         reason: this.#reasonFor(name, state),
         addresses: [...addresses],
@@ -182,10 +182,10 @@ export class Uplinks {
     await this.#table.remove();
   }
 
-  get #standby(): HostLine[] {
-    const { lines, usable } = this.#selector;
+  get #standby(): HostUplink[] {
+    const { uplinks, usable } = this.#selector;
     if (usable[0]?.isBackup === true) return [];
-    return lines.flatMap(({ name, isBackup }) => (isBackup ? (this.#lineByName.get(name) ?? []) : []));
+    return uplinks.flatMap(({ name, isBackup }) => (isBackup ? (this.#uplinkByName.get(name) ?? []) : []));
   }
 
   #schedule(delayMs: number): void {
@@ -211,7 +211,9 @@ export class Uplinks {
   #advance(now: number): void {
     const isSurveyDue = now - this.#surveyedAt >= SURVEY_EVERY_MS;
     if (isSurveyDue) this.#survey(now);
-    const present = [...this.#lineByName.values()].flatMap((line) => (line.fault === undefined ? line.name : []));
+    const present = [...this.#uplinkByName.values()].flatMap((uplink) =>
+      uplink.fault === undefined ? uplink.name : [],
+    );
     const { udp, tcp } = this.#selector.advance(new Set(present), this.#isBusy, now);
     for (const probe of udp) this.#sendUdp(probe);
     for (const probe of tcp) this.#sendTcp(probe);
@@ -275,7 +277,7 @@ export class Uplinks {
    */
   #probeSource(name: string, to: string): string | undefined {
     const route = this.#known && routeTo(to, routesBy(name, this.#known.hostInfo));
-    return route && sourceFor(this.#lineByName.get(name), to);
+    return route && sourceFor(this.#uplinkByName.get(name), to);
   }
 
   #udpProbe(name: string, key: string): (UdpProbe & { readonly from: string }) | undefined {
@@ -287,7 +289,7 @@ export class Uplinks {
   }
 
   #sendUdp(probe: Probe): void {
-    const way = this.#udpProbe(probe.line, probe.target);
+    const way = this.#udpProbe(probe.uplink, probe.target);
     if (way === undefined) return;
     this.#probes.ask(way, (seen) => {
       this.#publicByAddress.set(way.from, seen);
@@ -297,7 +299,7 @@ export class Uplinks {
 
   #sendTcp(probe: Probe): void {
     const to = this.#tcpTargets.get(probe.target);
-    const from = to && this.#probeSource(probe.line, to.address);
+    const from = to && this.#probeSource(probe.uplink, to.address);
     if (to !== undefined && from !== undefined)
       askByTcp(from, to, () => this.#selector.tcp.receive(probe, performance.now()));
   }
@@ -309,29 +311,31 @@ export class Uplinks {
   #invite(now: number): void {
     this.#invitedAt = now;
     const standby = this.#standby;
-    const lines = [...this.#lineByName.values()].filter((line) => !standby.includes(line));
+    const uplinks = [...this.#uplinkByName.values()].filter((uplink) => !standby.includes(uplink));
     for (const [key, { peerId }] of this.#udpTargets) {
       if (this.#restingIds.has(peerId)) continue;
-      const reaches = ({ name }: HostLine) => this.#selector.udp.healthOf(name)?.reaches(key, now);
-      const way = this.#udpProbe(lines.find(reaches)?.name ?? "", key);
+      const reaches = ({ name }: HostUplink) => this.#selector.udp.healthOf(name)?.reaches(key, now);
+      const way = this.#udpProbe(uplinks.find(reaches)?.name ?? "", key);
       if (way === undefined) continue;
-      for (const own of lines.flatMap((line) => (reaches(line) === false && sourceFor(line, way.from)) || []))
+      for (const own of uplinks.flatMap((uplink) => (reaches(uplink) === false && sourceFor(uplink, way.from)) || []))
         this.#probes.invite(way, this.#publicByAddress.get(own) ?? own);
     }
   }
 
   #steering(now: number): Steering {
-    const { lines, usable } = this.#selector;
+    const { uplinks, usable } = this.#selector;
     const sources = [...this.#udpTargets].flatMap(([key, { endpoints }]) => {
-      const way = this.#udpProbe(this.#selector.lineTo(key, now) ?? "", key);
+      const way = this.#udpProbe(this.#selector.uplinkTo(key, now) ?? "", key);
       return way !== undefined && way.to === endpoints[0] ? way : [];
     });
     const proven = usable.filter(({ state }) => state === "up" || state === "tcp_only");
-    const left = lines.filter((line) => line !== usable[0] && (!usable.includes(line) || (line.loss ?? 0) > POOR_LOSS));
-    const evictions = left.flatMap((line) =>
-      (this.#lineByName.get(line.name)?.addresses ?? []).flatMap((address) => {
-        const others = proven.filter((other) => other !== line);
-        const [to] = others.flatMap(({ name }) => sourceFor(this.#lineByName.get(name), address) ?? []);
+    const left = uplinks.filter(
+      (uplink) => uplink !== usable[0] && (!usable.includes(uplink) || (uplink.loss ?? 0) > POOR_LOSS),
+    );
+    const evictions = left.flatMap((uplink) =>
+      (this.#uplinkByName.get(uplink.name)?.addresses ?? []).flatMap((address) => {
+        const others = proven.filter((other) => other !== uplink);
+        const [to] = others.flatMap(({ name }) => sourceFor(this.#uplinkByName.get(name), address) ?? []);
         return to === undefined ? [] : { address, to };
       }),
     );
@@ -340,12 +344,12 @@ export class Uplinks {
 
   /** Says why an uplink does not work. Undefined if it does. */
   #reasonFor(name: string, state: UplinkState): string | undefined {
-    const found = this.#lineByName.get(name)?.fault ?? FAULT_BY_STATE[state];
+    const found = this.#uplinkByName.get(name)?.fault ?? FAULT_BY_STATE[state];
     return found && faultText(found);
   }
 
   #logStates(): void {
-    for (const { name, state } of this.#selector.lines) {
+    for (const { name, state } of this.#selector.uplinks) {
       if ((this.#stateByName.get(name) ?? "unknown") === state) continue;
       this.#stateByName.set(name, state);
       const reason = this.#reasonFor(name, state);

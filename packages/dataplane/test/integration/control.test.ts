@@ -14,8 +14,8 @@ import {
 } from "@arctic/dataplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { MAX_LINE_BYTES } from "../../src/base/line-reader.ts";
 import { type ControlHandler, type ControlServer, groupId, serveControl } from "../../src/control/control-server.ts";
-import { MAX_LINE_BYTES } from "../../src/control/line-reader.ts";
 import { plan, routed } from "../unit/support/example.ts";
 
 const IDENTITY: DataplaneIdentity = {

@@ -7,7 +7,7 @@ import { warnerOf } from "./warnings.ts";
 type Given = Readonly<Record<string, unknown>>;
 
 /** What an option must be: a test, and the same in words. */
-type Rule = readonly [isValid: (value: unknown) => boolean, wanted: string];
+type OptionCheck = readonly [isValid: (value: unknown) => boolean, wanted: string];
 
 const isText = (value: unknown): value is string => typeof value === "string";
 const isObject = (value: unknown): value is Given => typeof value === "object" && value !== null;
@@ -15,7 +15,7 @@ const hasMethod = (value: unknown, name: string): boolean => isObject(value) && 
 const isPort = (value: unknown): boolean =>
   !isObject(value) && /^\d{1,5}$/.test(String(value)) && Number(value) <= 65_535;
 
-const HOST_RULES: Readonly<Record<keyof HostOptions, Rule>> = {
+const HOST_RULES: Readonly<Record<keyof HostOptions, OptionCheck>> = {
   store: [(value) => isText(value) || hasMethod(value, "read"), "a name or a Backend"],
   invite: [isText, "the text that invite() returned"],
   listen: [
@@ -27,7 +27,7 @@ const HOST_RULES: Readonly<Record<keyof HostOptions, Rule>> = {
   onWarning: [(value) => typeof value === "function", "a function"],
 };
 
-const LISTEN_RULES: Readonly<Record<string, Rule>> = {
+const LISTEN_RULES: Readonly<Record<string, OptionCheck>> = {
   port: [isPort, "a number from 0 to 65535"],
   host: [isText, "a local IP address"],
   server: [(value) => hasMethod(value, "address"), "an HTTP server, such as the result of app.listen()"],
@@ -74,7 +74,7 @@ export function checkedOptions<Options extends HostOptions<unknown>>(
 /** Checks the options of one object, and adds the unknown names to `unknown`. */
 function checked(
   given: Given,
-  rules: Readonly<Record<string, Rule>>,
+  rules: Readonly<Record<string, OptionCheck>>,
   others: readonly string[],
   prefix: string,
   unknown: string[],

@@ -3,7 +3,7 @@ import type { WebhookFormat } from "../../../src/config/settings.ts";
 import type { ProblemEvent } from "../../../src/notifications/events.ts";
 import { formatOf, postOf } from "../../../src/notifications/formats.ts";
 import type { Batch } from "../../../src/notifications/machine.ts";
-import { eventsMessage, type Site } from "../../../src/notifications/message.ts";
+import { eventsMessage, type Sender } from "../../../src/notifications/message.ts";
 
 const HQ = { id: "peer_1", name: "hq" };
 const started: ProblemEvent = {
@@ -19,7 +19,7 @@ const started: ProblemEvent = {
 const ended: ProblemEvent = { ...started, status: "ended", ended_at: "2027-01-05T10:20:00.000Z" };
 
 const url = "https://chat.example/hook?thread_id=1";
-const jsonOf = (site: Site, batch: Batch, format: WebhookFormat = "json") =>
+const jsonOf = (site: Sender, batch: Batch, format: WebhookFormat = "json") =>
   JSON.parse(postOf({ url, format }, eventsMessage(site, batch)).body);
 
 it("has a line and the data of each event", () => {

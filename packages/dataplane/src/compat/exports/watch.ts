@@ -1,6 +1,5 @@
 /** Keeps the control client's `watch` from release 0.1. */
 import type { Observation } from "../../contract/plan.ts";
-import { connectDataplane as connect, type DataplaneClient } from "../../control/control-client.ts";
 
 /** @deprecated The ids of the services and peers whose state has changed. Compare the results of `observe`. */
 export interface ObservedChange {
@@ -8,20 +7,24 @@ export interface ObservedChange {
   readonly peers: readonly string[];
 }
 
-interface Watching {
+export interface Watching {
   /** @deprecated Call `observe` instead. This method polls it twice a second, until the connection ends. */
   watch(listener: (change: ObservedChange) => void): Promise<void>;
 }
 
 const WATCH_EVERY_MS = 500;
 
-/** Connects to a running data plane. Rejects if none answers at the path. */
-export async function connectDataplane(path: string): Promise<DataplaneClient & Watching> {
-  const client = await connect(path);
+/** The parts of the control client that `watch` needs. */
+interface Observed {
+  observe(): Promise<Observation>;
+  onClose(listener: () => void): unknown;
+}
+
+export function withWatch<Client extends Observed>(client: Client): Client & Watching {
   return { ...client, watch: (listener) => watch(client, listener) };
 }
 
-async function watch(client: DataplaneClient, listener: (change: ObservedChange) => void): Promise<void> {
+async function watch(client: Observed, listener: (change: ObservedChange) => void): Promise<void> {
   let before = statesOf(await client.observe());
   const compare = (observation: Observation): void => {
     const after = statesOf(observation);

@@ -15,7 +15,7 @@ import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import type { NetworkPlan } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import type { Tuple } from "../../linux/netlink/conntrack.ts";
-import { LINE_PROBE_PORT, STUN_PORT } from "../../planning/allocation.ts";
+import { STUN_PORT, UPLINK_PROBE_PORT } from "../../planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../../planning/host-info.ts";
 import { connectedNetworksOf } from "../../planning/host-links.ts";
 import { leadsOutward, outwardLinks } from "../../planning/site.ts";
@@ -92,7 +92,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
     exempt: exemptEndpoints(plan, destinations, hostInfo),
     ownPorts: [
       ...portsOf("tcp", [...plan.agent_ports, config.pegasusPort]),
-      ...portsOf("udp", [config.tunnelPort, ...devicePorts, STUN_PORT, LINE_PROBE_PORT]),
+      ...portsOf("udp", [config.tunnelPort, ...devicePorts, STUN_PORT, UPLINK_PROBE_PORT]),
     ],
   };
 }

@@ -1,10 +1,10 @@
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, type IpAddress, outermost, parseCidr, single } from "../../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../addresses/forbidden-addresses.ts";
-import type { Site } from "../../contract/gateway-report.ts";
+import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules } from "../../contract/mapped-addresses.ts";
 import type { ExitPolicy } from "../../contract/plan.ts";
-import { atOtherSites, type RouteTable, type Rule } from "../../contract/route-table.ts";
+import { type AllowedMatch, atOtherSites, type RouteTable } from "../../contract/route-table.ts";
 import {
   AddressSets,
   AS_ANSWERED,
@@ -34,7 +34,7 @@ import { step } from "./stages.ts";
 
 export interface DeviceInput {
   readonly table: RouteTable;
-  readonly site: Site;
+  readonly site: SiteReport;
   readonly links: readonly HostLink[];
   readonly config: HostConfig;
 }
@@ -153,7 +153,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
 }
 
 /** The rules with a source at this site. The host's own packets to devices may also have mapped sources. */
-function rulesWithinSite(table: RouteTable, hasInternet: boolean): Rule[] {
+function rulesWithinSite(table: RouteTable, hasInternet: boolean): AllowedMatch[] {
   const own = outermost(table.networks.map(({ real }) => real));
   const isHere = (side: readonly Cidr[]) => side.some((one) => own.some((network) => overlaps(network, one)));
   const real = realRules(table).filter(
@@ -166,7 +166,12 @@ function rulesWithinSite(table: RouteTable, hasInternet: boolean): Rule[] {
 }
 
 /** The checks for a request that a rule allows. Returning from the chain refuses the packet. */
-function requestRules(table: RouteTable, site: Site, policy: ExitPolicy, portForwards: readonly string[]): string[] {
+function requestRules(
+  table: RouteTable,
+  site: SiteReport,
+  policy: ExitPolicy,
+  portForwards: readonly string[],
+): string[] {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
   const masquerade = `ct label set ${LABEL.masqueraded}`;
   const uplinks = site.links.filter(({ is_uplink }) => is_uplink).map(({ name }) => name);

@@ -1,4 +1,4 @@
-import type { Site } from "../../contract/gateway-report.ts";
+import type { SiteReport } from "../../contract/gateway-report.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import { joinedParts, type TableParts } from "../../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
@@ -30,7 +30,7 @@ import { vethTrafficParts } from "./veth-traffic.ts";
 
 export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
   readonly table: RouteTable;
-  readonly site: Site;
+  readonly site: SiteReport;
   /** The contents of the inner namespace's table. */
   readonly inner: Ruleset;
   readonly captures: Captures;

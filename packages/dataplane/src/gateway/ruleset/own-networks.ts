@@ -8,7 +8,7 @@ import {
   networkOf,
   single,
 } from "../../addresses/cidr.ts";
-import type { Site } from "../../contract/gateway-report.ts";
+import type { SiteReport } from "../../contract/gateway-report.ts";
 import { realRules } from "../../contract/mapped-addresses.ts";
 import type { ExitPolicy } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
@@ -136,7 +136,7 @@ export function ownSourceRules(
  *
  * Connections through an uplink's router are left to `masquerade`, which also lets them move to another uplink.
  */
-export function lanMasqueradeStep({ links }: Site): Chain {
+export function lanMasqueradeStep({ links }: SiteReport): Chain {
   const rules = links
     .filter(({ name }) => isPlainName(name))
     .flatMap(({ name, is_uplink, addresses }) =>

@@ -2,9 +2,9 @@
 
 import type { TableParts } from "../../nftables/nft.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, setOf } from "../../nftables/nft-objects.ts";
-import { LINE_PROBE_PORT, STUN_PORT } from "../../planning/allocation.ts";
+import { STUN_PORT, UPLINK_PROBE_PORT } from "../../planning/allocation.ts";
 import type { HostConfig } from "../../planning/host-info.ts";
-import { LINE_PROBE_PREFIX } from "../../planning/names.ts";
+import { UPLINK_PROBE_PREFIX } from "../../planning/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../../planning/tunnel.ts";
 import { step } from "./stages.ts";
 
@@ -20,9 +20,9 @@ const IS_BINDING = "@th,64,16 { 1, 257 }";
 export function stunSteps({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
   if (cannotRewritePorts === true) return [];
   return [
-    step("stun_out", [`udp sport { ${STUN_PORT}, ${LINE_PROBE_PORT} } udp sport set ${tunnelPort}`]),
+    step("stun_out", [`udp sport { ${STUN_PORT}, ${UPLINK_PROBE_PORT} } udp sport set ${tunnelPort}`]),
     step("stun_in", [
-      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,64 0x${COOKIE}${LINE_PROBE_PREFIX} udp dport set ${LINE_PROBE_PORT}`,
+      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,64 0x${COOKIE}${UPLINK_PROBE_PREFIX} udp dport set ${UPLINK_PROBE_PORT}`,
       `udp dport ${tunnelPort} ${IS_BINDING} @th,96,32 0x${COOKIE} udp dport set ${STUN_PORT}`,
     ]),
   ];

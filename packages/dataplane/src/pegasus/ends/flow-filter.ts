@@ -1,7 +1,7 @@
 import { fault } from "@arctic/core/faults";
 import { PROTOCOLS } from "@arctic/core/match";
 import { decide, refusalOf, refused, type Verdict } from "../../contract/decide.ts";
-import type { Site } from "../../contract/gateway-report.ts";
+import type { SiteReport } from "../../contract/gateway-report.ts";
 import { type HostFacts, hostFactsOf } from "../../contract/host-facts.ts";
 import { RouteTable } from "../../contract/route-table.ts";
 import type { PegasusPlan } from "../contract.ts";
@@ -14,11 +14,11 @@ import type { HostAddresses } from "./host-addresses.ts";
  * @param linkFingerprint the fingerprint of the certificate with which the peer authenticated on the link.
  * @param site the state of the host to assume. By default, the state in the plan.
  */
-export type FlowFilter = (request: OpenRequest, linkFingerprint: string, site?: Site) => Verdict;
+export type FlowFilter = (request: OpenRequest, linkFingerprint: string, site?: SiteReport) => Verdict;
 
 export function createFlowFilter(plan: PegasusPlan, addresses: HostAddresses): FlowFilter {
   const table = new RouteTable(plan);
-  const factsBySite = new Map<Site | undefined, HostFacts>();
+  const factsBySite = new Map<SiteReport | undefined, HostFacts>();
   const fingerprintByPeer = new Map(plan.peers.map(({ peerId, tlsFingerprint }) => [peerId, tlsFingerprint]));
   return (request, linkFingerprint, site = plan.site) => {
     const { serviceId, byInterface, transparent, source, destination } = request;

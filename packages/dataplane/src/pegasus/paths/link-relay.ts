@@ -15,14 +15,14 @@ export interface LinkRelayOptions {
 }
 
 /** One half of a relayed connection. */
-interface Leg {
+interface RelayHalf {
   readonly flow: Flow;
   /** The peer that opened the flow. */
   readonly owner: string;
   /** The peer that the owner wants to reach. Undefined if the owner waits for any peer. */
   readonly target: string | undefined;
   /** The other half of the connection. */
-  partner: Leg | undefined;
+  partner: RelayHalf | undefined;
   /** Whether the owner has sent everything. */
   hasEnded: boolean;
 }
@@ -32,7 +32,7 @@ const MAX_LISTENING = 64;
 
 export class LinkRelay {
   readonly #options: LinkRelayOptions;
-  readonly #flows = new Set<Leg>();
+  readonly #flows = new Set<RelayHalf>();
   #isRetired = false;
 
   constructor(options: LinkRelayOptions) {
@@ -57,7 +57,7 @@ export class LinkRelay {
       flow.reset("not_admitted");
       return;
     }
-    const fresh: Leg = { flow, owner, target, partner: undefined, hasEnded: false };
+    const fresh: RelayHalf = { flow, owner, target, partner: undefined, hasEnded: false };
     this.#flows.add(fresh);
     flow.attach(this.#handlerOf(fresh));
     const match = [...this.#flows].find((other) => isMatch(fresh, other));
@@ -83,14 +83,14 @@ export class LinkRelay {
     for (const leg of [...this.#flows]) if (!this.#options.mayUse(leg.owner)) this.#end(leg, "not_admitted");
   }
 
-  #connect(a: Leg, b: Leg): void {
+  #connect(a: RelayHalf, b: RelayHalf): void {
     a.partner = b;
     b.partner = a;
     a.flow.accept();
     b.flow.accept();
   }
 
-  #handlerOf(leg: Leg): FlowHandler {
+  #handlerOf(leg: RelayHalf): FlowHandler {
     return {
       accepted: () => {},
       data: (bytes) => {
@@ -113,11 +113,11 @@ export class LinkRelay {
     };
   }
 
-  #giveUp(leg: Leg): void {
+  #giveUp(leg: RelayHalf): void {
     if (leg.partner === undefined) this.#end(leg, "connect_unreachable");
   }
 
-  #end(leg: Leg, code: ResetCode): void {
+  #end(leg: RelayHalf, code: ResetCode): void {
     if (!this.#flows.delete(leg)) return;
     leg.flow.reset(code);
     if (leg.partner !== undefined) this.#end(leg.partner, code);
@@ -130,7 +130,7 @@ export class LinkRelay {
   }
 }
 
-function isMatch(a: Leg, b: Leg): boolean {
+function isMatch(a: RelayHalf, b: RelayHalf): boolean {
   if (a.partner !== undefined || b.partner !== undefined || a.owner === b.owner) return false;
   return a.target === undefined ? b.target === a.owner : b.target === undefined && b.owner === a.target;
 }

@@ -1,5 +1,5 @@
 import type { Server, Socket } from "node:net";
-import { createLineReader } from "../../control/line-reader.ts";
+import { createLineReader } from "../../base/line-reader.ts";
 import type { PegasusPlan } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";

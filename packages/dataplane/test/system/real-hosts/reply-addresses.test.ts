@@ -6,7 +6,7 @@ import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
 import { encodeStun } from "../../../src/pegasus/paths/stun.ts";
 import { TunnelSocket } from "../../../src/pegasus/paths/tunnel-socket.ts";
-import { LINE_PROBE_PORT, STUN_PORT } from "../../../src/planning/allocation.ts";
+import { STUN_PORT, UPLINK_PROBE_PORT } from "../../../src/planning/allocation.ts";
 import { UdpProbes } from "../../../src/uplinks/udp-probes.ts";
 import { type TestNamespace, testNamespace } from "./namespace.ts";
 
@@ -58,7 +58,7 @@ describeUnlessMissing(await missingForWorld(), "a socket on the wildcard address
     // This probe carries the host's own peer id, so the client can send it back as the client's own probe.
     const first = await probeClient();
     expect(first.source).toBe(client);
-    socket.send(first.bytes, LINE_PROBE_PORT, dialled);
+    socket.send(first.bytes, UPLINK_PROBE_PORT, dialled);
     expect((await receive()).source).toBe(dialled);
     expect((await probeClient()).source).toBe(dialled);
     await host.shell(`ip address flush dev lo to ${dialled}`);

@@ -3,7 +3,7 @@ import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { LINE_PROBE_PREFIX } from "../../../src/planning/names.ts";
+import { UPLINK_PROBE_PREFIX } from "../../../src/planning/names.ts";
 
 /** The path from a to b loses packets, and the return path does not. A client pings the server continuously. */
 const SERVER = "10.71.3.2";
@@ -156,7 +156,7 @@ describeUnlessMissing(await missingForWorld(), "the repair of loss", () => {
     };
     await pair.client("a").apply(planOf(PEER_A, [peer], [routed("entry")]));
     await expect.poll(table, WAIT).toBe("");
-    const request = `meta l4proto udp @th,64,16 1 @th,128,32 0x${LINE_PROBE_PREFIX}`;
+    const request = `meta l4proto udp @th,64,16 1 @th,128,32 0x${UPLINK_PROBE_PREFIX}`;
     const counters = [`${request} counter`, "meta l4proto udp @th,64,8 4 counter", "meta priority 0:6171 counter"];
     await setChain("a", "postrouting", "oifname", counters);
     const lost = async () => (await repairAt("a"))?.packets?.lost ?? 0;

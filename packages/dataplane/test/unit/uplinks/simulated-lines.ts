@@ -1,6 +1,6 @@
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import type { Probe } from "../../../src/uplinks/line-health.ts";
-import { LineSelector } from "../../../src/uplinks/line-selector.ts";
+import type { Probe } from "../../../src/uplinks/health.ts";
+import { UplinkSelector } from "../../../src/uplinks/selector.ts";
 
 export interface SimulatedLine {
   readonly name: string;
@@ -25,7 +25,7 @@ export interface SimulatedPeer {
 
 /** A selector on virtual time. Tests change the uplinks and the peers between runs. */
 export class SimulatedLines {
-  readonly selector: LineSelector;
+  readonly selector: UplinkSelector;
   readonly random: Random;
   now = 0;
   isBusy = true;
@@ -41,7 +41,7 @@ export class SimulatedLines {
     this.#lines = lines;
     this.#peers = peers;
     this.random = createRandom(seed);
-    this.selector = new LineSelector(lines.map(({ name, isBackup = false }) => ({ name, isBackup })));
+    this.selector = new UplinkSelector(lines.map(({ name, isBackup = false }) => ({ name, isBackup })));
     for (const monitor of [this.selector.udp, this.selector.tcp]) monitor.setTargets(peers.map((_, at) => String(at)));
   }
 
@@ -50,7 +50,7 @@ export class SimulatedLines {
   }
 
   get states(): string[] {
-    return this.selector.lines.map(({ state }) => state);
+    return this.selector.uplinks.map(({ state }) => state);
   }
 
   /** Runs for `limitMs`, or until the condition holds. Returns the elapsed time. */
@@ -70,7 +70,7 @@ export class SimulatedLines {
   }
 
   #send(kind: "udp" | "tcp", probe: Probe): void {
-    const line = this.#lines.find(({ name }) => name === probe.line);
+    const line = this.#lines.find(({ name }) => name === probe.uplink);
     const peer = this.#peers[Number(probe.target)];
     if (line === undefined || peer === undefined) return;
     this.bytesByLine.set(line.name, (this.bytesByLine.get(line.name) ?? 0) + (kind === "udp" ? 188 : 360));

@@ -11,7 +11,7 @@ export interface Round {
 }
 
 export interface Probe {
-  readonly line: string;
+  readonly uplink: string;
   readonly target: string;
   readonly round: Round;
   readonly sentAt: number;
@@ -48,7 +48,7 @@ const LOSS_PROBES = 500;
  */
 const RECENT = { blocks: 13, probesPerBlock: 10, lossyBlocks: 5 } as const;
 
-export class LineHealth {
+export class UplinkHealth {
   state: "unknown" | "up" | "down" = "unknown";
   /** When the uplink last went down. */
   downAt = Number.NEGATIVE_INFINITY;
@@ -106,7 +106,7 @@ export class LineHealth {
     const { rtt } = path;
     const timeoutMs = rtt === undefined ? FIRST_TIMEOUT_MS : rtt.meanMs + Math.max(MIN_SLACK_MS, 4 * rtt.deviationMs);
     const isExpected = this.reaches(target, now);
-    const probe = { line: this.#name, target, round, sentAt: now, timeoutMs, isExpected, isAnswered: false };
+    const probe = { uplink: this.#name, target, round, sentAt: now, timeoutMs, isExpected, isAnswered: false };
     for (const list of [path.unanswered, this.#unanswered]) if (list.push(probe) > MAX_UNANSWERED) list.shift();
     return probe;
   }

@@ -96,7 +96,11 @@ describe("an uplink", () => {
   it("is not chosen for a peer that answers only on another one", () => {
     const { world } = settled(1, {}, [{}, { onlyFrom: "lte" }, { isOld: true }]);
     world.run(30_000);
-    expect(["0", "1", "2"].map((peer) => world.selector.lineTo(peer, world.now))).toEqual(["fibre", "lte", undefined]);
+    expect(["0", "1", "2"].map((peer) => world.selector.uplinkTo(peer, world.now))).toEqual([
+      "fibre",
+      "lte",
+      undefined,
+    ]);
     expect(world.states).toEqual(["up", "up"]);
   });
 });

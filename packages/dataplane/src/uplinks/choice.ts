@@ -6,7 +6,7 @@ import type { UplinkSetting, UplinkState } from "../contract/uplinks.ts";
  * 2439). Pure: the caller supplies the time.
  */
 
-export interface MeasuredLine extends UplinkSetting {
+export interface MeasuredUplink extends UplinkSetting {
   readonly state: UplinkState;
   readonly rttMs: number | undefined;
   /** Fractions of lost probes, from 0 to 1. */
@@ -36,39 +36,42 @@ interface Departure {
   readonly recentLoss: number;
 }
 
-export class LineChoice {
+export class UplinkChoice {
   #best: string | undefined;
   #betterSinceByName = new Map<string, number>();
   readonly #leftByName = new Map<string, Departure>();
 
   /**
-   * @param lines in the configured order.
+   * @param uplinks in the configured order.
    * @returns the uplinks that may be used, best first. If all are down, returns only the uplink that was last the best.
    */
-  update(lines: readonly MeasuredLine[], now: number): MeasuredLine[] {
-    const present = lines.find(({ name }) => name === this.#best);
-    const ranked = lines.toSorted((a, b) => tierOf(a) - tierOf(b) || costOf(a) - costOf(b));
+  update(uplinks: readonly MeasuredUplink[], now: number): MeasuredUplink[] {
+    const present = uplinks.find(({ name }) => name === this.#best);
+    const ranked = uplinks.toSorted((a, b) => tierOf(a) - tierOf(b) || costOf(a) - costOf(b));
     const best = present === undefined ? ranked[0] : (this.#successor(present, ranked, now) ?? present);
     if (best === undefined) return [];
     if (present !== undefined && best !== present) this.#leave(present, now);
     this.#best = best.name;
-    return [best, ...lines.filter((line) => line !== best && !isDead(line) && (best.isBackup || !line.isBackup))];
+    return [
+      best,
+      ...uplinks.filter((uplink) => uplink !== best && !isDead(uplink) && (best.isBackup || !uplink.isBackup)),
+    ];
   }
 
-  #successor(present: MeasuredLine, ranked: readonly MeasuredLine[], now: number): MeasuredLine | undefined {
-    if (isDead(present)) return ranked.find((line) => tierOf(line) < tierOf(present));
-    const better = ranked.filter((line) => isBetter(this.#suspected(line, now), present));
+  #successor(present: MeasuredUplink, ranked: readonly MeasuredUplink[], now: number): MeasuredUplink | undefined {
+    if (isDead(present)) return ranked.find((uplink) => tierOf(uplink) < tierOf(present));
+    const better = ranked.filter((uplink) => isBetter(this.#suspected(uplink, now), present));
     this.#betterSinceByName = new Map(better.map(({ name }) => [name, this.#betterSinceByName.get(name) ?? now]));
     return (
-      ranked.find((line) => escapesLoss(this.#suspected(line, now), present)) ??
+      ranked.find((uplink) => escapesLoss(this.#suspected(uplink, now), present)) ??
       better.find(({ name }) => now - (this.#betterSinceByName.get(name) ?? now) >= this.#patienceMs(name, now))
     );
   }
 
-  #suspected(line: MeasuredLine, now: number): MeasuredLine {
-    const left = this.#leftByName.get(line.name);
-    if (left === undefined || now - left.at > SUSPICION.ms) return line;
-    return { ...line, recentLoss: Math.max(line.recentLoss, Math.min(left.recentLoss, SUSPICION.loss)) };
+  #suspected(uplink: MeasuredUplink, now: number): MeasuredUplink {
+    const left = this.#leftByName.get(uplink.name);
+    if (left === undefined || now - left.at > SUSPICION.ms) return uplink;
+    return { ...uplink, recentLoss: Math.max(uplink.recentLoss, Math.min(left.recentLoss, SUSPICION.loss)) };
   }
 
   #patienceMs(name: string, now: number): number {
@@ -76,7 +79,7 @@ export class LineChoice {
     return left === undefined || now - left.at > FORGET_MS ? PATIENCE_MS.first : left.patienceMs;
   }
 
-  #leave({ name, recentLoss }: MeasuredLine, now: number): void {
+  #leave({ name, recentLoss }: MeasuredUplink, now: number): void {
     const left = this.#leftByName.get(name);
     const isRepeated = left !== undefined && now - left.at <= FORGET_MS;
     const patienceMs = isRepeated ? Math.min(2 * left.patienceMs, PATIENCE_MS.longest) : PATIENCE_MS.first;
@@ -85,27 +88,27 @@ export class LineChoice {
   }
 }
 
-const isDead = ({ state }: MeasuredLine): boolean => state === "down" || state === "missing";
+const isDead = ({ state }: MeasuredUplink): boolean => state === "down" || state === "missing";
 
 /** An uplink in a lower tier is better, regardless of the measurements. */
-function tierOf(line: MeasuredLine): number {
-  if (isDead(line)) return line.state === "down" ? 4 : 5;
-  return (line.isBackup ? 2 : 0) + (line.state === "up" ? 0 : 1);
+function tierOf(uplink: MeasuredUplink): number {
+  if (isDead(uplink)) return uplink.state === "down" ? 4 : 5;
+  return (uplink.isBackup ? 2 : 0) + (uplink.state === "up" ? 0 : 1);
 }
 
 /** The cost of an uplink, in milliseconds of round-trip time. */
-const costOf = ({ rttMs = 0, loss: measured = 0 }: MeasuredLine, loss: number = measured): number =>
+const costOf = ({ rttMs = 0, loss: measured = 0 }: MeasuredUplink, loss: number = measured): number =>
   rttMs + MS_PER_LOSS * Math.max(0, loss - HARMLESS_LOSS);
 
 /** A candidate's loss counts twice, because the measurements of equal uplinks differ by chance. */
-const doubledLoss = ({ loss = 0, recentLoss }: MeasuredLine): number => 2 * Math.max(loss, recentLoss);
+const doubledLoss = ({ loss = 0, recentLoss }: MeasuredUplink): number => 2 * Math.max(loss, recentLoss);
 
-function isBetter(line: MeasuredLine, present: MeasuredLine): boolean {
-  if (tierOf(line) !== tierOf(present)) return tierOf(line) < tierOf(present);
-  return line.rttMs !== undefined && costOf(line, doubledLoss(line)) < MARGIN.share * costOf(present) - MARGIN.ms;
+function isBetter(uplink: MeasuredUplink, present: MeasuredUplink): boolean {
+  if (tierOf(uplink) !== tierOf(present)) return tierOf(uplink) < tierOf(present);
+  return uplink.rttMs !== undefined && costOf(uplink, doubledLoss(uplink)) < MARGIN.share * costOf(present) - MARGIN.ms;
 }
 
-function escapesLoss(line: MeasuredLine, present: MeasuredLine): boolean {
-  if (tierOf(line) !== tierOf(present) || present.recentLoss < SUDDEN_LOSS + doubledLoss(line)) return false;
-  return costOf(line) < costOf(present, present.recentLoss);
+function escapesLoss(uplink: MeasuredUplink, present: MeasuredUplink): boolean {
+  if (tierOf(uplink) !== tierOf(present) || present.recentLoss < SUDDEN_LOSS + doubledLoss(uplink)) return false;
+  return costOf(uplink) < costOf(present, present.recentLoss);
 }

@@ -1,4 +1,4 @@
-import { LineHealth, type Probe, type Round } from "./line-health.ts";
+import { type Probe, type Round, UplinkHealth } from "./health.ts";
 
 /**
  * Decides which probes to send on which uplink. A few responsive targets are used to measure the uplinks. All other
@@ -29,21 +29,21 @@ export const TCP_PACE: Pace = {
   restingMs: 300_000,
 };
 
-export interface MonitoredLine {
+export interface MonitoredUplink {
   readonly name: string;
   /** Whether the uplink is a backup that is not in use. */
   readonly isStandby: boolean;
 }
 
-interface Line {
-  readonly health: LineHealth;
+interface Uplink {
+  readonly health: UplinkHealth;
   isStandby: boolean;
   probedAt: number;
   /** A token bucket for the extra probes that a standby uplink may send beyond its pace. */
   tokens: number;
 }
 
-const TARGETS_PER_LINE = 2;
+const TARGETS_PER_UPLINK = 2;
 /**
  * How long answers must be overdue before an uplink is down. An idle host waits longer, because there is no hurry and
  * its round-trip estimates are older.
@@ -59,11 +59,11 @@ const EXTRA = { share: 0.25, maxTokens: 2_000 } as const;
 /** During an alarm, the interval between probes is this fraction of the alarm's age. */
 const BACKOFF = 0.25;
 
-export class LineMonitor {
+export class UplinkMonitor {
   /** When to call {@link advance}. */
   dueAt = 0;
   readonly #pace: Pace;
-  #lineByName = new Map<string, Line>();
+  #uplinkByName = new Map<string, Uplink>();
   /** When each target was last probed. */
   #probedAtByTarget = new Map<string, number>();
   /** The targets that are used to measure the uplinks, and when they were chosen. */
@@ -77,19 +77,19 @@ export class LineMonitor {
   }
 
   /** Sets the uplinks to monitor. An omitted uplink loses its history. */
-  setLines(lines: readonly MonitoredLine[]): void {
-    const lineOf = ({ name, isStandby }: MonitoredLine): Line => {
-      const fresh = { health: new LineHealth(name), probedAt: Number.NEGATIVE_INFINITY, tokens: EXTRA.maxTokens };
-      return { ...(this.#lineByName.get(name) ?? fresh), isStandby };
+  setUplinks(uplinks: readonly MonitoredUplink[]): void {
+    const uplinkOf = ({ name, isStandby }: MonitoredUplink): Uplink => {
+      const fresh = { health: new UplinkHealth(name), probedAt: Number.NEGATIVE_INFINITY, tokens: EXTRA.maxTokens };
+      return { ...(this.#uplinkByName.get(name) ?? fresh), isStandby };
     };
-    this.#lineByName = new Map(lines.map((line) => [line.name, lineOf(line)]));
+    this.#uplinkByName = new Map(uplinks.map((uplink) => [uplink.name, uplinkOf(uplink)]));
   }
 
   setTargets(targets: readonly string[]): void {
     const before = this.#probedAtByTarget;
     if (targets.length === before.size && targets.every((target) => before.has(target))) return;
     this.#probedAtByTarget = new Map(targets.map((one) => [one, before.get(one) ?? Number.NEGATIVE_INFINITY]));
-    for (const { health } of this.#lineByName.values()) health.keep(new Set(targets));
+    for (const { health } of this.#uplinkByName.values()) health.keep(new Set(targets));
     this.#chosen = undefined;
   }
 
@@ -98,8 +98,8 @@ export class LineMonitor {
     this.#chosen = undefined;
   }
 
-  healthOf(name: string): LineHealth | undefined {
-    return this.#lineByName.get(name)?.health;
+  healthOf(name: string): UplinkHealth | undefined {
+    return this.#uplinkByName.get(name)?.health;
   }
 
   /** The mean round-trip time to the targets that are used to measure the uplinks. */
@@ -109,7 +109,7 @@ export class LineMonitor {
   }
 
   receive(probe: Probe, now: number): void {
-    this.healthOf(probe.line)?.receive(probe, now);
+    this.healthOf(probe.uplink)?.receive(probe, now);
   }
 
   /**
@@ -119,51 +119,51 @@ export class LineMonitor {
    */
   advance(now: number, isBusy: boolean): Probe[] {
     const { fastMs, idleMs } = this.#pace;
-    const lines = [...this.#lineByName.values()];
+    const uplinks = [...this.#uplinkByName.values()];
     const rests = this.#rests(now);
     const isFast = isBusy && !rests;
-    for (const { health } of lines) health.judge(now, isFast ? SILENCE_MS.busy : SILENCE_MS.idle);
-    const inUse = lines.filter(({ isStandby }) => !isStandby);
-    const interval = (line: Line): number =>
-      this.#intervalMs(line, lines, now, rests ? "resting" : isFast ? "busy" : "idle");
-    const isDue = (line: Line): boolean => now - line.probedAt >= interval(line) - fastMs / 2;
+    for (const { health } of uplinks) health.judge(now, isFast ? SILENCE_MS.busy : SILENCE_MS.idle);
+    const inUse = uplinks.filter(({ isStandby }) => !isStandby);
+    const interval = (uplink: Uplink): number =>
+      this.#intervalMs(uplink, uplinks, now, rests ? "resting" : isFast ? "busy" : "idle");
+    const isDue = (uplink: Uplink): boolean => now - uplink.probedAt >= interval(uplink) - fastMs / 2;
     // Each uplink is judged by comparison with the others, so all uplinks in use take part in each round.
-    const due = lines.some(isDue) ? lines.filter((line) => !line.isStandby || isDue(line)) : [];
+    const due = uplinks.some(isDue) ? uplinks.filter((uplink) => !uplink.isStandby || isDue(uplink)) : [];
     const probes = due.length === 0 ? [] : this.#round(this.#nextTarget(now), due, now);
-    for (const line of due) this.#charge(line, now);
-    const isHurried = lines.some((line) => interval(line) < idleMs);
+    for (const uplink of due) this.#charge(uplink, now);
+    const isHurried = uplinks.some((uplink) => interval(uplink) < idleMs);
     const isUnexplored = [...this.#probedAtByTarget.values()].some((at) => !Number.isFinite(at));
     this.dueAt = now + (isHurried || isUnexplored ? fastMs : idleMs / 4);
     return [...probes, ...this.#round(this.#unexploredTarget(now), inUse, now)];
   }
 
-  #intervalMs(line: Line, lines: readonly Line[], now: number, mode: "busy" | "idle" | "resting"): number {
+  #intervalMs(uplink: Uplink, uplinks: readonly Uplink[], now: number, mode: "busy" | "idle" | "resting"): number {
     const { fastMs, restingMs } = this.#pace;
     const idleMs = mode === "resting" ? restingMs : this.#pace.idleMs;
     const standbyMs = Math.max(idleMs, this.#pace.standbyMs);
-    if (!line.isStandby && mode === "busy") return fastMs;
-    if (line.isStandby && line.tokens < 1) return standbyMs;
-    if (line.health.state === "unknown" && line.isStandby && lines.some(isAnswering)) return idleMs;
-    const wakeAfter = line.tokens > EXTRA.maxTokens / 2 ? WAKE_AFTER_OVERDUE.rich : WAKE_AFTER_OVERDUE.poor;
-    const alarms = lines.flatMap(({ health: { alarm, state } }) => {
+    if (!uplink.isStandby && mode === "busy") return fastMs;
+    if (uplink.isStandby && uplink.tokens < 1) return standbyMs;
+    if (uplink.health.state === "unknown" && uplink.isStandby && uplinks.some(isAnswering)) return idleMs;
+    const wakeAfter = uplink.tokens > EXTRA.maxTokens / 2 ? WAKE_AFTER_OVERDUE.rich : WAKE_AFTER_OVERDUE.poor;
+    const alarms = uplinks.flatMap(({ health: { alarm, state } }) => {
       if (alarm === undefined || state === "down") return [];
-      return line.isStandby && alarm !== line.health.alarm && alarm.overdue < wakeAfter ? [] : alarm.since;
+      return uplink.isStandby && alarm !== uplink.health.alarm && alarm.overdue < wakeAfter ? [] : alarm.since;
     });
     const hurriedMs = Math.max(fastMs, BACKOFF * (now - Math.max(...alarms)));
-    return Math.min(line.isStandby ? standbyMs : idleMs, hurriedMs);
+    return Math.min(uplink.isStandby ? standbyMs : idleMs, hurriedMs);
   }
 
-  #charge(line: Line, now: number): void {
-    const earned = ((now - line.probedAt) / this.#pace.standbyMs) * (1 + EXTRA.share);
-    line.tokens = Math.min(EXTRA.maxTokens, line.tokens + earned - (line.isStandby ? 1 : 0));
-    line.probedAt = now;
+  #charge(uplink: Uplink, now: number): void {
+    const earned = ((now - uplink.probedAt) / this.#pace.standbyMs) * (1 + EXTRA.share);
+    uplink.tokens = Math.min(EXTRA.maxTokens, uplink.tokens + earned - (uplink.isStandby ? 1 : 0));
+    uplink.probedAt = now;
   }
 
-  #round(target: string | undefined, lines: readonly Line[], now: number): Probe[] {
+  #round(target: string | undefined, uplinks: readonly Uplink[], now: number): Probe[] {
     if (target === undefined) return [];
     this.#probedAtByTarget.set(target, now);
     const round: Round = {};
-    return lines.map(({ health }) => health.send(target, round, now));
+    return uplinks.map(({ health }) => health.send(target, round, now));
   }
 
   /** Whether only resting targets are available to measure the uplinks. */
@@ -198,13 +198,15 @@ export class LineMonitor {
    * are compared on the same destinations.
    */
   #answeringAmong(targets: readonly string[], now: number): string[] {
-    const lines = [...this.#lineByName.values()];
+    const uplinks = [...this.#uplinkByName.values()];
     const ranked = targets
-      .map((target) => ({ target, by: lines.filter(({ health }) => health.reaches(target, now)) }))
+      .map((target) => ({ target, by: uplinks.filter(({ health }) => health.reaches(target, now)) }))
       // A standby uplink notices late that a target has died, so ignore its view while it has overdue answers.
       .filter(({ by }) => by.some(({ isStandby, health }) => !isStandby || health.alarm === undefined))
       .sort((a, b) => b.by.length - a.by.length);
-    const chosen = lines.flatMap((line) => ranked.filter(({ by }) => by.includes(line)).slice(0, TARGETS_PER_LINE));
+    const chosen = uplinks.flatMap((uplink) =>
+      ranked.filter(({ by }) => by.includes(uplink)).slice(0, TARGETS_PER_UPLINK),
+    );
     return [...new Set(chosen.map(({ target }) => target))];
   }
 
@@ -227,4 +229,4 @@ export class LineMonitor {
   }
 }
 
-const isAnswering = ({ health }: Line): boolean => health.state === "up" && health.alarm === undefined;
+const isAnswering = ({ health }: Uplink): boolean => health.state === "up" && health.alarm === undefined;

@@ -10,7 +10,7 @@ import { endpointText, type WireguardEndpoint } from "../tempest/wireguard.ts";
 
 type Host = Pick<HostInfo, "links" | "routes">;
 
-export interface HostLine {
+export interface HostUplink {
   readonly name: string;
   /** The address that the kernel would use as the source comes first. */
   readonly addresses: readonly string[];
@@ -18,13 +18,13 @@ export interface HostLine {
   readonly fault: Fault<"uplink_unusable"> | undefined;
 }
 
-export function hostLine(name: string, uplinks: readonly string[], host: Host): HostLine {
-  const addresses = byPreference(name, host).filter((address) => ownerOf(address, uplinks, host) === name);
-  const facts = whyUnusable(name, uplinks, host);
+export function hostUplink(name: string, names: readonly string[], host: Host): HostUplink {
+  const addresses = byPreference(name, host).filter((address) => ownerOf(address, names, host) === name);
+  const facts = whyUnusable(name, names, host);
   return { name, addresses, fault: facts && fault("uplink_unusable", facts) };
 }
 
-function whyUnusable(name: string, uplinks: readonly string[], host: Host): FactsOf<"uplink_unusable"> | undefined {
+function whyUnusable(name: string, names: readonly string[], host: Host): FactsOf<"uplink_unusable"> | undefined {
   const link = host.links.find((one) => one.name === name && !one.isOurs);
   if (link === undefined) return { cause: "absent" };
   if (!link.isUp) return { cause: "disabled", link: name };
@@ -32,7 +32,7 @@ function whyUnusable(name: string, uplinks: readonly string[], host: Host): Fact
   const [address] = byPreference(name, host);
   if (address === undefined) return { cause: "no_address" };
   if (routesBy(name, host).length === 0) return { cause: "no_route" };
-  const owner = ownerOf(address, uplinks, host);
+  const owner = ownerOf(address, names, host);
   return owner === name ? undefined : { cause: "address_shared", other_link: owner ?? "", address };
 }
 
@@ -56,8 +56,8 @@ function byPreference(name: string, host: Host): string[] {
 }
 
 /** Returns the uplink's source address for packets to `other`. */
-export const sourceFor = (line: HostLine | undefined, other: string): string | undefined =>
-  sourceAmong(line?.addresses ?? [], other);
+export const sourceFor = (uplink: HostUplink | undefined, other: string): string | undefined =>
+  sourceAmong(uplink?.addresses ?? [], other);
 
 export interface Target {
   readonly peerId: string;
@@ -73,7 +73,7 @@ export interface Target {
 export function udpTargets(
   { peers }: NetworkPlan,
   present: ReadonlyMap<string, WireguardEndpoint>,
-  uplinks: readonly string[],
+  names: readonly string[],
   host: Host,
 ): Map<string, Target> {
   return new Map(
@@ -81,19 +81,19 @@ export function udpTargets(
       if (tunnel === undefined) return [];
       const announced = addresses.map((address) => ({ address, port: tunnel.port }));
       const [first, ...others] = [present.get(peerId) ?? [], announced].flat().flatMap(canonical);
-      if (first === undefined || !isBehindUplinks(first.address, uplinks, host)) return [];
-      const endpoints = [first, ...others.filter(({ address }) => isBehindUplinks(address, uplinks, host))];
+      if (first === undefined || !isBehindUplinks(first.address, names, host)) return [];
+      const endpoints = [first, ...others.filter(({ address }) => isBehindUplinks(address, names, host))];
       return [[`${peerId} ${endpointText(first)}`, { peerId, endpoints }] as const];
     }),
   );
 }
 
 /** The ports of agents that have answered, and the link ports of the plan's peers. */
-export function tcpTargets(plan: NetworkPlan, uplinks: readonly string[], host: Host): Map<string, WireguardEndpoint> {
+export function tcpTargets(plan: NetworkPlan, names: readonly string[], host: Host): Map<string, WireguardEndpoint> {
   const linkPorts = plan.peers.flatMap(({ addresses: [address], pegasus }) =>
     address === undefined || pegasus === undefined ? [] : { address, port: pegasus.port },
   );
-  const behind = [...plan.cluster_endpoints, ...linkPorts].filter((one) => isBehindUplinks(one.address, uplinks, host));
+  const behind = [...plan.cluster_endpoints, ...linkPorts].filter((one) => isBehindUplinks(one.address, names, host));
   return new Map(behind.map((endpoint) => [endpointText(endpoint), endpoint]));
 }
 

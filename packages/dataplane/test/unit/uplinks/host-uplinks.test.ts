@@ -1,6 +1,6 @@
 import { faultText } from "@arctic/core/faults";
 import { describe, expect, test } from "vitest";
-import { hostLine, sourceFor } from "../../../src/uplinks/host-lines.ts";
+import { hostUplink, sourceFor } from "../../../src/uplinks/host-uplinks.ts";
 import { link, route } from "../support/example.ts";
 
 const byDefault = (name: string, gateway: string) => ({ ...route("0.0.0.0/0", name), gateways: { [name]: gateway } });
@@ -8,7 +8,7 @@ const byDefault = (name: string, gateway: string) => ({ ...route("0.0.0.0/0", na
 describe("an uplink sends from", () => {
   const addresses = ["192.168.100.2/24", "10.72.0.11/24", "198.51.100.7/32", "fd00::2/64", "2001:db8::2/64"];
   const lineWith = (defaultRoute: object, links = [link("wan", addresses)]) =>
-    hostLine("wan", ["wan"], { links, routes: [{ ...byDefault("wan", "10.72.0.1"), ...defaultRoute }] });
+    hostUplink("wan", ["wan"], { links, routes: [{ ...byDefault("wan", "10.72.0.1"), ...defaultRoute }] });
 
   test("the address in the network of its next hop", () => {
     expect(sourceFor(lineWith({}), "203.0.113.1")).toBe("10.72.0.11");
@@ -34,7 +34,7 @@ describe("of two uplinks with one address", () => {
     const links = [link("wan1", ["192.168.8.100/24"], { hasCarrier }), link("wan2", ["192.168.8.100/24"])];
     const routes = links.map(({ name }) => byDefault(name, "192.168.8.1"));
     return ["wan1", "wan2"]
-      .map((name) => hostLine(name, ["wan2", "wan1"], { links, routes }).fault)
+      .map((name) => hostUplink(name, ["wan2", "wan1"], { links, routes }).fault)
       .map((found) => found && faultText(found));
   };
 
