@@ -1,4 +1,5 @@
 import { type FaultCode, fault, faultKey, faultText, type MissingWireguard } from "@arctic/core/faults";
+import { INSPECTION_TIMING } from "./base/timing/diagnose.ts";
 import {
   type Finding,
   type Inspection,
@@ -35,8 +36,6 @@ import { findWireguard } from "./tempest/find-wireguard.ts";
 
 /** Answers questions about a data plane and its host. Changes nothing. */
 
-/** Leaves enough time to answer the user within five seconds. */
-const PROBE_LIMIT_MS = 3_500;
 /** Limits each text, so that the texts of all peers fit into a relayed response. */
 const TEXT_CHARS = 40_000;
 
@@ -88,7 +87,7 @@ async function traceHost(
     hasVeth: options.host.hasInnerNamespace,
     routing,
     faults: ({ service_id }, part) => faultsFor(service_id, part),
-    probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, PROBE_LIMIT_MS),
+    probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, INSPECTION_TIMING.probeLimitMs),
     host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
     runner,
     deleteFlows: options.deleteFlows,

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, type FaultCode, fault, faultText } from "@arctic/core/faults";
+import { PEGASUS_CONTROL_TIMING } from "./base/timing/pegasus.ts";
 import type { RunSettings } from "./config.ts";
 import type { SiteReport } from "./contract/gateway-report.ts";
 import type { Finding } from "./contract/inspection.ts";
@@ -21,7 +22,6 @@ export interface PegasusControlOptions extends HostAccess, RunSettings {
   readonly uplinks?: Uplinks;
 }
 
-const DRAIN_MS = 3_000;
 const NOT_RUNNING = fault("pegasus_failed", { cause: "not_running" });
 
 /** Starts Pegasus, gives it each plan with the state of the exits, and reports its failures. */
@@ -98,6 +98,8 @@ export class PegasusControl {
 
   /** Without `remove`, the workers keep their open flows for the next data plane. */
   async stop(remove: boolean): Promise<void> {
-    await (remove ? this.running?.stop(DRAIN_MS) : this.running?.leave(DRAIN_MS));
+    await (remove
+      ? this.running?.stop(PEGASUS_CONTROL_TIMING.drainMs)
+      : this.running?.leave(PEGASUS_CONTROL_TIMING.drainMs));
   }
 }

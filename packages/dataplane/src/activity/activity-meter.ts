@@ -1,3 +1,4 @@
+import { ACTIVITY_METER_TIMING } from "../base/timing/activity.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import type { LinkTraffic } from "./contract.ts";
 import { PathActivity } from "./path-activity.ts";
@@ -13,7 +14,6 @@ export interface ActivityEvents {
   onFailed(error: unknown): void;
 }
 
-const SURVEY_EVERY_MS = 500;
 /** A single read returns the counters of all tunnels. Cache the counters for longer as the number of tunnels grows. */
 const MAX_AGE: MaxAge = { leastMs: 150, perInterfaceMs: 5 };
 
@@ -37,7 +37,7 @@ export class ActivityMeter {
       } catch (error) {
         events.onFailed(error);
       }
-    }, SURVEY_EVERY_MS).unref();
+    }, ACTIVITY_METER_TIMING.surveyEveryMs).unref();
   }
 
   stop(): void {

@@ -1,3 +1,4 @@
+import { PATH_ACTIVITY_TIMING } from "../base/timing/activity.ts";
 import type { LinkTraffic } from "./contract.ts";
 import type { InterfaceCounters } from "./interface-counters.ts";
 import { type Earnings, ProbeBudget } from "./probe-budget.ts";
@@ -9,8 +10,6 @@ import { type Earnings, ProbeBudget } from "./probe-budget.ts";
 
 /** The headers that a frame of the tunnel's interface gets, and that a report of proxied data stands for at least. */
 const HEADER_BYTES = { tunnel: 100, links: 60 } as const;
-/** A path counts as busy for this long after this host has sent the users' last packet. */
-const BUSY_MS = 3_000;
 /** A path is interactive if this host has sent this many packets or messages within this time. A ping is enough. */
 const INTERACTIVE = { events: 3, withinMs: 5_000 } as const;
 /**
@@ -18,8 +17,6 @@ const INTERACTIVE = { events: 3, withinMs: 5_000 } as const;
  * it does not start and end with every request.
  */
 const WATCH_BYTES_PER_MS = { start: 2, end: 1 } as const;
-/** Added to the time between two readings, this matches the usual interval of gossip's pings. */
-const SILENCE_MS = 2_500;
 /** A check sends a keepalive on each link, a probe through the tunnel and a ping between the agents, from both ends. */
 const CHECK_BYTES = 3_000;
 
@@ -57,7 +54,7 @@ export class PathActivity {
 
   /** Whether this host has sent users' traffic over the links, or through the tunnel, in the last few seconds. */
   isBusy(carrier: Earnings["carrier"], now: number): boolean {
-    return now - this.#sentAt[carrier] < BUSY_MS;
+    return now - this.#sentAt[carrier] < PATH_ACTIVITY_TIMING.busyMs;
   }
 
   /** Whether this host sends the peer a call or an interactive flow. */
@@ -76,7 +73,7 @@ export class PathActivity {
    * the budget, if only this host sends, or if the traffic of a path that does not rest has stopped.
    */
   takeCheck(now: number): boolean {
-    if (this.#silentSince === undefined || now - this.#silentSince < SILENCE_MS) return false;
+    if (this.#silentSince === undefined || now - this.#silentSince < PATH_ACTIVITY_TIMING.silenceMs) return false;
     this.#silentSince = undefined;
     if (!this.isMetered || !this.budget.hasCheck) return false;
     this.budget.spendOnCheck(CHECK_BYTES);
@@ -93,6 +90,6 @@ export class PathActivity {
     if (received > 0) {
       this.#receivedAt = now;
       this.#silentSince = this.isResting(now) ? undefined : now;
-    } else if (now - this.#receivedAt > SILENCE_MS) this.#silentSince ??= now;
+    } else if (now - this.#receivedAt > PATH_ACTIVITY_TIMING.silenceMs) this.#silentSince ??= now;
   }
 }

@@ -3,6 +3,7 @@
  * are minutes apart. A check covers the links, the tunnel and the agents' connection. It also asks the peer to check its
  * side, because only a peer behind NAT can open new connections.
  */
+import { PATH_CHECKS_TIMING } from "../base/timing/activity.ts";
 
 export interface PathCheckers {
   /** Probes the links to the peer, and dials those that are missing. */
@@ -10,9 +11,6 @@ export interface PathCheckers {
   /** Probes the tunnel with a probe that asks the peer for a check of its own. */
   askPeer(peerId: string): void;
 }
-
-/** A check takes about this long, so further causes within this time start no other check. */
-const CHECK_EVERY_MS = 2_000;
 
 interface Checked {
   readonly count: number;
@@ -37,11 +35,11 @@ export class PathChecks {
   check(peerId: string, cause: "own_doubt" | "peer_asks", now: number): void {
     const never = Number.NEGATIVE_INFINITY;
     let checked = this.#checkedByPeer.get(peerId) ?? { count: 0, at: never, askedAt: never };
-    if (now - checked.at >= CHECK_EVERY_MS) {
+    if (now - checked.at >= PATH_CHECKS_TIMING.checkEveryMs) {
       checked = { ...checked, count: checked.count + 1, at: now };
       this.#checkers.checkLinks(peerId);
     }
-    if (cause === "own_doubt" && now - checked.askedAt >= CHECK_EVERY_MS) {
+    if (cause === "own_doubt" && now - checked.askedAt >= PATH_CHECKS_TIMING.checkEveryMs) {
       checked = { ...checked, askedAt: now };
       this.#checkers.askPeer(peerId);
     }

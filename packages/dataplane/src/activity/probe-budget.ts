@@ -1,3 +1,4 @@
+import { PROBE_BUDGET_TIMING } from "../base/timing/activity.ts";
 import { MovingRate } from "./moving-rate.ts";
 
 /**
@@ -30,8 +31,6 @@ const MOST_ROUTINE_PROBES = 12;
 const BURST_PROBES = { perBytePerMs: 300, fewest: 25, most: 500 } as const;
 /** The credit for checks that a path begins with and can save up, and the debt that it can run up. */
 const CHECK_BYTES = { most: 12_000, least: -4_000 } as const;
-/** The time constants of the rates. A watch follows the slow rate, because starting and ending it changes the plan. */
-const RATE_MS = { fast: 2_000, slow: 10_000 } as const;
 
 /** The users' bytes on the wire. */
 export interface Earnings {
@@ -44,9 +43,9 @@ export class ProbeBudget {
   #routineProbes = 0;
   #owedProbes = 0;
   #checkBytes: number = CHECK_BYTES.most;
-  readonly #sent = new MovingRate(RATE_MS.fast);
-  readonly #forUplinks = new MovingRate(RATE_MS.fast);
-  readonly #forWatch = new MovingRate(RATE_MS.slow);
+  readonly #sent = new MovingRate(PROBE_BUDGET_TIMING.rateMs.fast);
+  readonly #forUplinks = new MovingRate(PROBE_BUDGET_TIMING.rateMs.fast);
+  readonly #forWatch = new MovingRate(PROBE_BUDGET_TIMING.rateMs.slow);
 
   earn({ carrier, sent, received }: Earnings, isMetered: boolean, now: number): void {
     const probes = sent / PROBE_BYTES;

@@ -1,6 +1,7 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
 import type { ActivityReport } from "../activity/contract.ts";
+import { CONTROL_CLIENT_TIMING } from "../base/timing/linux.ts";
 import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
@@ -48,10 +49,6 @@ export interface DataplaneClient {
   onClose(listener: () => void): void;
   close(): void;
 }
-
-const CONNECT_LIMIT_MS = 5_000;
-/** Longer than the five minutes that the data plane allows each program that it runs. */
-const ANSWER_LIMIT_MS = 6 * 60_000;
 
 /** Connects to a running data plane. Rejects if none answers at the path. */
 export async function connectDataplane(path: string): Promise<DataplaneClient> {
@@ -116,8 +113,10 @@ class ControlConnection {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#waitingById.delete(id);
-        reject(new Error(`the data plane did not answer ${method} within ${ANSWER_LIMIT_MS / 1000} s`));
-      }, ANSWER_LIMIT_MS);
+        reject(
+          new Error(`the data plane did not answer ${method} within ${CONTROL_CLIENT_TIMING.answerLimitMs / 1000} s`),
+        );
+      }, CONTROL_CLIENT_TIMING.answerLimitMs);
       this.#waitingById.set(id, { method, timer, reject, resolve: resolve as (value: unknown) => void });
       this.#socket.write(`${JSON.stringify({ id, method, params })}\n`);
     });
@@ -167,7 +166,7 @@ function open(path: string): Promise<Socket> {
         ),
       );
     };
-    socket.setTimeout(CONNECT_LIMIT_MS, () => fail("no answer"));
+    socket.setTimeout(CONTROL_CLIENT_TIMING.connectLimitMs, () => fail("no answer"));
     socket.once("error", (error: NodeJS.ErrnoException) => fail(error.code ?? error.message));
     socket.once("connect", () => {
       socket.setTimeout(0);

@@ -1,5 +1,6 @@
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { DHCP_CLIENT_TIMING } from "../base/timing/dhcp.ts";
 import { HUNG, isStopped, watchForHang } from "../linux/hangs.ts";
 import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, type Runner, startProcess } from "../linux/runner.ts";
@@ -34,7 +35,6 @@ export interface DhcpClient {
 /** `udhcpc` runs this script for each event and passes the lease in variables. The script prints one line. */
 export const EVENT_SCRIPT = '#!/bin/sh\necho "$1 $ip/$mask $lease"\n';
 
-const RELEASE_LIMIT_MS = 3_000;
 const OPTIONS = ["-f", "-R", "-a", "-t", "3", "-T", "2", "-A", "5"];
 
 export function startDhcpClient({ link, script, address, onLease, onMessage, onEnd }: DhcpClientOptions): DhcpClient {
@@ -74,7 +74,7 @@ export function startDhcpClient({ link, script, address, onLease, onMessage, onE
   return {
     release: async () => {
       isOurEnd = true;
-      await endProcess(child, RELEASE_LIMIT_MS);
+      await endProcess(child, DHCP_CLIENT_TIMING.releaseLimitMs);
     },
     kill: () => {
       isOurEnd = true;

@@ -1,6 +1,7 @@
 import { chmod } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
+import { LEASED_ADDRESSES_TIMING } from "../base/timing/dhcp.ts";
 import type { Log } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { serviceLinkName } from "../planning/names.ts";
@@ -25,10 +26,6 @@ export const LEASES_FILE = "leases.json";
 const leasesSchema = z.record(z.string(), z.object({ cidr: z.string(), ends_at: z.number() }));
 
 const SCRIPT_FILE = "dhcp-event";
-const RESTART_AFTER_MS = 1_000;
-/** The remaining lease time to assume for an address whose lease is not stored. */
-const UNKNOWN_LEASE_MS = 3_600_000;
-const CHECK_EVERY_MS = 1_000;
 
 /** Runs a DHCP client for each service interface that needs one, and stores the addresses that they got. */
 export class LeasedAddresses {
@@ -56,7 +53,8 @@ export class LeasedAddresses {
    */
   async open(found: ReadonlyMap<string, string>): Promise<void> {
     const unknown = [...found].map(
-      ([serviceId, cidr]) => [serviceId, { cidr, ends_at: Date.now() + UNKNOWN_LEASE_MS }] as const,
+      ([serviceId, cidr]) =>
+        [serviceId, { cidr, ends_at: Date.now() + LEASED_ADDRESSES_TIMING.unknownLeaseMs }] as const,
     );
     const stored = (await this.#options.state.recall(LEASES_FILE, leasesSchema)) ?? {};
     for (const [serviceId, { cidr, ends_at }] of new Map([...unknown, ...Object.entries(stored)])) {
@@ -64,7 +62,7 @@ export class LeasedAddresses {
       this.#cidrByService.set(serviceId, cidr);
       this.#endByService.set(serviceId, ends_at);
     }
-    this.#expiry = setInterval(() => this.#expire(), CHECK_EVERY_MS).unref();
+    this.#expiry = setInterval(() => this.#expire(), LEASED_ADDRESSES_TIMING.checkEveryMs).unref();
     // If the disk is full, the previous script stays in place.
     await this.#options.state.save(SCRIPT_FILE, EVENT_SCRIPT);
     await chmod(this.#script, 0o700).catch(() => {});
@@ -111,7 +109,10 @@ export class LeasedAddresses {
       onLease: (lease) => {
         // A running client reports the expiry of its own lease. The stored expiry time is needed after a restart.
         if (lease !== undefined)
-          this.#endByService.set(serviceId, Date.now() + (lease.seconds * 1000 || UNKNOWN_LEASE_MS));
+          this.#endByService.set(
+            serviceId,
+            Date.now() + (lease.seconds * 1000 || LEASED_ADDRESSES_TIMING.unknownLeaseMs),
+          );
         this.#renewed.add(serviceId);
         this.#setAddress(leased, lease?.cidr);
         void this.#store();
@@ -123,7 +124,7 @@ export class LeasedAddresses {
           this.#restartByService.delete(serviceId);
           this.#startClient(leased);
         };
-        this.#restartByService.set(serviceId, setTimeout(restart, RESTART_AFTER_MS).unref());
+        this.#restartByService.set(serviceId, setTimeout(restart, LEASED_ADDRESSES_TIMING.restartAfterMs).unref());
       },
     });
     this.#clientByService.set(serviceId, client);

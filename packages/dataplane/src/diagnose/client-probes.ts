@@ -2,12 +2,14 @@
  * Sends a ping or a SYN to a server with a client's source address. Connection tracking shows whether the reply came
  * back to this host. A probe from the host's own address would not show whether the server has a route to the client.
  */
+
 import { randomInt } from "node:crypto";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
 import { checksumOf } from "../addresses/checksum.ts";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
+import { CLIENT_PROBES_TIMING } from "../base/timing/diagnose.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../linux/libc.ts";
 import type { DeleteFlows, TrackedFlow } from "../linux/netlink/conntrack.ts";
 import { TRACE_PAYLOAD } from "../planning/names.ts";
@@ -17,9 +19,6 @@ export type ConnectOutcome = "accepted" | "refused" | "silent";
 
 const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
 const IPPROTO_RAW = 255;
-/** The time to wait after each probe. */
-const WAITS_MS = [50, 450, 1_500];
-const CONNECT_LIMIT_MS = 2_000;
 
 /**
  * Whether the server answers a ping from the client's address. The host's table drops the reply. Returns `undefined` if
@@ -68,7 +67,7 @@ export async function synOutcome(
 
 /** Connects from this host's own address, and closes the connection at once. */
 export function ownConnectOutcome(server: IpAddress, port: number): Promise<ConnectOutcome> {
-  const socket = connect({ host: formatAddress(server), port, timeout: CONNECT_LIMIT_MS });
+  const socket = connect({ host: formatAddress(server), port, timeout: CLIENT_PROBES_TIMING.connectLimitMs });
   return new Promise<ConnectOutcome>((resolve) => {
     socket.on("connect", () => resolve("accepted"));
     socket.on("timeout", () => resolve("silent"));
@@ -89,7 +88,7 @@ async function sendUntil(
   const fd = libc().socket(ADDRESS_FAMILY[server.family], SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
   if (fd < 0) return undefined;
   try {
-    for (const waitMs of WAITS_MS) {
+    for (const waitMs of CLIENT_PROBES_TIMING.waitsMs) {
       if (Number(libc().sendto(fd, packet, packet.length, 0, to, to.length)) < 0) return undefined;
       await sleep(waitMs);
       if (await isDone()) return true;

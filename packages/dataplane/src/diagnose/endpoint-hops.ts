@@ -1,5 +1,7 @@
 /** Tests the two ends of a traced connection from their gateways: whether they answer, and whether their packets pass the gateway. */
+
 import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
+import { ENDPOINT_HOPS_TIMING } from "../base/timing/diagnose.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import type { Hop } from "../contract/inspection.ts";
 import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
@@ -156,10 +158,18 @@ async function isClientEchoAnswered(
   return hasVeth ? isEchoAnswered(client, server, deleteFlows).catch(() => undefined) : undefined;
 }
 
-const ECHO_INTERVAL_S = 0.2;
-
 async function ownEchoHop(to: string, { runner }: DestinationContext): Promise<Hop> {
-  const { code } = await runner.run(["ping", "-n", "-c", "2", "-i", String(ECHO_INTERVAL_S), "-W", "1", to]);
+  const { code } = await runner.run([
+    "ping",
+    "-n",
+    "-c",
+    "2",
+    "-i",
+    String(ENDPOINT_HOPS_TIMING.echoIntervalS),
+    "-W",
+    "1",
+    to,
+  ]);
   if (code === 0) return ok("destination", `${to} answers the exit's echo requests`);
   if (code === 127) return unknown("destination", "not tested: ping is not installed on the exit");
   return failing("destination", `${to} does not answer the exit's echo requests: is the host up?`);

@@ -1,4 +1,5 @@
 import { faultKey, faultText } from "@arctic/core/faults";
+import { FIND_CONFLICTS_TIMING } from "../base/timing/diagnose.ts";
 import { type Finding, impactText } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RouteTable } from "../contract/route-table.ts";
@@ -31,8 +32,6 @@ export interface ConflictMonitorOptions extends ConflictSearchOptions {
   readonly generation: NftGeneration;
   readonly log: Log;
 }
-
-const SEARCH_EVERY_MS = 15_000;
 
 /** Stores and logs the current conflicts with other programs' rules and settings. */
 export class ConflictMonitor {
@@ -70,7 +69,12 @@ export class ConflictMonitor {
     const at = performance.now();
     const nft = generation.read();
     const last = this.#lastSearch;
-    if (last !== undefined && last.nft === nft && last.desired === host.desired && at - last.at < SEARCH_EVERY_MS)
+    if (
+      last !== undefined &&
+      last.nft === nft &&
+      last.desired === host.desired &&
+      at - last.at < FIND_CONFLICTS_TIMING.searchEveryMs
+    )
       return;
     this.#lastSearch = { at, nft, desired: host.desired };
     const known = new Set(this.#conflicts.map(faultKey));

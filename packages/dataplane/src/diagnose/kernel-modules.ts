@@ -1,4 +1,5 @@
 import { type FactsOf, fault, type ModuleEffect } from "@arctic/core/faults";
+import { KERNEL_MODULES_TIMING } from "../base/timing/diagnose.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import { hasConntrackNetlink } from "../linux/netlink/conntrack.ts";
 import type { Runner } from "../linux/runner.ts";
@@ -95,8 +96,6 @@ const NO_CONNTRACK_NETLINK: Missing = {
 const HUNG = 124;
 const MISSING = 127;
 
-const RETRY_MS = 60_000;
-
 interface Missing {
   readonly module: Pick<Module, "isNeeded">;
   readonly facts: FactsOf<"module_missing">;
@@ -116,7 +115,7 @@ export class KernelModules {
   async findings(
     desired: { readonly host: Objects; readonly inner?: Objects | undefined } | undefined,
   ): Promise<Finding[]> {
-    if (this.#last === undefined || performance.now() - this.#last.atMs > RETRY_MS)
+    if (this.#last === undefined || performance.now() - this.#last.atMs > KERNEL_MODULES_TIMING.retryMs)
       this.#last = { atMs: performance.now(), missing: this.#findMissing() };
     const namespaces = [desired?.host, desired?.inner].filter((objects) => objects !== undefined);
     return (await this.#last.missing).map(({ module, facts }) =>

@@ -1,5 +1,6 @@
 import { fault } from "@arctic/core/faults";
 import { addressFromBytes, formatAddress } from "../addresses/cidr.ts";
+import { ROUTING_LOOPS_TIMING } from "../base/timing/diagnose.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { routingLoopSet } from "../gateway/ruleset/forward-checks.ts";
@@ -7,9 +8,6 @@ import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import { NFT_TABLE } from "../planning/names.ts";
-
-/** A loop counts as fixed after this long without another looping connection. */
-const REPORTED_MS = 10 * 60_000;
 
 /** Reports the destinations for which packets from this host's own LANs have come back from another site. */
 export function packetLoopFindings(setCounters: SetCounters): Finding[] {
@@ -28,7 +26,8 @@ export function connectionLoopFindings(
 ): Finding[] {
   return counters.flatMap(({ serviceId, lastLoop }): Finding[] => {
     const service = plan.services.find(({ service_id }) => service_id === serviceId);
-    if (service === undefined || lastLoop === undefined || nowMs - lastLoop.at > REPORTED_MS) return [];
+    if (service === undefined || lastLoop === undefined || nowMs - lastLoop.at > ROUTING_LOOPS_TIMING.reportedMs)
+      return [];
     const exit = plan.peers.find(({ peer_id }) => peer_id === service.peer_id)?.name ?? service.peer_id;
     const found = fault("routing_loop", {
       cause: "connection",

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
+import { HANGS_TIMING } from "../base/timing/linux.ts";
 
 /** Finds child processes that hang, so that their owners can replace them. */
 
-const CHECK_EVERY_MS = 1000;
 /**
  * The watch counts checks instead of seconds, so that a pause of the whole host or of this process is not blamed on the
  * child.
@@ -10,7 +10,7 @@ const CHECK_EVERY_MS = 1000;
 const SILENT_CHECKS = 10;
 
 /** The reason to report for a child that was killed because it hung. */
-export const HUNG = `it did not respond for ${(SILENT_CHECKS * CHECK_EVERY_MS) / 1000} s`;
+export const HUNG = `it did not respond for ${(SILENT_CHECKS * HANGS_TIMING.checkEveryMs) / 1000} s`;
 
 /**
  * Calls `onHang` once, after ten seconds without a sign of life.
@@ -24,7 +24,7 @@ export function watchForHang(showsLife: () => boolean, onHang: () => void): () =
     if (silentChecks < SILENT_CHECKS) return;
     clearInterval(timer);
     onHang();
-  }, CHECK_EVERY_MS).unref();
+  }, HANGS_TIMING.checkEveryMs).unref();
   return () => clearInterval(timer);
 }
 
@@ -42,8 +42,6 @@ export function makesProgress(pid: number | undefined): () => boolean {
   };
 }
 
-/** One turn of an event loop does not take this much CPU time. */
-const ENDLESS_LOOP_CPU_MS = 20_000;
 /** The unit of the times in /proc. */
 const TICK_MS = 10;
 
@@ -56,7 +54,7 @@ const TICK_MS = 10;
 export function runsEventLoop(
   pid: number | undefined,
   wasHeard: () => boolean,
-  mostCpuMs = ENDLESS_LOOP_CPU_MS,
+  mostCpuMs = HANGS_TIMING.endlessLoopCpuMs,
 ): () => boolean {
   let silence: { readonly ticks: number; readonly isWorking: () => boolean } | undefined;
   return () => {

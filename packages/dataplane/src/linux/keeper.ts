@@ -1,6 +1,7 @@
 import type { StdioOptions } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { KEEPER_TIMING } from "../base/timing/linux.ts";
 import { SYSTEM_PATH, startProcess } from "./runner.ts";
 
 /**
@@ -14,7 +15,6 @@ export interface Keeper {
 }
 
 const VARIABLE = "ARCTIC_KEEPS";
-const END_LIMIT_MS = 2_000;
 
 /** Finds the keepers of this network namespace whose label begins with the prefix. */
 export function findKeepers(prefix: string): Keeper[] {
@@ -40,7 +40,7 @@ export function startKeeper(label: string, argv: readonly string[], stdio: Stdio
 export async function endKeeper(keeper: Keeper): Promise<void> {
   if (!isKeeping(keeper)) return;
   process.kill(keeper.pid, "SIGKILL");
-  const endsAt = performance.now() + END_LIMIT_MS;
+  const endsAt = performance.now() + KEEPER_TIMING.endLimitMs;
   while (performance.now() < endsAt && namespaceOf(keeper.pid) !== undefined) await sleep(5);
 }
 

@@ -1,5 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { MEMORY_RETURN_TIMING } from "../base/timing/linux.ts";
 import { libc } from "./libc.ts";
 
 /**
@@ -13,7 +14,6 @@ export interface ProcessSize {
   readonly flows: number;
 }
 
-const CHECK_EVERY_MS = 5000;
 /** The process is quiet if it uses less than this fraction of a CPU. */
 const QUIET_SHARE = 0.1;
 /** The number of quiet checks before a collection. Shorter pauses count as part of the load. */
@@ -40,7 +40,7 @@ export function returnMemoryWhenQuiet(flowCount?: () => number, release = (): vo
   let usedBefore = process.cpuUsage();
   setInterval(() => {
     const { user, system } = process.cpuUsage(usedBefore);
-    const isQuiet = (user + system) / 1000 < QUIET_SHARE * CHECK_EVERY_MS;
+    const isQuiet = (user + system) / 1000 < QUIET_SHARE * MEMORY_RETURN_TIMING.checkEveryMs;
     quiet.note(isQuiet);
     if (!isQuiet && flowCount !== undefined) loadedAt = performance.now();
     const isWarm = staysWarm(size().residentBytes - startBytes, performance.now() - loadedAt);
@@ -51,7 +51,7 @@ export function returnMemoryWhenQuiet(flowCount?: () => number, release = (): vo
       quiet.noteCollection();
     }
     usedBefore = process.cpuUsage();
-  }, CHECK_EVERY_MS).unref();
+  }, MEMORY_RETURN_TIMING.checkEveryMs).unref();
 }
 
 /**

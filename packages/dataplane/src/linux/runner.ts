@@ -1,6 +1,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, writeFile } from "node:fs";
+import { RUNNER_TIMING } from "../base/timing/linux.ts";
 import { HUNG, makesProgress, watchForHang } from "./hangs.ts";
 import { lastError, libc, SOCK_CLOEXEC } from "./libc.ts";
 
@@ -56,15 +57,10 @@ export async function endProcess(child: ChildProcess, limitMs: number): Promise<
   clearTimeout(timer);
 }
 
-/**
- * The time limit for a program that keeps working but never finishes. On a busy host the first ruleset takes minutes,
- * because the kernel loads modules for it.
- */
-const DEFAULT_LIMIT_MS = 5 * 60_000;
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
 
 /** The real runner. It kills a program that hangs or outlives the limit, and reports code 124. */
-export function createRunner(limitMs: number = DEFAULT_LIMIT_MS): Runner {
+export function createRunner(limitMs: number = RUNNER_TIMING.defaultLimitMs): Runner {
   return {
     run: ([command, ...args], stdin) => {
       if (command === undefined) return Promise.resolve({ code: 127, stdout: "", stderr: "no program was specified" });

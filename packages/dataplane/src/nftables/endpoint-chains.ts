@@ -1,3 +1,4 @@
+import { EVIDENCE_MS, MUTE_MS } from "../base/timing/nftables.ts";
 import { markText, TPROXY_MARK } from "../planning/mark.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, type NftSet, setOf } from "./nft-objects.ts";
 
@@ -22,10 +23,6 @@ export const SIGNALS = {
   mute_everything: 5,
 } as const;
 export type Signal = keyof typeof SIGNALS;
-
-/** The lifetimes of the set elements. */
-export const EVIDENCE_MS = 1000;
-export const MUTE_MS = 30_000;
 
 type Family = (typeof FAMILIES)[number];
 

@@ -1,3 +1,4 @@
+import { UDP_TIMEOUTS_TIMING } from "../base/timing/nftables.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { UDP_TIMEOUT } from "../planning/names.ts";
@@ -15,9 +16,6 @@ import { expiring, FAMILIES, FAMILY, type NftSet, setOf, setText } from "./nft-o
 /** At this rate, the flows with the long timeout hold 5 % of a server's ports. */
 const LONG_FLOWS = "20/second burst 1000 packets";
 
-/** nft 1.0.6 lists a timeout of 30 s, its default, in a form that it cannot load. That would break a saved ruleset. */
-const LEAST_SECONDS = 31;
-
 /** The host's own UDP timeout in seconds, if Arctic has to raise it. Otherwise `undefined`. */
 export function replacedUdpTimeout(
   hasExits: boolean,
@@ -31,7 +29,7 @@ export function replacedUdpTimeout(
 
 /** @param usualSeconds the result of {@link replacedUdpTimeout}. */
 export function udpTimeoutParts(usualSeconds: number): TableParts {
-  const timeout = timeoutObject(Math.max(LEAST_SECONDS, usualSeconds));
+  const timeout = timeoutObject(Math.max(UDP_TIMEOUTS_TIMING.leastSeconds, usualSeconds));
   const shorten = `ct timeout set "${timeout.name}" return`;
   const rules = [
     "meta l4proto != udp return",
@@ -51,7 +49,7 @@ export function udpTimeoutParts(usualSeconds: number): TableParts {
 
 /** Whether the kernel was built with CONFIG_NF_CONNTRACK_TIMEOUT. The check changes nothing. */
 export async function hasCtTimeouts(runner: Runner): Promise<boolean> {
-  const table = `table inet arctic_check {\n${setText(timeoutObject(LEAST_SECONDS))}\n}\n`;
+  const table = `table inet arctic_check {\n${setText(timeoutObject(UDP_TIMEOUTS_TIMING.leastSeconds))}\n}\n`;
   return (await runner.run(["nft", "--check", "-f", "-"], table)).code === 0;
 }
 

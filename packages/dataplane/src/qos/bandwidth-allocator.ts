@@ -1,3 +1,4 @@
+import { BANDWIDTH_ALLOCATOR_TIMING } from "../base/timing/qos.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { LimitedUse } from "../pegasus/contract.ts";
@@ -45,7 +46,6 @@ interface Allocation {
   tunnelRate: number;
 }
 
-const EVERY_MS = 100;
 /** The weight of the latest reading in the moving average. */
 const WEIGHT = 0.4;
 /** Smaller changes of the tunnel's rate, as a fraction of the limit, are not applied, because each one runs `tc`. */
@@ -78,7 +78,7 @@ export class BandwidthAllocator {
     );
     this.#tickedAt = this.#options.nowMs();
     if (limits.length === 0) this.stop();
-    else this.#timer ??= setInterval(() => this.tick(), EVERY_MS).unref();
+    else this.#timer ??= setInterval(() => this.tick(), BANDWIDTH_ALLOCATOR_TIMING.everyMs).unref();
   }
 
   stop(): void {

@@ -5,12 +5,10 @@
 
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import type { PathActivity } from "../activity/path-activity.ts";
+import { BULK_YIELD_TIMING } from "../base/timing/qos.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 
 type Sample = Pick<LinkSample, "fingerprint" | "carriesSmallFlows" | "isBacklogged">;
-
-/** The workers forget a decision unless it is repeated. */
-const REPEAT_EVERY_MS = 1000;
 
 export class BulkYield {
   readonly #meter: Pick<ActivityMeter, "of" | "peerIdOf" | "refresh">;
@@ -26,7 +24,8 @@ export class BulkYield {
     for (const { fingerprint, carriesSmallFlows, isBacklogged } of samples) {
       const path = this.#meter.of(this.#meter.peerIdOf(fingerprint));
       if (path === undefined || carriesSmallFlows || !isBacklogged) continue;
-      if (nowMs - (this.#decidedAtByPath.get(path) ?? Number.NEGATIVE_INFINITY) < REPEAT_EVERY_MS) continue;
+      if (nowMs - (this.#decidedAtByPath.get(path) ?? Number.NEGATIVE_INFINITY) < BULK_YIELD_TIMING.repeatEveryMs)
+        continue;
       this.#meter.refresh(nowMs);
       if (!path.isInteractive(nowMs)) continue;
       this.#decidedAtByPath.set(path, nowMs);

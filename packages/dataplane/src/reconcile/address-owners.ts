@@ -1,9 +1,7 @@
+import { ADDRESS_OWNERS_TIMING } from "../base/timing/reconcile.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { DesiredObjects } from "../planning/desired.ts";
 import type { HostInfo } from "../planning/host-info.ts";
-
-/** An address that returns within this time is not probed again, because the probe would prolong the outage. */
-const KEEP_CLAIM_MS = 60_000;
 
 /**
  * Finds the IPv4 addresses that service interfaces are about to get, but that other hosts on the LAN use (RFC 5227).
@@ -28,7 +26,8 @@ export class AddressOwners {
     hostInfo: Pick<HostInfo, "links" | "leasedCidrs">,
     nowMs: number,
   ): Promise<ReadonlyMap<string, string>> {
-    for (const [key, usedAt] of this.#usedAtByKey) if (nowMs - usedAt > KEEP_CLAIM_MS) this.#usedAtByKey.delete(key);
+    for (const [key, usedAt] of this.#usedAtByKey)
+      if (nowMs - usedAt > ADDRESS_OWNERS_TIMING.keepClaimMs) this.#usedAtByKey.delete(key);
     for (const address of inForce?.addresses ?? []) this.#usedAtByKey.set(keyOf(address), nowMs);
     const leased = new Set(hostInfo.leasedCidrs.values());
     const probes = newAddresses(desired, hostInfo)

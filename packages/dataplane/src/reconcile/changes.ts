@@ -1,3 +1,4 @@
+import { CHANGES_TIMING } from "../base/timing/reconcile.ts";
 import type {
   DesiredLimit,
   DesiredLink,
@@ -343,11 +344,7 @@ function ruleChange(verb: "add" | "delete", rule: ObservedRule, owner: string): 
 
 const markMatch = (mark: number, mask: number): string => `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
 
-/** The burst is 20 ms at the full rate, but at least a few full-size packets. */
-const BURST_S = 0.02;
 const MIN_BURST_BYTES = 15_000;
-/** The longest wait in a class's queue. The queue still holds two full packets. */
-const QUEUE_S = 0.05;
 const MIN_QUEUE_BYTES = 3_000;
 /** `tc` prints rounded rates. */
 const ROUNDING = 0.002;
@@ -380,8 +377,8 @@ function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: R
  * FIFO, it splits a GSO batch of datagrams that does not fit as a whole.
  */
 export function classChanges({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change[] {
-  const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * BURST_S));
-  const queue = Math.max(MIN_QUEUE_BYTES, Math.round((bitsPerSecond / 8) * QUEUE_S));
+  const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * CHANGES_TIMING.burstS));
+  const queue = Math.max(MIN_QUEUE_BYTES, Math.round((bitsPerSecond / 8) * CHANGES_TIMING.queueS));
   const id = classId(serviceIndex);
   return [
     `class replace dev ${link} parent 1: classid ${id} htb rate ${bitsPerSecond}bit burst ${burst}b cburst ${burst}b quantum 15140`,

@@ -1,10 +1,5 @@
 /** The interval between checks for changes by other programs. */
-const CHECK_EVERY_MS = 100;
-/**
- * The longest pause between repairs. If other programs change the kernel constantly, the pauses limit repairs to a
- * tenth of the time, up to this maximum.
- */
-const MAX_PAUSE_MS = 800;
+import { KERNEL_GUARD_TIMING } from "../base/timing/reconcile.ts";
 
 export interface KernelGuardOptions {
   /** Whether another program may have changed anything since the last repair. Called up to ten times a second. */
@@ -27,7 +22,7 @@ export class KernelGuard {
 
   start(): void {
     if (!this.#isStopped)
-      this.#timer = setTimeout(() => void this.#check().finally(() => this.start()), CHECK_EVERY_MS);
+      this.#timer = setTimeout(() => void this.#check().finally(() => this.start()), KERNEL_GUARD_TIMING.checkEveryMs);
   }
 
   stop(): void {
@@ -41,6 +36,6 @@ export class KernelGuard {
     if (startedAt < this.#pausedUntil ? !isUrgent() : !mayHaveChanged()) return;
     await repair();
     const endedAt = performance.now();
-    this.#pausedUntil = endedAt + Math.min(MAX_PAUSE_MS, 9 * (endedAt - startedAt));
+    this.#pausedUntil = endedAt + Math.min(KERNEL_GUARD_TIMING.maxPauseMs, 9 * (endedAt - startedAt));
   }
 }

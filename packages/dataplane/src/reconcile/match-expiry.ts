@@ -1,8 +1,6 @@
 /** Ends the matches of rules that expire. It needs no agent. */
+import { MATCH_EXPIRY_TIMING } from "../base/timing/reconcile.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-
-/** Timers do not follow the wall clock, which may be stepped. Compare with the wall clock at least this often. */
-const MAX_DELAY_MS = 10_000;
 
 /** Whether one of the plan's matches has expired. */
 export function hasExpired(plan: NetworkPlan): boolean {
@@ -31,7 +29,7 @@ export class ExpiryTimer {
     const leftMs = firstEndOf(plan) - Date.now();
     if (leftMs === Infinity) return;
     const check = (): void => (hasExpired(plan) ? this.#onDue() : this.follow(plan));
-    this.#timer = setTimeout(check, Math.max(0, Math.min(leftMs, MAX_DELAY_MS))).unref();
+    this.#timer = setTimeout(check, Math.max(0, Math.min(leftMs, MATCH_EXPIRY_TIMING.maxDelayMs))).unref();
   }
 }
 

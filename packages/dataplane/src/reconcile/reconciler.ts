@@ -1,4 +1,5 @@
 import type { Fault, MissingWireguard } from "@arctic/core/faults";
+import { RECONCILER_TIMING } from "../base/timing/reconcile.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -92,14 +93,7 @@ export function dhcpInterfacesOf({ desired, pending }: KernelReport): { serviceI
     .map(({ numbered, link }) => ({ serviceId: numbered.service.service_id, link }));
 }
 
-/**
- * The delay before a second search for outdated flows. On a busy host, a packet in flight during a change may recreate
- * an outdated conntrack entry.
- */
-const SECOND_LOOK_MS = 1_000;
-
 const FEW_LINKS = 32;
-const REREAD_MS_PER_LINK = 1_000;
 
 /**
  * Makes the host's namespace and the inner namespace match a plan, and reports their state. Call one method at a time.
@@ -175,7 +169,7 @@ export class Reconciler {
       await this.#deleteOutdatedFlows();
       clearTimeout(this.#secondLook);
       const again = (): void => this.#options.enqueue?.(() => this.#deleteOutdatedFlows());
-      this.#secondLook = hasTraffic(plan) ? setTimeout(again, SECOND_LOOK_MS).unref() : undefined;
+      this.#secondLook = hasTraffic(plan) ? setTimeout(again, RECONCILER_TIMING.secondLookMs).unref() : undefined;
     }
     this.#isOutdated = hasHostChanged(hostInfo, await this.#host.observe());
     announceAddresses(runner, desired.host, hostInfo);
@@ -216,7 +210,8 @@ export class Reconciler {
   forgetObserved(): void {
     this.#host.forget();
     const links = this.#last?.desired.inner?.links.length ?? 0;
-    if (links > FEW_LINKS && performance.now() - this.#innerForgottenAt < links * REREAD_MS_PER_LINK) return;
+    if (links > FEW_LINKS && performance.now() - this.#innerForgottenAt < links * RECONCILER_TIMING.rereadMsPerLink)
+      return;
     this.#innerForgottenAt = performance.now();
     this.#inner.forget();
   }

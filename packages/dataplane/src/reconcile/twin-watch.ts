@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import * as z from "zod";
 import { formatAddress } from "../addresses/cidr.ts";
+import { PROBE_EVERY_MS } from "../base/timing/twins.ts";
 import type { OwnNetwork } from "../contract/route-table.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import { probeNeighbour } from "../linux/netlink/neighbour-probes.ts";
@@ -10,7 +11,7 @@ import { type Runner, runOrThrow } from "../linux/runner.ts";
 import type { HostInfo } from "../planning/host-info.ts";
 import { addressesOn } from "../planning/host-links.ts";
 import { SharedAddresses } from "../twins/shared-addresses.ts";
-import { PROBE_EVERY_MS, TwinProbes } from "../twins/twin-probes.ts";
+import { TwinProbes } from "../twins/twin-probes.ts";
 
 const neighbourSchema = z.object({ dst: z.string(), dev: z.string(), state: z.array(z.string()).catch([]) });
 

@@ -2,14 +2,11 @@
  * A token bucket that limits the duplicates on a path. During a download, duplicates take less than a tenth of the
  * path's traffic. Otherwise they may double the small flows, until queueing delay builds up. Pure.
  */
+import { DUPLICATE_BUDGET_TIMING } from "../base/timing/repair.ts";
 
 const SHARE_BESIDE_DOWNLOAD = 0.08;
-/** A standing queue of this length means that the path has no spare capacity. */
-const FULL_QUEUE_MS = 20;
 const LEAST_SHARE = 0.05;
 const SHARE_STEP = 0.1;
-/** The bucket holds the budget of this time, and at least two full-size packets. */
-const DEPTH_MS = 300;
 const LEAST_DEPTH_BYTES = 3_000;
 /** Larger packets leave half of the bucket to smaller packets, whose duplicates cost less for the same gain. */
 const SMALL_BYTES = 600;
@@ -30,7 +27,7 @@ export class DuplicateBudget {
   /** Adjusts the rate: additive increase, multiplicative decrease. Call it twice a second. */
   adapt({ downloadBytesPerMs, standingQueueMs }: PathLoad): void {
     this.#downloadBytesPerMs = downloadBytesPerMs;
-    const isFull = standingQueueMs > FULL_QUEUE_MS;
+    const isFull = standingQueueMs > DUPLICATE_BUDGET_TIMING.fullQueueMs;
     this.#share = isFull ? Math.max(LEAST_SHARE, this.#share / 2) : Math.min(1, this.#share + SHARE_STEP);
   }
 
@@ -38,7 +35,7 @@ export class DuplicateBudget {
   admit(bytes: number, now: number): boolean {
     const download = this.#downloadBytesPerMs * SHARE_BESIDE_DOWNLOAD;
     const earned = download * (now - this.#filledAt) + bytes * (download > 0 ? SHARE_BESIDE_DOWNLOAD : this.#share);
-    const depth = Math.max(LEAST_DEPTH_BYTES, 2 * bytes, download * DEPTH_MS);
+    const depth = Math.max(LEAST_DEPTH_BYTES, 2 * bytes, download * DUPLICATE_BUDGET_TIMING.depthMs);
     this.#tokens = Math.min(depth, this.#tokens + earned);
     this.#filledAt = now;
     const reserve = download > 0 && bytes > SMALL_BYTES ? depth / 2 : 0;

@@ -1,3 +1,4 @@
+import { HEADROOM_TEST_TIMING } from "../base/timing/repair.ts";
 import type { ProbeHistory, ProbeSpan } from "./probe-history.ts";
 
 /**
@@ -17,7 +18,6 @@ export const TRAIN_BYTES: readonly number[] = [1_200, 1_200, 0];
 const TRAIN_EVERY = { bytes: 20_000, ms: 250 } as const;
 /** A failed train is followed by this many more at once, so that the verdict takes few round trips. */
 const RETESTS = 3;
-const RETEST_EVERY_MS = 40;
 /** The share of trains that fail on an overloaded path, and the bounds of the share that is attributed to random loss. */
 const FAILED_SHARE = { overloaded: 0.7, leastRandom: 0.04, mostRandom: 0.3 } as const;
 /** At 1 % random loss, four consecutive failed trains prove an overload. At 10 %, eleven do. */
@@ -67,7 +67,7 @@ export class HeadroomTest {
    * @param mayRetest if false, only the added bytes make a train due.
    */
   dueAt(mayRetest: boolean): number {
-    if (mayRetest && this.#retests > 0) return this.#sentAt + RETEST_EVERY_MS;
+    if (mayRetest && this.#retests > 0) return this.#sentAt + HEADROOM_TEST_TIMING.retestEveryMs;
     return this.#addedBytes >= TRAIN_EVERY.bytes ? this.#sentAt + TRAIN_EVERY.ms : Number.POSITIVE_INFINITY;
   }
 

@@ -2,6 +2,7 @@ import type { ActivityMeter } from "../activity/activity-meter.ts";
 import type { InterfaceCounters } from "../activity/interface-counters.ts";
 import type { MaxAge } from "../activity/tunnel-counters.ts";
 import { formatAddress, type IpAddress, parseSocketAddress } from "../addresses/cidr.ts";
+import { LOSS_REPAIR_TIMING } from "../base/timing/repair.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
@@ -46,10 +47,8 @@ interface Path {
   usedAt: number;
 }
 
-const SURVEY_EVERY_MS = 500;
 /** A probe counts single packets, so it needs fresh counters. A read costs more as the number of interfaces grows. */
 const COUNTERS_MAX_AGE: MaxAge = { perInterfaceMs: 0.25 };
-const FORGET_AFTER_MS = 600_000;
 
 export class LossRepair {
   readonly #options: LossRepairOptions;
@@ -141,12 +140,12 @@ export class LossRepair {
     this.#timer = undefined;
     const now = performance.now();
     try {
-      if (now - this.#surveyedAt >= SURVEY_EVERY_MS) this.#survey(now);
+      if (now - this.#surveyedAt >= LOSS_REPAIR_TIMING.surveyEveryMs) this.#survey(now);
       for (const path of this.#pathByAddress.values()) this.#probe(path, now);
     } catch (error) {
       this.#options.log.error({ reason: messageOf(error) }, "loss_not_measured");
     }
-    this.#tickBy(this.#surveyedAt + SURVEY_EVERY_MS, now);
+    this.#tickBy(this.#surveyedAt + LOSS_REPAIR_TIMING.surveyEveryMs, now);
   }
 
   /** Makes sure that the next tick is no later than `dueAt`. */
@@ -207,7 +206,7 @@ export class LossRepair {
       tunnelled.add(path);
     }
     for (const [address, path] of this.#pathByAddress) {
-      const isGone = now - path.usedAt > FORGET_AFTER_MS || !this.#peerIds.has(path.peerId);
+      const isGone = now - path.usedAt > LOSS_REPAIR_TIMING.forgetAfterMs || !this.#peerIds.has(path.peerId);
       if (isGone) this.#pathByAddress.delete(address);
       else path.repair.survey(tunnelled.has(path), now);
     }

@@ -1,5 +1,6 @@
 import type { PathActivity } from "../activity/path-activity.ts";
 import { PROBE_BYTES, type ProbeBudget } from "../activity/probe-budget.ts";
+import { PATH_LOSS_TIMING } from "../base/timing/repair.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 import { HeadroomTest, TRAIN_BYTES } from "./headroom-test.ts";
 import { type ProbeAnswer, ProbeHistory, type ProbeSpan, sizeOf } from "./probe-history.ts";
@@ -71,18 +72,10 @@ export interface Probe {
 
 export type LinkMeasure = Omit<LinkSample, "fingerprint" | "address" | "segmentBytes">;
 
-/** The shortest intervals between probes. The probe budget lengthens those of routine probes. */
-const PROBE_EVERY_MS = { burst: 10, unansweredBurst: 100, lossy: 50, otherwise: 500 } as const;
-/** A burst waits this long for the answers to its last probes. */
-const LAST_ANSWER_MS = 2_000;
-/** The pause after a burst that found no random loss, and the lifetime of a ceiling. Both double with each repetition. */
-const PAUSE_MS = { first: 2_000, longest: 60_000 } as const;
-const CEILING_MS = { first: 180_000, longest: 900_000 } as const;
 /** The traffic must fall to this share of the ceiling before duplicates resume. */
 const CEILING_HYSTERESIS = 0.8;
 /** Duplicates at most double the traffic. Below this share of the rate at an overload, both together stay below that rate. */
 const CEILING_SHARE = 0.5;
-const CEILING_SETTLES_MS = 3_000;
 /**
  * A lossy path becomes clean after a loss-free run of probes in which this many losses were expected. The length of the
  * run stays within these bounds.
@@ -90,13 +83,7 @@ const CEILING_SETTLES_MS = 3_000;
 const CLEAN_AFTER = { losses: 7, fewest: 250, most: 1_500 } as const;
 /** The loss rate to assume until the probes have measured it. */
 const TYPICAL_LOSS = 0.01;
-/** How long these phases last without new evidence of random loss. */
-const LIFETIME_MS = { lossy: 300_000, unprobed: 60_000 } as const;
 const MOST_EXCESS_RESENT = 4;
-/** A link's sample shows for this long that the links use this address, and whether they carry a download. */
-const SAMPLE_LASTS_MS = 3_000;
-/** A download that fills a queue of this length overflows it at times, and yields to the duplicates. */
-const DOWNLOAD_QUEUE_MS = 10;
 
 export class PathLoss {
   /** Whether the tunnel's endpoint has this address. */
@@ -137,7 +124,7 @@ export class PathLoss {
 
   /** Whether the users' traffic to the peer takes this address. */
   isBusy(now: number): boolean {
-    const hasLinks = now - this.#seenAt.link < SAMPLE_LASTS_MS;
+    const hasLinks = now - this.#seenAt.link < PATH_LOSS_TIMING.sampleLastsMs;
     return this.#isTunnelBusy(now) || (hasLinks && this.activity.isBusy("links", now));
   }
 
@@ -211,7 +198,10 @@ export class PathLoss {
    */
   receive(answer: ProbeAnswer, tunnelSent: number | undefined, now: number): ProbeSpan | undefined {
     const hasDownload = this.#hasDownload(now);
-    this.#headroom.noteAnswer(answer.number, hasDownload && answer.delayMs - this.#history.baseMs > DOWNLOAD_QUEUE_MS);
+    this.#headroom.noteAnswer(
+      answer.number,
+      hasDownload && answer.delayMs - this.#history.baseMs > PATH_LOSS_TIMING.downloadQueueMs,
+    );
     const span = this.#history.receive(answer);
     if (span === undefined) return undefined;
     // A train's loss and delay are not typical of the path.
@@ -235,7 +225,7 @@ export class PathLoss {
   }
 
   #hasDownload(now: number): boolean {
-    return now - this.#seenAt.download < SAMPLE_LASTS_MS;
+    return now - this.#seenAt.download < PATH_LOSS_TIMING.sampleLastsMs;
   }
 
   #trainDueAt(now: number): number {
@@ -254,16 +244,20 @@ export class PathLoss {
     switch (phase.name) {
       case "clean":
         // TCP reports its own loss. The tunnel's loss shows only in the answers to probes.
-        return isAffordable && this.#isTunnelBusy(now) ? PROBE_EVERY_MS.otherwise : never;
+        return isAffordable && this.#isTunnelBusy(now) ? PATH_LOSS_TIMING.probeEveryMs.otherwise : never;
       case "measuring":
         if (phase.probesLeft <= 0) return never;
-        return phase.denseFrom === undefined ? PROBE_EVERY_MS.unansweredBurst : PROBE_EVERY_MS.burst;
+        return phase.denseFrom === undefined
+          ? PATH_LOSS_TIMING.probeEveryMs.unansweredBurst
+          : PATH_LOSS_TIMING.probeEveryMs.burst;
       case "lossy":
-        return (isAffordable || this.#headroom.needsProbe) && this.isBusy(now) ? PROBE_EVERY_MS.lossy : never;
+        return (isAffordable || this.#headroom.needsProbe) && this.isBusy(now)
+          ? PATH_LOSS_TIMING.probeEveryMs.lossy
+          : never;
       case "unprobed":
         return never;
       case "overloaded":
-        return isAffordable && this.isBusy(now) ? PROBE_EVERY_MS.otherwise : never;
+        return isAffordable && this.isBusy(now) ? PATH_LOSS_TIMING.probeEveryMs.otherwise : never;
     }
   }
 
@@ -288,10 +282,10 @@ export class PathLoss {
     const probes = this.#budget.burstProbes(now);
     if (probes === 0) return;
     const sinceCeilingMs = now - this.#ceiling.until;
-    this.#headroom.restart(sinceCeilingMs >= 0 && sinceCeilingMs < CEILING_MS.first);
+    this.#headroom.restart(sinceCeilingMs >= 0 && sinceCeilingMs < PATH_LOSS_TIMING.ceilingMs.first);
     this.#phase = {
       name: "measuring",
-      endsAt: now + probes * PROBE_EVERY_MS.burst + LAST_ANSWER_MS,
+      endsAt: now + probes * PATH_LOSS_TIMING.probeEveryMs.burst + PATH_LOSS_TIMING.lastAnswerMs,
       denseFrom: undefined,
       probesLeft: probes,
       probes: { calm: 0, queued: 0, lost: 0 },
@@ -319,10 +313,15 @@ export class PathLoss {
     const { bytes, resent, hasResentCalmly } = burst.links;
     if (burst.denseFrom === undefined && hasResentCalmly && !this.#hasDownload(now)) {
       const allowedResentPerByte = resent / Math.max(1, bytes) / 2;
-      this.#phase = { name: "unprobed", endsAt: now + LIFETIME_MS.unprobed, allowedResentPerByte, excessResent: 0 };
+      this.#phase = {
+        name: "unprobed",
+        endsAt: now + PATH_LOSS_TIMING.lifetimeMs.unprobed,
+        allowedResentPerByte,
+        excessResent: 0,
+      };
       return;
     }
-    this.#pause = nextBackoff(this.#pause, PAUSE_MS, now);
+    this.#pause = nextBackoff(this.#pause, PATH_LOSS_TIMING.pauseMs, now);
     this.#phase = clean();
   }
 
@@ -341,14 +340,14 @@ export class PathLoss {
   #lossy(now: number): Lossy {
     const { losses, fewest, most } = CLEAN_AFTER;
     const probesUntilClean = Math.max(fewest, Math.min(most, losses / (this.#history.loss ?? TYPICAL_LOSS)));
-    return { name: "lossy", endsAt: now + LIFETIME_MS.lossy, probesUntilClean };
+    return { name: "lossy", endsAt: now + PATH_LOSS_TIMING.lifetimeMs.lossy, probesUntilClean };
   }
 
   #backOff(now: number): void {
     this.#ceiling = {
-      ...nextBackoff(this.#ceiling, CEILING_MS, now),
+      ...nextBackoff(this.#ceiling, PATH_LOSS_TIMING.ceilingMs, now),
       bytesPerMs: this.#budget.bytesPerMs(now) * CEILING_SHARE,
-      settlesAt: now + CEILING_SETTLES_MS,
+      settlesAt: now + PATH_LOSS_TIMING.ceilingSettlesMs,
     };
     this.#phase = { name: "overloaded" };
   }

@@ -1,3 +1,4 @@
+import { PROBE_HISTORY_TIMING } from "../base/timing/repair.ts";
 import type { ProbeCounts } from "../pegasus/paths/stun.ts";
 
 /** Derives a path's one-way loss and its queueing delay from the answers to numbered probes. Pure. */
@@ -26,11 +27,7 @@ const LONGEST_SPAN = 30;
 const WINDOW_SPANS = 1_000;
 /** The loss rate is unknown until the window has this many probes. */
 const FEWEST_PROBES = 100;
-/** The base delay is the minimum of the current and the previous period, so it follows a route change. */
-const BASE_PERIOD_MS = 600_000;
 const RECENT_DELAYS = 5;
-/** Delay variation up to these values is not a queue. Without a download, a path may jitter by a tenth of its round trip. */
-const JITTER_MS = { besideDownload: 1.5, least: 3, most: 10 } as const;
 
 export class ProbeHistory {
   #latest: ProbeAnswer | undefined;
@@ -70,8 +67,11 @@ export class ProbeHistory {
 
   /** Whether either of the last two probes found the queue more than half full. */
   isQueued(hasDownload: boolean): boolean {
-    const idleJitterMs = Math.min(JITTER_MS.most, Math.max(JITTER_MS.least, this.baseMs / 10));
-    const jitterMs = hasDownload ? JITTER_MS.besideDownload : idleJitterMs;
+    const idleJitterMs = Math.min(
+      PROBE_HISTORY_TIMING.jitterMs.most,
+      Math.max(PROBE_HISTORY_TIMING.jitterMs.least, this.baseMs / 10),
+    );
+    const jitterMs = hasDownload ? PROBE_HISTORY_TIMING.jitterMs.besideDownload : idleJitterMs;
     const queueMs = Math.max(...this.#recentDelaysMs.slice(-2)) - this.baseMs;
     return queueMs > Math.max(jitterMs, (this.#peakMs - this.baseMs) / 2);
   }
@@ -109,7 +109,7 @@ export class ProbeHistory {
 
   /** Updates the base delay with a round-trip time from any source. */
   noteDelay(delayMs: number, now: number): void {
-    if (now - this.#base.since <= BASE_PERIOD_MS) {
+    if (now - this.#base.since <= PROBE_HISTORY_TIMING.basePeriodMs) {
       this.#base.currentMs = Math.min(this.#base.currentMs, delayMs);
       return;
     }

@@ -1,4 +1,5 @@
 import type { PathActivity } from "../activity/path-activity.ts";
+import { SPARSE_PROBES_TIMING } from "../base/timing/repair.ts";
 import { TunnelLoss } from "./tunnel-loss.ts";
 
 /**
@@ -6,10 +7,6 @@ import { TunnelLoss } from "./tunnel-loss.ts";
  * peer's budget. While the peer's count of received packets shows no deficit, few probes suffice. A deficit alone is not
  * a measurement, because GRO at the peer merges packets. So denser probes follow it. Pure.
  */
-
-/** The shortest time between two probes. */
-const PROBE_EVERY_MS = { clean: 2_000, suspected: 100 } as const;
-const SUSPECTED_FOR_MS = 10_000;
 
 export class SparseProbes {
   readonly #activity: PathActivity;
@@ -23,14 +20,14 @@ export class SparseProbes {
 
   /** @param missing the packets that the tunnel had sent before a probe, minus the packets that the peer had received. */
   noteMissing(missing: number, now: number): void {
-    if (this.#deficit.compare(missing)) this.#suspectedUntil = now + SUSPECTED_FOR_MS;
+    if (this.#deficit.compare(missing)) this.#suspectedUntil = now + SPARSE_PROBES_TIMING.suspectedForMs;
   }
 
   /** When the next probe is due. Infinite if the tunnel is idle, or if the traffic has not earned a probe. */
   dueAt(now: number): number {
     if (!this.#activity.budget.hasRoutineProbe || !this.#activity.isBusy("tunnel", now))
       return Number.POSITIVE_INFINITY;
-    return this.#sentAt + PROBE_EVERY_MS[now < this.#suspectedUntil ? "suspected" : "clean"];
+    return this.#sentAt + SPARSE_PROBES_TIMING.probeEveryMs[now < this.#suspectedUntil ? "suspected" : "clean"];
   }
 
   /** Returns whether to send a probe now, and charges for it. */

@@ -1,3 +1,4 @@
+import { OBSERVER_TIMING } from "../base/timing/report.ts";
 import { type Finding, type HostFault, hostFaultOf } from "../contract/inspection.ts";
 import type { NetworkPlan, Observation } from "../contract/plan.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
@@ -8,9 +9,6 @@ import { excessFaults } from "./excess-faults.ts";
 import { faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
-
-/** How long to cache the host's health, because reading it runs several programs. */
-const HEALTH_EVERY_MS = 30_000;
 
 /** Turns the reports of the kernel and of Pegasus into the agent's view: the states of services, and the faults behind them. */
 export class Observer {
@@ -54,7 +52,7 @@ export class Observer {
       ...packetLoopFindings(setCounters),
       ...healthFindings(await readHostHealth(runner, sysctls, state.path)),
     ];
-    if (this.#health === undefined || performance.now() - this.#health.atMs > HEALTH_EVERY_MS)
+    if (this.#health === undefined || performance.now() - this.#health.atMs > OBSERVER_TIMING.healthEveryMs)
       this.#health = { atMs: performance.now(), findings: read() };
     return this.#health.findings;
   }

@@ -1,11 +1,12 @@
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { HANDSHAKE_FRESH_MS } from "../base/timing/tempest.ts";
 import type { Finding, HostFaultCode, Part } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanService, ServiceObservation } from "../contract/plan.ts";
 import type { PegasusCounters } from "../pegasus/contract.ts";
 import { TUNNEL_OWNER } from "../planning/tunnel.ts";
 import type { KernelReport } from "../reconcile/reconciler.ts";
 import type { TunnelPeerStatus } from "../tempest/tunnel-controller.ts";
-import { endpointText, HANDSHAKE_FRESH_MS } from "../tempest/wireguard.ts";
+import { endpointText } from "../tempest/wireguard.ts";
 
 /** The state of a service and, unless it is active, the human-readable reason. */
 export type ServiceState = Pick<ServiceObservation, "state" | "reason" | "probed_at">;

@@ -1,6 +1,8 @@
 /** Decides which servers the resolver probes, and which faults follow from the results. Pure. */
+
 import { type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
+import { CHECKS_TIMING } from "../base/timing/resolver.ts";
 import { type PlanResolver, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import type { HostFaultCode } from "../contract/inspection.ts";
 import { isMeteredPath, type NetworkPlan, type PlanPeer, type PlanRoute } from "../contract/plan.ts";
@@ -8,8 +10,6 @@ import { atOtherSites, routeTableOf } from "../contract/route-table.ts";
 import type { LanAddress } from "../gateway/routing/resolver-addresses.ts";
 import type { Probe, ProbeOutcome } from "./canary-probes.ts";
 import { canaryIn } from "./configuration.ts";
-
-const PROBE_EVERY_MS = { local: 5_000, remote: 30_000, metered: 3_600_000 } as const;
 
 /** A longer list would not fit into a gossiped fault. */
 const MAX_DOMAINS_IN_ADVICE = 4;
@@ -47,7 +47,7 @@ export function forwardingOf(plan: NetworkPlan, resolver: PlanResolver, reachesO
       return {
         server,
         canary: canaryIn(domain),
-        everyMs: isMetered ? PROBE_EVERY_MS.metered : PROBE_EVERY_MS.remote,
+        everyMs: isMetered ? CHECKS_TIMING.probeEveryMs.metered : CHECKS_TIMING.probeEveryMs.remote,
         faultOf: (outcome) => (outcome === "silent" ? down : outcome === "forwards" ? loop : undefined),
       };
     }),
@@ -68,7 +68,7 @@ export function takenPortChecks({ domain, forwards }: PlanResolver, taken: reado
     return {
       server: address,
       canary: canaryIn(domain),
-      everyMs: PROBE_EVERY_MS.local,
+      everyMs: CHECKS_TIMING.probeEveryMs.local,
       faultOf: (outcome) => (outcome === undefined || outcome === "forwards" ? undefined : found),
     };
   });
@@ -76,7 +76,7 @@ export function takenPortChecks({ domain, forwards }: PlanResolver, taken: reado
 
 /** The probes that find the host's resolvers that forward public names back to this resolver. */
 export function upstreamProbes(servers: readonly string[], canary: string, isMetered: boolean): Probe[] {
-  const everyMs = isMetered ? PROBE_EVERY_MS.metered : PROBE_EVERY_MS.remote;
+  const everyMs = isMetered ? CHECKS_TIMING.probeEveryMs.metered : CHECKS_TIMING.probeEveryMs.remote;
   return servers.map((server) => ({ server, canary, everyMs }));
 }
 

@@ -1,5 +1,7 @@
 /** Runs the dnsmasq that answers the clients, and the translators behind it. */
+
 import { type Fault, fault } from "@arctic/core/faults";
+import { DNSMASQ_GROUP_TIMING } from "../base/timing/resolver.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { Runner } from "../linux/runner.ts";
 import {
@@ -13,11 +15,6 @@ import {
 import { Dnsmasq, findDnsmasq, removeDnsmasqRemains } from "./dnsmasq.ts";
 
 export type ResolverSettings = Omit<FrontInput, "translators">;
-
-/** The pause after a failed start. */
-const RETRY_AFTER_MS = 3_000;
-/** The first dnsmasq may still send queries to a translator until it has read its new files. */
-const RETIRE_AFTER_MS = 2_000;
 
 interface Translator {
   readonly address: string;
@@ -52,7 +49,7 @@ export class DnsmasqGroup {
   async serve(settings: ResolverSettings): Promise<void> {
     await this.#retireTranslators(performance.now());
     if (settings === this.#served) return;
-    if (this.#failure !== undefined && performance.now() - this.#failure.at < RETRY_AFTER_MS) return;
+    if (this.#failure !== undefined && performance.now() - this.#failure.at < DNSMASQ_GROUP_TIMING.retryAfterMs) return;
     this.#served = settings;
     const found = await this.#configure(settings).catch((error: unknown) =>
       fault("resolver_failed", { cause: "not_started", error: messageOf(error) }),
@@ -86,7 +83,7 @@ export class DnsmasqGroup {
     await this.#front.serve(command, frontFiles({ ...settings, translators }));
     for (const [key, translator] of this.#translatorByKey)
       if (!forwardsByKey.has(key))
-        translator.retiresAt = Math.min(translator.retiresAt, performance.now() + RETIRE_AFTER_MS);
+        translator.retiresAt = Math.min(translator.retiresAt, performance.now() + DNSMASQ_GROUP_TIMING.retireAfterMs);
     return undefined;
   }
 

@@ -1,9 +1,8 @@
 /** Sends one DNS query to one server. */
-import { Resolver } from "node:dns/promises";
-import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 
-const RETRY_AFTER_MS = 1_000;
-const LIMIT_MS = 3_000;
+import { Resolver } from "node:dns/promises";
+import { QUERY_TIMING } from "../base/timing/resolver.ts";
+import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 
 /** Any other error of `node:dns` stands for a response that cannot be used. */
 const STATUS_BY_ERROR: Readonly<Record<string, Lookup["status"]>> = {
@@ -26,8 +25,8 @@ export async function query(server: string, { name, type }: LookupRequest): Prom
     addresses,
     elapsed_ms: Math.round((performance.now() - startedAt) * 10) / 10,
   });
-  const resolver = new Resolver({ timeout: RETRY_AFTER_MS, tries: 3 });
-  const timer = setTimeout(() => resolver.cancel(), LIMIT_MS);
+  const resolver = new Resolver({ timeout: QUERY_TIMING.retryAfterMs, tries: 3 });
+  const timer = setTimeout(() => resolver.cancel(), QUERY_TIMING.limitMs);
   try {
     resolver.setServers([server]);
     return result("NOERROR", await (type === "AAAA" ? resolver.resolve6(name) : resolver.resolve4(name)));

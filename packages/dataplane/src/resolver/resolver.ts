@@ -1,8 +1,10 @@
 /** The gateway's DNS resolver: keeps dnsmasq in step with the plan and the host, and reports the resolver's faults. */
+
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { fault } from "@arctic/core/faults";
 import type { IpAddress } from "../addresses/cidr.ts";
+import { RESOLVER_TIMING } from "../base/timing/resolver.ts";
 import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 import { DNS_PORT, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import { type HostFault, hostFaultOf } from "../contract/inspection.ts";
@@ -30,9 +32,6 @@ export interface ResolverKernel {
   readonly hostInfo: Pick<HostInfo, "dnsListeners">;
   readonly desired: { readonly resolver: ResolverAddresses | undefined };
 }
-
-/** The kernel reports neither a new socket nor every change of resolv.conf. */
-const POLL_EVERY_MS = 1_000;
 
 interface Wanted {
   readonly plan: NetworkPlan;
@@ -110,7 +109,7 @@ export class Resolver {
     if (this.#running === undefined) {
       await removeDnsmasqRemains();
       const group = new DnsmasqGroup(this.#options.runner, this.#options.log);
-      this.#running = { group, timer: setInterval(() => this.#poll(), POLL_EVERY_MS).unref() };
+      this.#running = { group, timer: setInterval(() => this.#poll(), RESOLVER_TIMING.pollEveryMs).unref() };
     }
     const canary = this.#publicCanary;
     const loops = (server: string): boolean => this.#probes.outcomeOf({ server, canary }) === "forwards";

@@ -1,6 +1,7 @@
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
+import { DEVICE_TUNNEL_TIMING } from "../base/timing/tempest.ts";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -10,11 +11,6 @@ import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
 export const DEVICE_KEY_FILE = "device-key.json";
 export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
 
-/**
- * How often the devices' endpoints and handshakes are saved, so that the next process has them if this process is
- * killed.
- */
-const SAVE_EVERY_MS = 5_000;
 /** The longest delay that a timer accepts. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
@@ -102,7 +98,7 @@ export class DeviceTunnel {
       await wireguard.configure({ privateKey: Buffer.from(this.#key, "base64url"), listenPort: port, peers });
       this.#state = "up";
       this.#hasPeers = peers.length > 0;
-      this.#saver ??= setInterval(() => this.#save(), SAVE_EVERY_MS).unref();
+      this.#saver ??= setInterval(() => this.#save(), DEVICE_TUNNEL_TIMING.saveEveryMs).unref();
     } catch (error) {
       this.#state = undefined;
       this.fault = fault("devices_failed", { cause: "setup_failed", error: messageOf(error), port: String(port) });

@@ -1,12 +1,6 @@
+import { ENDPOINT_SEARCH_TIMING, HANDSHAKE_FRESH_MS } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../planning/desired.ts";
-import {
-  endpointText,
-  HANDSHAKE_FRESH_MS,
-  isOverLinks,
-  METERED_KEEPALIVE_S,
-  type WireguardEndpoint,
-  type WireguardPeerStatus,
-} from "./wireguard.ts";
+import { endpointText, isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Finds an endpoint at which a peer answers. WireGuard holds one endpoint per peer, so the search tries the endpoints
@@ -24,7 +18,7 @@ interface Search {
   at: number;
   /** When the current endpoint was chosen. */
   chosenAt: number;
-  /** When the search began. The search pauses after `SEARCH_MS`. */
+  /** When the search began. The search pauses after `ENDPOINT_SEARCH_TIMING.searchMs`. */
   begunAt: number;
   isSettled: boolean;
   /** Whether this search may try all endpoints, even if many peers do not answer. */
@@ -47,21 +41,6 @@ interface Activity {
 
 /** The maximum number of searches that run continuously. */
 export const MAX_SEARCHES = 16;
-/**
- * The time for a handshake at a direct endpoint, by the number of failed rounds. A loaded mobile path has round trips of seconds.
- * More time would not help, because WireGuard replaces its handshake after five seconds.
- */
-const DIRECT_MS = [1_000, 2_500, 5_000] as const;
-const METERED_REST_MS = 60_000;
-/** The time allowed for a handshake over the links, which may still have to be dialled. */
-const OVER_LINKS_MS = 6_000;
-const SEARCH_MS = 25_000;
-const SEARCHING_POLL_MS = 200;
-const SETTLED_POLL_MS = 3_000;
-/** WireGuard answers data within ten seconds, if only with an empty packet. Handshakes and keepalives are not answered. */
-const SILENT_MS = 12_000;
-/** A metered peer that has a new address reveals it with its next keepalive, which needs the present session. */
-const METERED_SILENT_MS = (METERED_KEEPALIVE_S + 4) * 1_000;
 const UNANSWERED_BYTES = 1_000;
 
 export class EndpointSearch {
@@ -84,7 +63,7 @@ export class EndpointSearch {
       if (!isSame) {
         this.#searchByPeer.set(peer.peerId, begin(endpoints, now, known));
         this.#absent.delete(peer.peerId);
-      } else if (now - known.begunAt > SEARCH_MS && this.#absent.size === 0) known.begunAt = now;
+      } else if (now - known.begunAt > ENDPOINT_SEARCH_TIMING.searchMs && this.#absent.size === 0) known.begunAt = now;
       const search = this.#searchByPeer.get(peer.peerId);
       if (search !== undefined) search.isMetered = peer.metered !== undefined;
     }
@@ -107,9 +86,10 @@ export class EndpointSearch {
   /** How soon to call `advance` again. */
   delayMs(now: number): number {
     const isSearching = [...this.#searchByPeer].some(
-      ([peerId, { isSettled, begunAt }]) => !isSettled && now - begunAt <= SEARCH_MS && !this.#absent.has(peerId),
+      ([peerId, { isSettled, begunAt }]) =>
+        !isSettled && now - begunAt <= ENDPOINT_SEARCH_TIMING.searchMs && !this.#absent.has(peerId),
     );
-    return isSearching ? SEARCHING_POLL_MS : SETTLED_POLL_MS;
+    return isSearching ? ENDPOINT_SEARCH_TIMING.searchingPollMs : ENDPOINT_SEARCH_TIMING.settledPollMs;
   }
 
   /**
@@ -136,9 +116,13 @@ export class EndpointSearch {
     for (const [peerId, search] of due) {
       search.at = (search.at + 1) % search.endpoints.length;
       if (search.at === 0) search.failedRounds += 1;
-      const rests = search.isMetered && search.at === 0 && search.failedRounds > DIRECT_MS.length;
+      const rests = search.isMetered && search.at === 0 && search.failedRounds > ENDPOINT_SEARCH_TIMING.directMs.length;
       if (!rests && (unanswered <= MAX_SEARCHES || (search.hasTurn && search.at > 0))) continue;
-      Object.assign(search, { at: 0, hasTurn: false, restsUntil: rests ? now + METERED_REST_MS : 0 });
+      Object.assign(search, {
+        at: 0,
+        hasTurn: false,
+        restsUntil: rests ? now + ENDPOINT_SEARCH_TIMING.meteredRestMs : 0,
+      });
       this.#absent.add(peerId);
     }
     const free = Math.max(0, MAX_SEARCHES - (unanswered - this.#absent.size));
@@ -177,7 +161,8 @@ function evaluate(
   }
   const chosen = search.endpoints[search.at];
   const endpoint = chosen && endpointText(chosen);
-  if (now - search.chosenAt < (isOverLinks(endpoint) ? OVER_LINKS_MS : directMs(search, status))) return "stay";
+  if (now - search.chosenAt < (isOverLinks(endpoint) ? ENDPOINT_SEARCH_TIMING.overLinksMs : directMs(search, status)))
+    return "stay";
   Object.assign(search, { chosenAt: now, activity: undefined });
   // If WireGuard has roamed away from the chosen endpoint, only the other endpoint has failed. Retry the chosen
   // endpoint.
@@ -190,7 +175,10 @@ function evaluate(
  */
 function directMs({ failedRounds }: Search, status: WireguardPeerStatus | undefined): number {
   const isShakingHands = status !== undefined && status.handshakeAt === undefined && status.bytesIn > 0;
-  return (isShakingHands ? undefined : DIRECT_MS[failedRounds]) ?? Math.max(...DIRECT_MS);
+  return (
+    (isShakingHands ? undefined : ENDPOINT_SEARCH_TIMING.directMs[failedRounds]) ??
+    Math.max(...ENDPOINT_SEARCH_TIMING.directMs)
+  );
 }
 
 function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Search | undefined): Search {
@@ -234,5 +222,8 @@ function isAnswering(search: Search, status: WireguardPeerStatus | undefined, no
   const answeredBytes = hasReceived ? bytesOut : before.bytesOut;
   if (hasReceived || bytesOut - answeredBytes < UNANSWERED_BYTES)
     search.activity = { at: now, bytesIn, bytesOut: answeredBytes };
-  return now - (search.activity?.at ?? now) < (search.isMetered ? METERED_SILENT_MS : SILENT_MS);
+  return (
+    now - (search.activity?.at ?? now) <
+    (search.isMetered ? ENDPOINT_SEARCH_TIMING.meteredSilentMs : ENDPOINT_SEARCH_TIMING.silentMs)
+  );
 }

@@ -1,3 +1,4 @@
+import { PATH_MTU_TIMING } from "../base/timing/tempest.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 
 /**
@@ -12,16 +13,13 @@ export interface IdlePace {
   readonly largeMs: number;
 }
 
-const ANSWER_MS = 1_000;
-/** The interval between probes while traffic flows. */
-const PROBE_EVERY_MS = 15_000;
 const HOUR_MS = 3_600_000;
 
 export const IDLE_PACES = {
   /** `largeMs` is the PMTU_RAISE_TIMER of RFC 8899. */
-  usual: { smallMs: PROBE_EVERY_MS, largeMs: 600_000 },
+  usual: { smallMs: PATH_MTU_TIMING.probeEveryMs, largeMs: 600_000 },
   /** A metered path that does not rest. */
-  meteredInUse: { smallMs: PROBE_EVERY_MS, largeMs: 12 * HOUR_MS },
+  meteredInUse: { smallMs: PATH_MTU_TIMING.probeEveryMs, largeMs: 12 * HOUR_MS },
   metered: { smallMs: 105_000, largeMs: 12 * HOUR_MS },
   /** The links have their own keepalives. */
   meteredOverLinks: { smallMs: 900_000, largeMs: 12 * HOUR_MS },
@@ -38,7 +36,6 @@ const LARGE_AFTER_SILENCES = 2;
 const MAX_LOSSES = 3;
 /** After this many rounds without any answer, the path counts as dead, and the rounds slow down. */
 const MAX_SILENCES = 5;
-const SILENT_EVERY_MS = 3_000;
 /** The size of the small probe. */
 export const SMALL = 0;
 
@@ -97,7 +94,7 @@ export class PathMtu {
   /** Records the number of bytes that users have sent through the tunnel within the last few seconds. */
   noteTraffic(bytes: number): void {
     if (bytes < LARGE_BYTES) return;
-    this.#measureAt = Math.min(this.#measureAt, this.#measuredAt + PROBE_EVERY_MS);
+    this.#measureAt = Math.min(this.#measureAt, this.#measuredAt + PATH_MTU_TIMING.probeEveryMs);
     this.#probeBy(this.#measureAt);
   }
 
@@ -113,7 +110,7 @@ export class PathMtu {
     if (now < this.dueAt) return { sizes: [], isNarrow };
     this.#testing = now >= this.#measureAt ? "mtu" : "liveness";
     this.#back = undefined;
-    this.dueAt = now + ANSWER_MS;
+    this.dueAt = now + PATH_MTU_TIMING.answerMs;
     const hasLarge = this.#testing === "mtu" || this.#silences >= LARGE_AFTER_SILENCES;
     const large = hasLarge ? INNER_MTUS.filter((mtu) => mtu >= this.mtu || this.#losses > 0) : [];
     return { sizes: [SMALL, ...large], isNarrow };
@@ -131,7 +128,7 @@ export class PathMtu {
     if (this.#back === undefined) {
       this.#silences += 1;
       if (this.#silences < MAX_SILENCES) return false;
-      this.dueAt = now + SILENT_EVERY_MS;
+      this.dueAt = now + PATH_MTU_TIMING.silentEveryMs;
       // Measure the MTU again, because connectivity may return over a different path.
       this.#measureAt = now;
       return false;

@@ -1,6 +1,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
+import { PATH_PROBES_TIMING } from "../base/timing/tempest.ts";
 import type { Within } from "../linux/namespace.ts";
 import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";
 import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
@@ -31,7 +32,6 @@ export interface PathProbesOptions {
 
 /** The headers of IPv6 and UDP. */
 const HEADER_BYTES = 48;
-const LONGEST_DELAY_MS = 15_000;
 
 const bytesOf = (size: number): number => tunnelBytes(size) - HEADER_BYTES;
 const sizeOf = (bytes: number): number => (bytes <= SMALL_BYTES ? SMALL : bytes - bytesOf(0));
@@ -66,7 +66,7 @@ export class PathProbes {
   delayMs(now: number): number {
     if (this.#hasNewOffers) return 0;
     const dueAt = [...this.#reachable].flatMap((peerId) => this.#pathByPeer.get(peerId)?.dueAt ?? []);
-    return Math.max(Math.min(now + LONGEST_DELAY_MS, ...dueAt) - now, 0);
+    return Math.max(Math.min(now + PATH_PROBES_TIMING.longestDelayMs, ...dueAt) - now, 0);
   }
 
   /** Applies the plan's list of peers. */

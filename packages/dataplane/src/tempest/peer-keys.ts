@@ -1,6 +1,7 @@
 import * as z from "zod";
+import { HANDSHAKE_FRESH_MS, PEER_KEYS_TIMING } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../planning/desired.ts";
-import { HANDSHAKE_FRESH_MS, type WireguardPeer, type WireguardPeerStatus } from "./wireguard.ts";
+import type { WireguardPeer, WireguardPeerStatus } from "./wireguard.ts";
 
 /**
  * Decides which key of a peer carries its traffic. A peer announces its next key some minutes before it uses it. During
@@ -25,8 +26,6 @@ interface PeerKey {
   readonly tries: number;
 }
 
-/** If neither key has a session, the keys are tried alternately. The interval doubles each time. */
-const TRY_MS = { first: 250, most: 60_000 } as const;
 /** Two handshakes that cross both fail. To avoid that, the host with the higher key waits longer by this factor. */
 const YIELDING_FACTOR = 2;
 
@@ -132,7 +131,7 @@ function followed(
   if (statusByKey.get(announced)?.handshakeAt !== undefined) return chosen(key, announced, now);
   if (hasSession(statusByKey.get(previous), now, own)) return carrying === previous ? key : chosen(key, previous, now);
   const other = carrying === announced ? previous : announced;
-  const tryMs = Math.min(TRY_MS.first * 2 ** key.tries, TRY_MS.most);
+  const tryMs = Math.min(PEER_KEYS_TIMING.tryMs.first * 2 ** key.tries, PEER_KEYS_TIMING.tryMs.most);
   const dueAt = Math.max(key.chosenAt, own.at) + tryMs * (own.publicKey > key.announced ? YIELDING_FACTOR : 1);
   return now < dueAt ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
 }

@@ -1,3 +1,4 @@
+import { STEADY_CLOCK_TIMING } from "../base/timing/tempest.ts";
 import type { WireguardPeerStatus } from "./wireguard.ts";
 
 /**
@@ -5,9 +6,6 @@ import type { WireguardPeerStatus } from "./wireguard.ts";
  * compare against those timestamps. If the host's clock is set back, the timers must not wait until the clock has
  * caught up.
  */
-
-/** A smaller difference between the two clocks is drift. */
-const JUMP_MS = 1_000;
 
 type Statuses = ReadonlyMap<string, WireguardPeerStatus>;
 
@@ -27,7 +25,7 @@ export class SteadyClock {
   now(): number {
     const { wallMs, elapsedMs } = this.#read();
     const jumpMs = Math.round(wallMs - elapsedMs - (this.#bootedAt ?? wallMs - elapsedMs));
-    if (Math.abs(jumpMs) > JUMP_MS) this.#jumpedMs += jumpMs;
+    if (Math.abs(jumpMs) > STEADY_CLOCK_TIMING.jumpMs) this.#jumpedMs += jumpMs;
     this.#bootedAt = wallMs - elapsedMs;
     return wallMs - this.#jumpedMs;
   }

@@ -1,6 +1,7 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
+import { METERED_KEEPALIVE_S, TUNNEL_CONTROLLER_TIMING } from "../base/timing/tempest.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
@@ -13,7 +14,6 @@ import type { TunnelKey } from "./tunnel-key.ts";
 import {
   directEndpoint,
   isOverLinks,
-  METERED_KEEPALIVE_S,
   type Wireguard,
   type WireguardEndpoint,
   type WireguardPeerStatus,
@@ -35,13 +35,6 @@ export interface TunnelPeerStatus extends WireguardPeerStatus {
   readonly mtu: number | undefined;
 }
 
-const WATCH_EVERY_MS = 200;
-/**
- * WireGuard reports only on all peers at once, so the minimum interval between polls grows with the number of peers.
- */
-const POLL_MS_PER_PEER = 2;
-/** Send several greetings: a peer roams with the first packet that arrives, but a packet may be lost. */
-const GREET_AFTER_MS = [0, 50, 150];
 const NONE: ReadonlySet<string> = new Set();
 const PEER_KEYS_FILE = "peer-keys.json";
 const OFFERS_FILE = "peer-offers.json";
@@ -80,9 +73,9 @@ export class TunnelController {
   get pollDelayMs(): number | undefined {
     if (this.#tunnel === undefined || this.#state !== "up" || this.#peerKeys === undefined) return undefined;
     const dueInMs = this.#peerKeys.isWatching
-      ? WATCH_EVERY_MS
+      ? TUNNEL_CONTROLLER_TIMING.watchEveryMs
       : Math.min(this.#endpoints.delayMs(this.#clock.now()), this.#probes.delayMs(performance.now()));
-    return Math.max(dueInMs, this.#tunnel.peers.length * POLL_MS_PER_PEER);
+    return Math.max(dueInMs, this.#tunnel.peers.length * TUNNEL_CONTROLLER_TIMING.pollMsPerPeer);
   }
 
   /** The size of the largest packet that passes unfragmented, by peer id. */
@@ -237,7 +230,8 @@ export class TunnelController {
 
   #greet(peers: readonly DesiredTunnelPeer[]): void {
     if (peers.length === 0) return;
-    for (const delayMs of GREET_AFTER_MS) setTimeout(() => this.#probes.greet(peers), delayMs).unref();
+    for (const delayMs of TUNNEL_CONTROLLER_TIMING.greetAfterMs)
+      setTimeout(() => this.#probes.greet(peers), delayMs).unref();
   }
 
   /** Chooses the peers that need no keepalives. Returns whether the choice has changed. */

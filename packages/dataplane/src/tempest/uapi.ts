@@ -1,9 +1,8 @@
 import { connect } from "node:net";
+import { UAPI_TIMING } from "../base/timing/tempest.ts";
 import type { DevicePeer, WireguardChanges, WireguardDevice } from "./wireguard-changes.ts";
 
 /** WireGuard's cross-platform configuration protocol, as `wireguard-go` implements it on its unix socket. Keys are in hex. */
-
-const ANSWER_LIMIT_MS = 60_000;
 
 /** Sends one request and returns the lines of the answer. Throws an error with the errno if the request was refused. */
 export function uapiRequest(path: string, request: string): Promise<string[]> {
@@ -15,7 +14,9 @@ export function uapiRequest(path: string, request: string): Promise<string[]> {
       reject(error);
     };
     socket.setEncoding("utf8");
-    socket.setTimeout(ANSWER_LIMIT_MS, () => fail(new Error(`no answer on ${path} within ${ANSWER_LIMIT_MS} ms`)));
+    socket.setTimeout(UAPI_TIMING.answerLimitMs, () =>
+      fail(new Error(`no answer on ${path} within ${UAPI_TIMING.answerLimitMs} ms`)),
+    );
     socket.on("error", fail);
     socket.on("connect", () => socket.write(request));
     socket.on("close", () => fail(new Error(`${path} was closed before it answered`)));

@@ -1,6 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { USERSPACE_WIREGUARD_TIMING } from "../base/timing/tempest.ts";
 import { HUNG, makesProgress, watchForHang } from "../linux/hangs.ts";
 import { confinement } from "../linux/prerequisites.ts";
 import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../linux/runner.ts";
@@ -15,10 +16,6 @@ import {
 import { plannedEndpoints, rewrittenEndpoints, type WireguardDevice, wireguardChanges } from "./wireguard-changes.ts";
 
 const SOCKET_FOLDER = "/var/run/wireguard";
-const START_LIMIT_MS = 60_000;
-const STOP_LIMIT_MS = 2_000;
-/** wireguard-go checks once a second whether an interface in another namespace is up. */
-const NOTICE_MS = 1_000;
 /**
  * The environment of wireguard-go. It also distinguishes Arctic's processes from processes that other programs start.
  */
@@ -92,7 +89,7 @@ export class UserspaceWireguard implements Wireguard {
       });
     this.#plannedEndpoints = new Map();
     this.#child = child;
-    return inner === undefined ? 0 : NOTICE_MS;
+    return inner === undefined ? 0 : USERSPACE_WIREGUARD_TIMING.noticeMs;
   }
 
   async configure(config: WireguardConfig): Promise<void> {
@@ -117,7 +114,7 @@ export class UserspaceWireguard implements Wireguard {
     const child = this.#child;
     this.#child = undefined;
     this.#plannedEndpoints = new Map();
-    if (child !== undefined) await endProcess(child, STOP_LIMIT_MS);
+    if (child !== undefined) await endProcess(child, USERSPACE_WIREGUARD_TIMING.stopLimitMs);
     await this.#removeLeftover();
   }
 
@@ -133,7 +130,7 @@ export class UserspaceWireguard implements Wireguard {
   }
 
   async #answers(child: ChildProcess): Promise<boolean> {
-    const endsAt = performance.now() + START_LIMIT_MS;
+    const endsAt = performance.now() + USERSPACE_WIREGUARD_TIMING.startLimitMs;
     while (performance.now() < endsAt && (child.exitCode ?? child.signalCode) === null && child.pid !== undefined) {
       if (await this.#isSocketServed()) return true;
       await sleep(20);
@@ -152,7 +149,7 @@ export class UserspaceWireguard implements Wireguard {
     this.#hasSearched = true;
     if (pid !== undefined) {
       process.kill(pid, "SIGKILL");
-      const endsAt = performance.now() + STOP_LIMIT_MS;
+      const endsAt = performance.now() + USERSPACE_WIREGUARD_TIMING.stopLimitMs;
       while (performance.now() < endsAt && (await findLink(runner, name)) !== undefined) await sleep(20);
     }
     // Another program's wireguard-go would exit if its socket were removed.

@@ -1,8 +1,8 @@
 import { formatCidr, networkOf } from "../addresses/cidr.ts";
+import { KEEPALIVE_S } from "../base/timing/tempest.ts";
 import {
   clamped,
   endpointText,
-  KEEPALIVE_S,
   type WireguardConfig,
   type WireguardPeer,
   type WireguardPeerStatus,

@@ -1,3 +1,4 @@
+import { KEEPALIVE_S } from "../base/timing/tempest.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { type HostLink, linksFromIp } from "../planning/host-links.ts";
 
@@ -80,20 +81,6 @@ export interface WireguardPeerStatus {
   readonly bytesIn: number;
   readonly bytesOut: number;
 }
-
-/** WireGuard contacts each peer at this interval, so that the latest handshake shows whether the path works. */
-export const KEEPALIVE_S = 25;
-
-/**
- * A received packet restarts WireGuard's keepalive timer, so the end with the shorter interval sends all keepalives.
- * That end has to be the metered site, because some NATs keep a mapping only for outgoing packets (RFC 4787, section
- * 4.3). The peer may answer data ten seconds late, and the sum has to stay below the 30 s for which NATs keep a
- * mapping.
- */
-export const METERED_KEEPALIVE_S = 18;
-
-/** WireGuard renews handshakes every two minutes. A handshake older than this means that the peer is unreachable. */
-export const HANDSHAKE_FRESH_MS = 180_000;
 
 export function endpointText({ address, port }: WireguardEndpoint): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;

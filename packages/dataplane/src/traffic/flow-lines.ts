@@ -1,5 +1,6 @@
 import { hasPorts, PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
+import { FLOW_LINES_TIMING } from "../base/timing/traffic.ts";
 import { decide } from "../contract/decide.ts";
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { atOtherSites, type RouteTable } from "../contract/route-table.ts";
@@ -14,11 +15,6 @@ import type { StoredFlow } from "./flow-tracker.ts";
  * Pegasus carries. So the first report of a TCP connection is logged, and the second report is suppressed.
  */
 
-/**
- * A report is kept at least this long, to match the connection's second report. Conntrack keeps an unanswered SYN for
- * two minutes.
- */
-const REMEMBER_MS = 3 * 60_000;
 const ANY_HOST = hostFactsOf();
 
 export class FlowLines {
@@ -68,7 +64,7 @@ export class FlowLines {
 
   /** Forgets the reports that no second report has matched. Call it regularly, with a monotonic clock. */
   forgetOld(nowMs: number): void {
-    if (nowMs - this.#agedAt < REMEMBER_MS) return;
+    if (nowMs - this.#agedAt < FLOW_LINES_TIMING.rememberMs) return;
     this.#agedAt = nowMs;
     this.#fromProxy.age();
     this.#fromConntrack.age();

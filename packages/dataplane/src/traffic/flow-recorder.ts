@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { FLOW_RECORDER_TIMING } from "../base/timing/traffic.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
 import type { FlowFile } from "./flow-file.ts";
 import type { FlowLines } from "./flow-lines.ts";
@@ -13,10 +14,6 @@ export interface RecorderOptions extends FlowSource {
   readonly lines: FlowLines;
 }
 
-/** The counters of open flows are written this often, and before each search. A crash of the host loses their later growth. */
-const COUNTERS_EVERY_MS = 5 * 60_000;
-/** Wait this long before logging, so that Pegasus can report a connection first. Its log line has more fields. */
-const PROXY_REPORT_MS = 1_000;
 const LINES_PER_TURN = 500;
 
 export class FlowRecorder {
@@ -47,7 +44,8 @@ export class FlowRecorder {
     this.#tracker.beginScan(scannedAt, timeouts);
     await this.#watch.scan((flow) => this.#tracker.seen(flow, Date.now()));
     this.#tracker.endScan();
-    const areCountersDue = withCounters || performance.now() - this.#countersWrittenAt > COUNTERS_EVERY_MS;
+    const areCountersDue =
+      withCounters || performance.now() - this.#countersWrittenAt > FLOW_RECORDER_TIMING.countersEveryMs;
     if (areCountersDue) this.#countersWrittenAt = performance.now();
     // After a failure, rewrite all open flows, because the stored rows may be outdated or gone.
     const hasAllOpen = file.problem !== undefined;
@@ -69,7 +67,7 @@ export class FlowRecorder {
   async #logLines(ended: readonly StoredFlow[]): Promise<void> {
     const { lines, routes } = this.#options;
     lines.forgetOld(performance.now());
-    if (ended.length > 0) await sleep(PROXY_REPORT_MS);
+    if (ended.length > 0) await sleep(FLOW_RECORDER_TIMING.proxyReportMs);
     for (const [index, flow] of ended.entries()) {
       // The previous process may have logged a flow that ended before this one began.
       if ((flow.endedAt ?? 0) >= this.#startedAt) lines.addTracked(flow, routes());

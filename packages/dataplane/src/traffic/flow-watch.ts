@@ -1,3 +1,4 @@
+import { FLOW_WATCH_TIMING } from "../base/timing/traffic.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { AccountedEntry, Accounting, ConntrackEvents } from "../linux/netlink/conntrack-accounting.ts";
 import { hasUserLabels, type UserFlow, userFlowOf } from "./user-flow.ts";
@@ -17,7 +18,6 @@ export interface FlowSource {
   routes(): RouteTable | undefined;
 }
 
-const READ_EVERY_MS = 200;
 /** Each batch has a thousand events. After this many batches, yield to the event loop. */
 const BATCHES_PER_TURN = 4;
 /** The bit above `highLabels`. */
@@ -38,7 +38,7 @@ export class FlowWatch {
     this.#source = source;
     this.#onDestroyed = onDestroyed;
     this.#events = source.accounting.subscribe();
-    this.#timer = this.#readAfter(READ_EVERY_MS);
+    this.#timer = this.#readAfter(FLOW_WATCH_TIMING.readEveryMs);
   }
 
   /** The number of events that the kernel has dropped so far. */
@@ -73,7 +73,7 @@ export class FlowWatch {
 
   #readAfter(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => {
-      this.#timer = this.#readAfter(this.#read() ? READ_EVERY_MS : 0);
+      this.#timer = this.#readAfter(this.#read() ? FLOW_WATCH_TIMING.readEveryMs : 0);
     }, delayMs).unref();
   }
 

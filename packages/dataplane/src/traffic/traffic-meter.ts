@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { fault } from "@arctic/core/faults";
+import { TRAFFIC_METER_TIMING } from "../base/timing/traffic.ts";
 import { type HostFault, hostFaultOf } from "../contract/inspection.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
@@ -25,8 +26,6 @@ export interface TrafficMeterOptions extends FlowSource {
 }
 
 const FLOW_LOG_FILE = "flows.db";
-/** Each round reads the whole conntrack table, which keeps closed connections for two minutes. So the pause grows with the table. */
-const PAUSE_MS = { least: 10_000, longest: 30_000, perFlow: 0.5 } as const;
 
 export class TrafficMeter {
   readonly #options: TrafficMeterOptions;
@@ -99,8 +98,11 @@ export class TrafficMeter {
 
   async #recordRegularly(): Promise<void> {
     await this.#inTurn(() => this.#record(false));
-    const wantedMs = PAUSE_MS.perFlow * (this.#recorder?.trackedFlows ?? 0);
-    const pauseMs = Math.min(PAUSE_MS.longest, Math.max(PAUSE_MS.least, wantedMs));
+    const wantedMs = TRAFFIC_METER_TIMING.pauseMs.perFlow * (this.#recorder?.trackedFlows ?? 0);
+    const pauseMs = Math.min(
+      TRAFFIC_METER_TIMING.pauseMs.longest,
+      Math.max(TRAFFIC_METER_TIMING.pauseMs.least, wantedMs),
+    );
     if (!this.#isStopped) this.#timer = setTimeout(() => void this.#recordRegularly(), pauseMs).unref();
   }
 

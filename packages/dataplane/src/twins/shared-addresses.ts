@@ -1,8 +1,6 @@
 import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../addresses/cidr.ts";
+import { SHARED_ADDRESSES_TIMING } from "../base/timing/twins.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-
-/** A twin's report arrives well within this time. */
-const REMEMBER_MS = 60_000;
 
 /**
  * Remembers the shared addresses that this gateway has had. An address that leaves this gateway has probably moved to
@@ -17,7 +15,8 @@ export class SharedAddresses {
   /** Records the host's current addresses. */
   note(addresses: readonly IpAddress[], now: number): void {
     const before = [...this.#untilByAddress.keys()].join();
-    for (const known of this.#untilByAddress.values()) known.until = Math.min(known.until, now + REMEMBER_MS);
+    for (const known of this.#untilByAddress.values())
+      known.until = Math.min(known.until, now + SHARED_ADDRESSES_TIMING.rememberMs);
     for (const address of addresses)
       this.#untilByAddress.set(formatAddress(address), { address, until: Number.POSITIVE_INFINITY });
     for (const [text, { until }] of this.#untilByAddress) if (until <= now) this.#untilByAddress.delete(text);

@@ -21,8 +21,6 @@ export interface Neighbour {
   readonly state: string;
 }
 
-export const PROBE_EVERY_MS = 2000;
-
 /** For each network, probe this many machines that answer, and as many that do not answer. */
 const SAMPLE = 4;
 /**

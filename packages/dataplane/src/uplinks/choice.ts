@@ -1,3 +1,4 @@
+import { CHOICE_TIMING } from "../base/timing/uplinks.ts";
 import type { UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 
 /**
@@ -22,8 +23,6 @@ const SUDDEN_LOSS = 0.03;
  * An uplink counts as better if its cost is below this fraction of the current uplink's cost, minus these milliseconds.
  */
 const MARGIN = { share: 0.8, ms: 5 } as const;
-const PATIENCE_MS = { first: 5_000, longest: 160_000 } as const;
-const FORGET_MS = 600_000;
 /**
  * An uplink that was abandoned because of loss may look clean by chance. For this long, its earlier loss still counts,
  * up to this rate.
@@ -76,13 +75,17 @@ export class UplinkChoice {
 
   #patienceMs(name: string, now: number): number {
     const left = this.#leftByName.get(name);
-    return left === undefined || now - left.at > FORGET_MS ? PATIENCE_MS.first : left.patienceMs;
+    return left === undefined || now - left.at > CHOICE_TIMING.forgetMs
+      ? CHOICE_TIMING.patienceMs.first
+      : left.patienceMs;
   }
 
   #leave({ name, recentLoss }: MeasuredUplink, now: number): void {
     const left = this.#leftByName.get(name);
-    const isRepeated = left !== undefined && now - left.at <= FORGET_MS;
-    const patienceMs = isRepeated ? Math.min(2 * left.patienceMs, PATIENCE_MS.longest) : PATIENCE_MS.first;
+    const isRepeated = left !== undefined && now - left.at <= CHOICE_TIMING.forgetMs;
+    const patienceMs = isRepeated
+      ? Math.min(2 * left.patienceMs, CHOICE_TIMING.patienceMs.longest)
+      : CHOICE_TIMING.patienceMs.first;
     this.#leftByName.set(name, { at: now, patienceMs, recentLoss });
     this.#betterSinceByName.clear();
   }

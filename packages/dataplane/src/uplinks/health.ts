@@ -3,6 +3,7 @@
  * busy. An uplink is down only if peers answered the probes that were sent on another uplink at the same moment. Pure:
  * the caller supplies the time.
  */
+import { HEALTH_TIMING } from "../base/timing/uplinks.ts";
 
 /** The probes that went to one target at the same moment, one on each uplink. */
 export interface Round {
@@ -29,15 +30,12 @@ interface Path {
   unanswered: Probe[];
 }
 
-const FIRST_TIMEOUT_MS = 1_500;
-const MIN_SLACK_MS = 60;
 /**
  * An uplink is down if `overdue` consecutive probes are overdue, and `witnessed` of their rounds were answered on
  * another uplink.
  */
 const DOWN_AFTER = { overdue: 6, witnessed: 2 } as const;
 const UP_AFTER_ANSWERS = 3;
-const UNKNOWN_AFTER_MS = 5_000;
 /** A longer run of unanswered probes is an outage, and does not count as loss. */
 const MAX_LOST_IN_A_ROW = 4;
 const MAX_UNANSWERED = 128;
@@ -104,7 +102,10 @@ export class UplinkHealth {
     const path = this.#pathByTarget.get(target) ?? { rtt: undefined, unanswered: [] };
     this.#pathByTarget.set(target, path);
     const { rtt } = path;
-    const timeoutMs = rtt === undefined ? FIRST_TIMEOUT_MS : rtt.meanMs + Math.max(MIN_SLACK_MS, 4 * rtt.deviationMs);
+    const timeoutMs =
+      rtt === undefined
+        ? HEALTH_TIMING.firstTimeoutMs
+        : rtt.meanMs + Math.max(HEALTH_TIMING.minSlackMs, 4 * rtt.deviationMs);
     const isExpected = this.reaches(target, now);
     const probe = { uplink: this.#name, target, round, sentAt: now, timeoutMs, isExpected, isAnswered: false };
     for (const list of [path.unanswered, this.#unanswered]) if (list.push(probe) > MAX_UNANSWERED) list.shift();
@@ -144,7 +145,7 @@ export class UplinkHealth {
       this.state = "down";
       this.downAt = now;
       this.#answersInARow = 0;
-    } else if (silentMs >= UNKNOWN_AFTER_MS) this.state = "unknown";
+    } else if (silentMs >= HEALTH_TIMING.unknownAfterMs) this.state = "unknown";
   }
 
   /** Forgets all targets except these. */

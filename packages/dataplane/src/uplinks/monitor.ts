@@ -1,3 +1,4 @@
+import { MONITOR_TIMING } from "../base/timing/uplinks.ts";
 import { type Probe, type Round, UplinkHealth } from "./health.ts";
 
 /**
@@ -44,11 +45,6 @@ interface Uplink {
 }
 
 const TARGETS_PER_UPLINK = 2;
-/**
- * How long answers must be overdue before an uplink is down. An idle host waits longer, because there is no hurry and
- * its round-trip estimates are older.
- */
-const SILENCE_MS = { busy: 100, idle: 1_000 } as const;
 /**
  * A standby uplink is probed when this many consecutive answers are overdue on another uplink. The threshold is higher
  * if few tokens are left, so that a lossy uplink does not use them up.
@@ -122,7 +118,8 @@ export class UplinkMonitor {
     const uplinks = [...this.#uplinkByName.values()];
     const rests = this.#rests(now);
     const isFast = isBusy && !rests;
-    for (const { health } of uplinks) health.judge(now, isFast ? SILENCE_MS.busy : SILENCE_MS.idle);
+    for (const { health } of uplinks)
+      health.judge(now, isFast ? MONITOR_TIMING.silenceMs.busy : MONITOR_TIMING.silenceMs.idle);
     const inUse = uplinks.filter(({ isStandby }) => !isStandby);
     const interval = (uplink: Uplink): number =>
       this.#intervalMs(uplink, uplinks, now, rests ? "resting" : isFast ? "busy" : "idle");

@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { formatAddress, type IpAddress, parseAddress } from "../addresses/cidr.ts";
+import { UDP_PROBES_TIMING } from "../base/timing/uplinks.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { decodeStun, encodeStun, type ProbeCounts } from "../pegasus/paths/stun.ts";
 import { type Datagram, WildcardUdpPort } from "../pegasus/paths/wildcard-udp-port.ts";
@@ -45,8 +46,6 @@ interface Sender {
 
 const MAX_COUNTED_SENDERS = 4_096;
 
-const ANSWER_MS = 5_000;
-
 export class UdpProbes {
   readonly #answering: Answering;
   readonly #senderByEndpoint = new Map<string, Sender>();
@@ -72,7 +71,7 @@ export class UdpProbes {
   ask(probe: UdpProbe, answered: Answered): void {
     const sentAt = performance.now();
     for (const [id, waiting] of this.#waitingById) {
-      if (sentAt - waiting.sentAt < ANSWER_MS) break;
+      if (sentAt - waiting.sentAt < UDP_PROBES_TIMING.answerMs) break;
       this.#waitingById.delete(id);
     }
     this.#waitingById.set(this.#request(probe), { sentAt, answered });

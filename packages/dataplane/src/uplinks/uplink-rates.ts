@@ -1,4 +1,5 @@
 import { type InterfaceCounters, InterfaceReading } from "../activity/interface-counters.ts";
+import { UPLINK_RATES_TIMING } from "../base/timing/uplinks.ts";
 
 /** Reads the kernel's byte counters of the uplinks, and derives their rates. */
 
@@ -9,7 +10,6 @@ interface Sample {
   readonly byLink: InterfaceReading;
 }
 
-const RATE_WINDOW_MS = 2_000;
 const NONE: Traffic = { bytesIn: 0, bytesOut: 0 };
 
 export class UplinkRates {
@@ -17,7 +17,7 @@ export class UplinkRates {
 
   sample(now: number): void {
     this.#samples = [
-      ...this.#samples.filter(({ at }) => now - at <= RATE_WINDOW_MS),
+      ...this.#samples.filter(({ at }) => now - at <= UPLINK_RATES_TIMING.rateWindowMs),
       { at: now, byLink: new InterfaceReading() },
     ];
   }

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { formatAddress, type IpAddress } from "../addresses/cidr.ts";
+import { UPLINKS_TIMING } from "../base/timing/uplinks.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 import { STEERING_HOOK } from "../gateway/ruleset/stages.ts";
@@ -34,10 +35,8 @@ export interface UplinksUser {
   readonly onChange: () => void;
 }
 
-const SURVEY_EVERY_MS = 250;
 /** A probe and its answer on the wire. */
 const PROBE_BYTES = 188;
-const INVITE_EVERY_MS = 5_000;
 /** Above this loss rate, even peers that answer no probes are moved off an uplink, unless it is the best uplink. */
 const POOR_LOSS = 0.03;
 
@@ -209,7 +208,7 @@ export class Uplinks {
   }
 
   #advance(now: number): void {
-    const isSurveyDue = now - this.#surveyedAt >= SURVEY_EVERY_MS;
+    const isSurveyDue = now - this.#surveyedAt >= UPLINKS_TIMING.surveyEveryMs;
     if (isSurveyDue) this.#survey(now);
     const present = [...this.#uplinkByName.values()].flatMap((uplink) =>
       uplink.fault === undefined ? uplink.name : [],
@@ -241,7 +240,7 @@ export class Uplinks {
     this.#followActivity(now);
     this.#traffic.sample(now);
     this.#table.repair();
-    if (now - this.#invitedAt >= INVITE_EVERY_MS) this.#invite(now);
+    if (now - this.#invitedAt >= UPLINKS_TIMING.inviteEveryMs) this.#invite(now);
   }
 
   /** Probes fast if the traffic with some peer pays for it. A metered peer gets only the probes that it has paid for. */

@@ -1,4 +1,5 @@
 import type { TLSSocket } from "node:tls";
+import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
@@ -6,7 +7,7 @@ import { ProtocolError } from "../flows/frame.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { LinkHandlers } from "../peers/network.ts";
-import { BurstAllowance, SHORTEST_PATH_MS } from "./congestion/burst-allowance.ts";
+import { BurstAllowance } from "./congestion/burst-allowance.ts";
 import { FlightGate } from "./congestion/flight-gate.ts";
 import { RateLimit } from "./congestion/rate-limit.ts";
 import { StaleEstimate } from "./congestion/stale-estimate.ts";
@@ -18,9 +19,6 @@ import { measurePath, modelOf, type PathMeasure } from "./tcp-info.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
-/** The kernel may hold as much unsent data as the link sends in one round trip, within these bounds. */
-const MIN_UNSENT_MS = 15;
-const MAX_UNSENT_MS = 50;
 const MIN_UNSENT_BYTES = 32 * 1024;
 const MAX_UNSENT_BYTES = 2 * 1024 * 1024;
 /** The maximum size of one write. */
@@ -28,9 +26,6 @@ const WRITE_BYTES = 256 * 1024;
 
 /** Shared by all direct links: each read is processed before the next read. The buffer holds one TLS record. */
 const readBuffer = Buffer.allocUnsafeSlow(16 * 1024);
-
-/** The assumed round trip of an indirect link. It lets receive windows grow enough for two long paths. */
-const INDIRECT_ROUND_TRIP_MS = 100;
 
 /** The direct links that have written since their last sample, or still wait for acknowledgements. */
 const busyLinks = new Set<TlsLink>();
@@ -99,7 +94,7 @@ export class TlsLink implements PeerLink {
   get roundTripMs(): number {
     // The agent forwards links from its own port to the loopback address.
     const isIndirect = this.isRelayed || this.localAddress === "127.0.0.1";
-    return isIndirect ? INDIRECT_ROUND_TRIP_MS : (measurePath(this.#socket)?.roundTripMs ?? 0);
+    return isIndirect ? TLS_LINK_TIMING.indirectRoundTripMs : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
 
   get segments(): PathMeasure["segments"] {
@@ -208,7 +203,7 @@ export class TlsLink implements PeerLink {
     this.#leastRoundTripMs = path.leastRoundTripMs;
     this.#sampled.isBacklogged ||= path.unsentBytes > 0;
     this.#limitRate(path);
-    const ms = Math.min(MAX_UNSENT_MS, Math.max(MIN_UNSENT_MS, path.roundTripMs));
+    const ms = Math.min(TLS_LINK_TIMING.maxUnsentMs, Math.max(TLS_LINK_TIMING.minUnsentMs, path.roundTripMs));
     const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
     this.#unsentBytes = bytes;

@@ -1,4 +1,4 @@
-import { EVIDENCE_MS } from "../../nftables/endpoint-chains.ts";
+import { EVIDENCE_MS } from "../../base/timing/nftables.ts";
 import type { Clock } from "../flows/clock.ts";
 import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";

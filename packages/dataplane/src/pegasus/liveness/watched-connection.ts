@@ -1,4 +1,4 @@
-import { MUTE_MS } from "../../nftables/endpoint-chains.ts";
+import { MUTE_MS } from "../../base/timing/nftables.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Presence } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";

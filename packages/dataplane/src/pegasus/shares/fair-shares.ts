@@ -1,4 +1,5 @@
 import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
+import { FAIR_SHARES_TIMING } from "../../base/timing/pegasus.ts";
 import type { ExcessClient, SharedResource } from "../../contract/excess.ts";
 
 /**
@@ -47,8 +48,6 @@ export const MAX_PENDING_ATTEMPTS = 4096;
 /** A lone client reaches these thresholds at 3/4 and at 7/8 of a resource. */
 const DIVERT_FACTOR = 3;
 const REFUSE_FACTOR = 7;
-/** An exit does not report when it has room again, so the entry retries after this time. */
-const EXIT_RETRY_MS = 60_000;
 const REPORTED_CLIENTS = 8;
 
 export class FairShares {
@@ -100,7 +99,7 @@ export class FairShares {
   refusedByExit(client: IpAddress): void {
     const held = () => this.#pools.descriptors.usageOf(client).held - this.#pools.attempts.usageOf(client).held;
     const heldAtRefusal = Math.max(1, held());
-    const retryAt = this.#options.now() + EXIT_RETRY_MS;
+    const retryAt = this.#options.now() + FAIR_SHARES_TIMING.exitRetryMs;
     this.#divert(client, "descriptors", () => held() >= heldAtRefusal && this.#options.now() < retryAt);
   }
 

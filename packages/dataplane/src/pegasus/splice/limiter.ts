@@ -1,3 +1,4 @@
+import { LIMITER_TIMING } from "../../base/timing/pegasus.ts";
 import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
 
 /**
@@ -199,8 +200,6 @@ export class Pacer implements Paced {
 
 /** Keeps a slice large enough to be worth a write, even at a low rate. */
 const MIN_BURST_BYTES = 4096;
-/** A busy host may run this process late by this much. The burst compensates for the delay. */
-const BURST_SECONDS = 1 / 20;
 const SLICES_PER_BURST = 10;
 
 /** A token bucket that holds the bytes of 50 ms. The caller passes the current time, in milliseconds. */
@@ -255,5 +254,5 @@ class TokenBucket {
 }
 
 function burstOf(bitsPerSecond: number): number {
-  return Math.max(MIN_BURST_BYTES, (bitsPerSecond / 8) * BURST_SECONDS);
+  return Math.max(MIN_BURST_BYTES, (bitsPerSecond / 8) * LIMITER_TIMING.burstSeconds);
 }

@@ -1,3 +1,4 @@
+import { RECEIVE_BUFFER_TIMING } from "../../base/timing/pegasus.ts";
 import { libc, SOL_SOCKET } from "../../linux/libc.ts";
 import { minRoundTripMs, setOption } from "./lan-socket.ts";
 
@@ -74,19 +75,15 @@ const MAX_PACKET_BYTES = 64 * 1024;
 /** The largest size that Linux allows by default (`rmem_max`). Linux doubles each size for its own bookkeeping. */
 const MAX_RECEIVE_BYTES = 208 * 1024;
 const MIN_RECEIVE_BYTES = 4 * 1024;
-/** Up to this round trip, the largest buffer carries several Gbit/s. */
-const NEAR_MS = 1;
-/** With this value, the doubled buffer and the read that waits for the limiter together hold 50 ms of data. */
-const LIMITED_QUEUE_MS = 12.5;
 
 /**
  * The buffer size that a sender needs to keep its rate. Anything more would only add queueing delay. Undefined for a
  * distant, fast sender, whose buffer the kernel has to tune.
  */
 function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
-  const forLimit = Math.ceil((limitBps / 8000) * (LIMITED_QUEUE_MS + 2 * roundTripMs));
+  const forLimit = Math.ceil((limitBps / 8000) * (RECEIVE_BUFFER_TIMING.limitedQueueMs + 2 * roundTripMs));
   if (limitBps > 0 && forLimit <= MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forLimit);
-  return roundTripMs <= NEAR_MS ? MAX_RECEIVE_BYTES : undefined;
+  return roundTripMs <= RECEIVE_BUFFER_TIMING.nearMs ? MAX_RECEIVE_BYTES : undefined;
 }
 
 /** The size of a receive buffer and the bytes in use, both with the kernel's bookkeeping. */

@@ -4,7 +4,7 @@ import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { EVIDENCE_MS } from "../../../src/nftables/endpoint-chains.ts";
+import { EVIDENCE_MS } from "../../../src/base/timing/nftables.ts";
 
 const missing = await missingForWorld();
 

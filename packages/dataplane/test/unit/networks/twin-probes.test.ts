@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { PROBE_EVERY_MS, TwinProbes } from "../../../src/twins/twin-probes.ts";
+import { PROBE_EVERY_MS } from "../../../src/base/timing/twins.ts";
+import { TwinProbes } from "../../../src/twins/twin-probes.ts";
 import { cidr, link, routesOf } from "../support/example.ts";
 
 const FIRST = "10.1.0.2";

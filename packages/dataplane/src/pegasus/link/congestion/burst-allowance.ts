@@ -12,8 +12,6 @@ export interface IdleSample {
   readonly timeoutMs: number;
 }
 
-/** On a shorter path, the delay from pacing is not noticeable. */
-export const SHORTEST_PATH_MS = 3;
 /**
  * The size of the allowance, which an uplink's queue should be able to hold. It refills within an eighth of a round
  * trip.

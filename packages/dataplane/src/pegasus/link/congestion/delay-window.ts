@@ -13,6 +13,7 @@
  * its share. Copa distinguishes its own queue from a neighbour's in a similar way (Arun and Balakrishnan, NSDI 2018).
  */
 
+import { DELAY_WINDOW_TIMING } from "../../../base/timing/pegasus.ts";
 import { FlightMeter, type FlightReading, type FlightSample } from "./flight-meter.ts";
 
 const ALLOWANCE = {
@@ -45,12 +46,6 @@ const DRAIN_SHARE = 0.75;
  * round trips.
  */
 const DRAIN_PERIOD = { shortestMs: 1000, roundTrips: 10 } as const;
-/** A queue must have persisted for this long before a drain. */
-const STANDING_MS = 600;
-/** The window is lifted after this time without a queue. */
-const CALM_MS = 5000;
-/** Measurements from before a longer pause between samples are outdated. */
-const LONGEST_PAUSE_MS = 1000;
 
 /** The path has no queue, so BBR alone decides. */
 interface Open {
@@ -129,7 +124,7 @@ export class DelayWindow {
     const { leastRoundTripMs, segmentBytes } = sample;
     const pauseMs = nowMs - this.#sampledAtMs;
     this.#sampledAtMs = nowMs;
-    if (pauseMs < 0 || pauseMs > LONGEST_PAUSE_MS) {
+    if (pauseMs < 0 || pauseMs > DELAY_WINDOW_TIMING.longestPauseMs) {
       this.#phase = { name: "open" };
       this.#meter = new FlightMeter();
       this.#floorMs = leastRoundTripMs;
@@ -160,11 +155,11 @@ export class DelayWindow {
 
   #whileLimiting(phase: Limiting, step: Step): Open | Limiting | Draining {
     const { sample, reading, nowMs, allowanceMs, queueMs, fittingBytes = phase.windowBytes } = step;
-    if (nowMs - this.#queuedAtMs > CALM_MS) return { name: "open" };
+    if (nowMs - this.#queuedAtMs > DELAY_WINDOW_TIMING.calmMs) return { name: "open" };
     // Shrink only if there is a queue. Without a queue, a low rate only means that the link had little to send.
     const shrinkBytes = queueMs > allowanceMs ? SHRINK_SHARE * reading.deliveredBytes : 0;
     const windowBytes = Math.max(fittingBytes, phase.windowBytes - shrinkBytes);
-    const isStanding = nowMs - this.#calmAtMs > STANDING_MS;
+    const isStanding = nowMs - this.#calmAtMs > DELAY_WINDOW_TIMING.standingMs;
     if (!isStanding || !step.isNewDrainPeriod) return { name: "limiting", windowBytes };
     return {
       name: "draining",

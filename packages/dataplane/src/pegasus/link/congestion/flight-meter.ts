@@ -1,4 +1,5 @@
 /** Derives a link's round trip, delivery rate and stalls from the kernel's counters, which are polled every few milliseconds. Pure. */
+import { FLIGHT_METER_TIMING } from "../../../base/timing/pegasus.ts";
 
 /** The kernel's counters of a connection. */
 export interface FlightSample {
@@ -28,11 +29,6 @@ export interface FlightReading {
 }
 
 const RATE_SPAN = { roundTrips: 3, leastMs: 75 } as const;
-/** A longer stall is an outage, which no queue could bridge. */
-const LONGEST_STALL_MS = 300;
-const STALL_FADES_MS = 3000;
-/** The time constant of the rate's mean and of its variation. */
-const VARIATION_MS = 1000;
 
 interface Mark {
   readonly atMs: number;
@@ -60,10 +56,10 @@ export class FlightMeter {
     this.#previous = present;
     const deliveredBytes = segmentsBetween(previous, present) * sample.segmentBytes;
 
-    this.#stallMs *= Math.exp((previous.atMs - nowMs) / STALL_FADES_MS);
+    this.#stallMs *= Math.exp((previous.atMs - nowMs) / FLIGHT_METER_TIMING.stallFadesMs);
     if (deliveredBytes > 0) {
       const stallMs = nowMs - (this.#progressAtMs ?? nowMs) - this.#previousRoundTripMs;
-      this.#stallMs = Math.max(this.#stallMs, Math.min(LONGEST_STALL_MS, stallMs));
+      this.#stallMs = Math.max(this.#stallMs, Math.min(FLIGHT_METER_TIMING.longestStallMs, stallMs));
     }
     if (deliveredBytes > 0 || sample.inFlightBytes === 0) this.#progressAtMs = nowMs;
     // The link has had nothing to send, so the time until its next delivery is not a stall.
@@ -101,7 +97,7 @@ export class FlightMeter {
   }
 
   #noteRate(rate: number, elapsedMs: number): void {
-    const weight = Math.min(1, elapsedMs / VARIATION_MS);
+    const weight = Math.min(1, elapsedMs / FLIGHT_METER_TIMING.variationMs);
     const mean = this.#meanRate ?? rate;
     const deviation = rate === mean ? 0 : Math.abs(rate - mean) / Math.max(rate, mean);
     this.#meanRate = mean + weight * (rate - mean);

@@ -3,6 +3,7 @@
  * as a call, that rate is slightly too high, and the queue grows to a round trip. So a link sends slightly slower while
  * its packets are queued.
  */
+import { RATE_LIMIT_TIMING } from "../../../base/timing/pegasus.ts";
 
 /** BBR's view of a path. */
 export interface PathModel {
@@ -23,8 +24,6 @@ export interface PathSample {
   readonly lostShare: number;
 }
 
-/** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
-const NOISE_MS = 8;
 const BURST_BYTES = 3000;
 /** Low enough to drain a queue, and high enough to keep a share of a queue that a competing flow fills. */
 const DRAINING_SHARE = 0.92;
@@ -45,7 +44,7 @@ export class RateLimit {
   next(model: PathModel, sample: PathSample, nowMs: number): number | undefined {
     const { leastRoundTripMs, gain } = model;
     const { roundTripMs } = sample;
-    const isQueued = roundTripMs - leastRoundTripMs > NOISE_MS + BURST_BYTES / model.bytesPerMs;
+    const isQueued = roundTripMs - leastRoundTripMs > RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;
     const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));
     if (!isQueued || bytesPerMs > GROWTH * this.#grown.bytesPerMs) this.#grown = { bytesPerMs, atMs: nowMs };
     if (!isQueued && bytesPerMs === model.bytesPerMs) return undefined;

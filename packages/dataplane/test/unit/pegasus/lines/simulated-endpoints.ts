@@ -1,4 +1,4 @@
-import { MUTE_MS } from "../../../../src/nftables/endpoint-chains.ts";
+import { MUTE_MS } from "../../../../src/base/timing/nftables.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { EndpointWatch } from "../../../../src/pegasus/liveness/endpoint-watch.ts";
 import type { EndpointKernel, Mute, WatchedConnection } from "../../../../src/pegasus/liveness/watched-connection.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { EVIDENCE_MS } from "../../../../src/nftables/endpoint-chains.ts";
+import { EVIDENCE_MS } from "../../../../src/base/timing/nftables.ts";
 import { FreshEvidence } from "../../../../src/pegasus/liveness/fresh-evidence.ts";
 import { Time } from "../lines/simulated-network.ts";
 

@@ -1,0 +1,26 @@
+/**
+ * The times of `activity`.
+ *
+ * A path's silence and one survey add up to the interval of gossip's pings.
+ */
+
+export const ACTIVITY_METER_TIMING = {
+  surveyEveryMs: 500,
+};
+
+export const PATH_ACTIVITY_TIMING = {
+  /** A path counts as busy for this long after this host has sent the users' last packet. */
+  busyMs: 3_000,
+  /** Added to the time between two readings, this matches the usual interval of gossip's pings. */
+  silenceMs: 2_500,
+};
+
+export const PATH_CHECKS_TIMING = {
+  /** A check takes about this long, so further causes within this time start no other check. */
+  checkEveryMs: 2_000,
+};
+
+export const PROBE_BUDGET_TIMING = {
+  /** The time constants of the rates. A watch follows the slow rate, because starting and ending it changes the plan. */
+  rateMs: { fast: 2_000, slow: 10_000 } as const,
+};

@@ -1,0 +1,33 @@
+/**
+ * The times of `diagnose`.
+ *
+ * The probes of a client end within the limit of the whole inspection.
+ */
+
+export const CLIENT_PROBES_TIMING = {
+  /** The time to wait after each probe. */
+  waitsMs: [50, 450, 1_500],
+  connectLimitMs: 2_000,
+};
+
+export const ENDPOINT_HOPS_TIMING = {
+  echoIntervalS: 0.2,
+};
+
+export const FIND_CONFLICTS_TIMING = {
+  searchEveryMs: 15_000,
+};
+
+export const KERNEL_MODULES_TIMING = {
+  retryMs: 60_000,
+};
+
+export const ROUTING_LOOPS_TIMING = {
+  /** A loop counts as fixed after this long without another looping connection. */
+  reportedMs: 10 * 60_000,
+};
+
+export const INSPECTION_TIMING = {
+  /** Leaves enough time to answer the user within five seconds. */
+  probeLimitMs: 3_500,
+};

@@ -1,0 +1,59 @@
+/**
+ * The times of `pegasus`.
+ *
+ * The times of flows and of peers stand in those folders.
+ */
+
+/** On a shorter path, the delay from pacing is not noticeable. */
+export const SHORTEST_PATH_MS = 3;
+
+export const PEGASUS_CONTROL_TIMING = {
+  drainMs: 3_000,
+};
+
+export const DELAY_WINDOW_TIMING = {
+  /** A queue must have persisted for this long before a drain. */
+  standingMs: 600,
+  /** The window is lifted after this time without a queue. */
+  calmMs: 5000,
+  /** Measurements from before a longer pause between samples are outdated. */
+  longestPauseMs: 1000,
+};
+
+export const FLIGHT_METER_TIMING = {
+  /** A longer stall is an outage, which no queue could bridge. */
+  longestStallMs: 300,
+  stallFadesMs: 3000,
+  /** The time constant of the rate's mean and of its variation. */
+  variationMs: 1000,
+};
+
+export const RATE_LIMIT_TIMING = {
+  /** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
+  noiseMs: 8,
+};
+
+export const TLS_LINK_TIMING = {
+  /** The kernel may hold as much unsent data as the link sends in one round trip, within these bounds. */
+  minUnsentMs: 15,
+  maxUnsentMs: 50,
+  /** The assumed round trip of an indirect link. It lets receive windows grow enough for two long paths. */
+  indirectRoundTripMs: 100,
+};
+
+export const FAIR_SHARES_TIMING = {
+  /** An exit does not report when it has room again, so the entry retries after this time. */
+  exitRetryMs: 60_000,
+};
+
+export const LIMITER_TIMING = {
+  /** A busy host may run this process late by this much. The burst compensates for the delay. */
+  burstSeconds: 1 / 20,
+};
+
+export const RECEIVE_BUFFER_TIMING = {
+  /** Up to this round trip, the largest buffer carries several Gbit/s. */
+  nearMs: 1,
+  /** With this value, the doubled buffer and the read that waits for the limiter together hold 50 ms of data. */
+  limitedQueueMs: 12.5,
+};

@@ -1,0 +1,11 @@
+/** The times of `report`. */
+
+export const EXCESS_FAULTS_TIMING = {
+  /** A client is reported for this long after it last exceeded its share. */
+  reportedMs: 60_000,
+};
+
+export const OBSERVER_TIMING = {
+  /** How long to cache the host's health, because reading it runs several programs. */
+  healthEveryMs: 30_000,
+};

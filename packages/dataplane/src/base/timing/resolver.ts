@@ -1,0 +1,26 @@
+/**
+ * The times of `resolver`.
+ *
+ * A query is repeated within its limit. A translator retires later than the next poll.
+ */
+
+export const CHECKS_TIMING = {
+  probeEveryMs: { local: 5_000, remote: 30_000, metered: 3_600_000 } as const,
+};
+
+export const DNSMASQ_GROUP_TIMING = {
+  /** The pause after a failed start. */
+  retryAfterMs: 3_000,
+  /** The first dnsmasq may still send queries to a translator until it has read its new files. */
+  retireAfterMs: 2_000,
+};
+
+export const QUERY_TIMING = {
+  retryAfterMs: 1_000,
+  limitMs: 3_000,
+};
+
+export const RESOLVER_TIMING = {
+  /** The kernel reports neither a new socket nor every change of resolv.conf. */
+  pollEveryMs: 1_000,
+};
