@@ -31,7 +31,13 @@ export class ApiError extends Error {
   }
 }
 
-/** No answer arrived. `wasSent`: the agent may have received the request and acted on it. */
+/**
+ * No answer arrived. `wasSent`: the agent may have received the request and acted on it.
+ * @example
+ * ```ts
+ * if (error instanceof ConnectionError && !error.wasSent) await retry();
+ * ```
+ */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly endpoint: string;

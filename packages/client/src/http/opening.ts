@@ -21,7 +21,13 @@ export interface UnverifiedCertificate {
   readonly pem: string;
 }
 
-/** Fetches the fingerprint of a server's certificate. Sends nothing except the TLS handshake. */
+/**
+ * Fetches the fingerprint of a server's certificate. Sends nothing except the TLS handshake.
+ * @example
+ * ```ts
+ * console.log(await fetchTlsFingerprint("https://10.0.0.1:8080", 5_000));
+ * ```
+ */
 export async function fetchTlsFingerprint(endpoint: string, timeoutMs: number): Promise<string> {
   return (await fetchCertificate(endpoint, timeoutMs)).fingerprint;
 }

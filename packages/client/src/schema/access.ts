@@ -69,7 +69,14 @@ const networkSchema = z.object({
 } satisfies SchemasFor<typeof POLICY_FIELDS.network> & z.ZodRawShape);
 export type Network = z.infer<typeof networkSchema>;
 
-/** The body of a `putNetwork` that leaves the network as it is. */
+/**
+ * The body of a `putNetwork` that leaves the network as it is.
+ * @example
+ * ```ts
+ * const value = { ...inputOfNetwork(network), masquerade: true };
+ * await client.applyChanges([{ type: "network", name: network.name, value }]);
+ * ```
+ */
 export function inputOfNetwork(network: Network): NetworkInput & Pick<Network, "groups" | "masquerade"> {
   return fieldsOf(POLICY_FIELDS.network, network);
 }
@@ -119,7 +126,14 @@ const ruleSchema = z.object({
 } satisfies SchemasFor<typeof POLICY_FIELDS.rule> & z.ZodRawShape);
 export type Rule = z.infer<typeof ruleSchema>;
 
-/** The body of a `putRule` that leaves the rule as it is. */
+/**
+ * The body of a `putRule` that leaves the rule as it is.
+ * @example
+ * ```ts
+ * const value = { ...inputOfRule(rule), ports: ["tcp/443"] };
+ * await client.applyChanges([{ type: "rule", name: rule.name, value }]);
+ * ```
+ */
 export function inputOfRule(rule: Rule): RuleInput {
   return fieldsOf(POLICY_FIELDS.rule, rule);
 }

@@ -210,7 +210,14 @@ const deviceSchema = z.object({
 } satisfies SchemasFor<typeof POLICY_FIELDS.device> & z.ZodRawShape);
 export type Device = z.infer<typeof deviceSchema>;
 
-/** The body of a `putDevice` that leaves the device as it is. */
+/**
+ * The body of a `putDevice` that leaves the device as it is.
+ * @example
+ * ```ts
+ * const value = { ...inputOfDevice(device), groups: ["staff"] };
+ * await client.applyChanges([{ type: "device", name: device.name, value }]);
+ * ```
+ */
 export function inputOfDevice(device: Device): DeviceInput {
   return fieldsOf(POLICY_FIELDS.device, device);
 }

@@ -90,7 +90,13 @@ export interface PolicySource {
   readonly cluster: { readonly id: ClusterId; readonly clients: Clients };
 }
 
-/** The networks, rules and approvals of a cluster. The order in which their records arrived does not matter. */
+/**
+ * The networks, rules and approvals of a cluster. The order in which their records arrived does not matter.
+ * @example
+ * ```ts
+ * for (const { name, cidr } of new Policy(node, Date.now()).networks) console.log(name, cidr);
+ * ```
+ */
 export class Policy {
   /** The oldest first. */
   readonly networks: readonly (Network & Authored)[];

@@ -16,12 +16,24 @@ export const DAY_MS = 24 * HOUR_MS;
 
 const RFC3339_UTC = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,3})?Z$/;
 
-/** Formats an instant as RFC 3339 in UTC with milliseconds, the format of all dates on the wire. */
+/**
+ * Formats an instant as RFC 3339 in UTC with milliseconds, the format of all dates on the wire.
+ * @example
+ * ```ts
+ * const issued_at = rfc3339FromMs(Date.now());
+ * ```
+ */
 export function rfc3339FromMs(at: Millis): string {
   return new Date(at).toISOString();
 }
 
-/** The instant, or `undefined` if the text is not an RFC 3339 UTC time (RFC 3339 section 5.6, `Z` only). */
+/**
+ * The instant, or `undefined` if the text is not an RFC 3339 UTC time (RFC 3339 section 5.6, `Z` only).
+ * @example
+ * ```ts
+ * const hasExpired = (msFromRfc3339(license.expires_at) ?? 0) <= Date.now();
+ * ```
+ */
 export function msFromRfc3339(text: string): Millis | undefined {
   if (!RFC3339_UTC.test(text)) return undefined;
   const at = Date.parse(text);

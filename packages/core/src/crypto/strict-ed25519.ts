@@ -8,6 +8,11 @@ import { FIELD, GROUP_ORDER, isTorsionFree, littleEndian, nobleCrypto } from "./
  * Source: RFC 8032 section 5.1.7; Chalkias, Garillot, Nikolaenko, "Taming the many EdDSAs" (2020).
  * @param publicKey 32 bytes
  * @param signature 64 bytes, R || S
+ * @example
+ * ```ts
+ * const signature = crypto.sign(alice.secretKey, message);
+ * console.log(verifySignature(alice.publicKey, message, signature));
+ * ```
  */
 export function verifySignature(
   publicKey: Uint8Array,

@@ -1,7 +1,13 @@
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const VALUE_BY_CODE = Int8Array.from({ length: 128 }, (_, code) => ALPHABET.indexOf(String.fromCharCode(code)));
 
-/** Base64url without padding (RFC 4648 section 5). */
+/**
+ * Base64url without padding (RFC 4648 section 5).
+ * @example
+ * ```ts
+ * const public_key = base64urlFromBytes(identity.publicKey);
+ * ```
+ */
 export function base64urlFromBytes(bytes: Uint8Array): string {
   let text = "";
   for (let bit = 0; bit < bytes.length * 8; bit += 6) {
@@ -14,6 +20,10 @@ export function base64urlFromBytes(bytes: Uint8Array): string {
 /**
  * Decodes base64url. Returns `undefined` if the text is padded, has a character outside the alphabet, or is not
  * canonical.
+ * @example
+ * ```ts
+ * const publicKey = bytesFromBase64url(record.key);
+ * ```
  */
 export function bytesFromBase64url(text: string): Uint8Array | undefined {
   const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));

@@ -5,7 +5,14 @@ export interface JsonObject {
   readonly [key: string]: JsonValue;
 }
 
-/** True for a plain JSON object: neither null, nor a list, nor a simple value. Does not check its contents. */
+/**
+ * True for a plain JSON object: neither null, nor a list, nor a simple value. Does not check its contents.
+ * @example
+ * ```ts
+ * const value = parseJson(text);
+ * if (isJsonObject(value)) console.log(value.name);
+ * ```
+ */
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

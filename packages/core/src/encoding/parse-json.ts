@@ -12,6 +12,10 @@ import { isWellFormed, textFromUtf8 } from "./utf8.ts";
  * Parses JSON from another peer. Throws a SyntaxError if two readers could see different values, or if the value could
  * not be signed again: duplicate keys, `__proto__`, a byte order mark, bad UTF-8, lone surrogates, nesting over 16, and
  * numbers in another form than the canonical one (`1.0`, `1e3`, `-0`, 2^53 + 1).
+ * @example
+ * ```ts
+ * const received = verifyRecord(crypto, parseJson(text));
+ * ```
  */
 export function parseJson(input: string | Uint8Array): JsonValue {
   const text = typeof input === "string" ? input : textFromUtf8(input);

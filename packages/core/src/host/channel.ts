@@ -24,6 +24,12 @@ const CHUNK_BYTES = NOISE_MESSAGE_BYTES - TAG_BYTES - 1;
  * One end of an encrypted channel, for transports without TLS or without its exporter: WebSockets of browsers,
  * MessagePorts, WebRTC data channels, brokers. The transport must deliver messages whole and in order. The channel
  * provides confidentiality and integrity. Core's handshake authenticates the other end by signing `binding`.
+ * @example
+ * ```ts
+ * const near = new Channel(crypto, "initiator");
+ * const { answer } = new Channel(crypto, "responder").receive(near.greeting!);
+ * const { binding } = near.receive(answer!);
+ * ```
  */
 export class Channel {
   /** The first message, which the initiator sends. */

@@ -37,12 +37,24 @@ export type IdPrefix = keyof IdByPrefix;
 
 const ULID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
-/** True for the canonical form only: prefix, `_`, upper-case ULID whose first character is 0 to 7. */
+/**
+ * True for the canonical form only: prefix, `_`, upper-case ULID whose first character is 0 to 7.
+ * @example
+ * ```ts
+ * if (isId("peer", text)) console.log(node.peers.get(text));
+ * ```
+ */
 export function isId<P extends IdPrefix>(prefix: P, text: unknown): text is IdByPrefix[P] {
   return typeof text === "string" && text.startsWith(`${prefix}_`) && ULID.test(text.slice(prefix.length + 1));
 }
 
-/** A new id with 80 random bits. Ids that commit to a key come from `idFromKey`. */
+/**
+ * A new id with 80 random bits. Ids that commit to a key come from `idFromKey`.
+ * @example
+ * ```ts
+ * const customerId = createId("cust", crypto, Date.now());
+ * ```
+ */
 export function createId<P extends Exclude<IdPrefix, "peer" | "cli" | "rot" | "clu">>(
   prefix: P,
   crypto: Pick<Crypto, "randomBytes">,
@@ -66,7 +78,13 @@ export function peerIdFromKey(crypto: Pick<Crypto, "sha256">, publicKey: Uint8Ar
   return idFromKey("peer", crypto, publicKey, now);
 }
 
-/** True if the id contains the fingerprint of this public key. Only the holder of that key can then sign as the id. */
+/**
+ * True if the id contains the fingerprint of this public key. Only the holder of that key can then sign as the id.
+ * @example
+ * ```ts
+ * if (!doesIdCommitToKey(crypto, peerId, publicKey)) throw new Error("the key is not this peer's");
+ * ```
+ */
 export function doesIdCommitToKey(
   crypto: Pick<Crypto, "sha256">,
   id: OwnerId | ClusterId,
@@ -80,7 +98,13 @@ export function fingerprintOf(id: OwnerId | ClusterId): string {
   return id.slice(-16);
 }
 
-/** The client that founded the cluster. It has the ULID of the cluster's id. */
+/**
+ * The client that founded the cluster. It has the ULID of the cluster's id.
+ * @example
+ * ```ts
+ * const founder = node.cluster.clients.get(founderOf(node.cluster.id));
+ * ```
+ */
 export function founderOf(clusterId: ClusterId): ClientId {
   return `cli_${ulidOf(clusterId)}`;
 }

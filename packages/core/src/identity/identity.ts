@@ -46,6 +46,11 @@ export interface OperatorKey {
  * `clientId` it is the first key of a
  * new client, created at `now` (milliseconds).
  * @param secret at least 256 random bits, as text
+ * @example
+ * ```ts
+ * const secret = base64urlFromBytes(crypto.randomBytes(32));
+ * const operator = operatorKeyFrom(crypto, secret, { now: Date.now() });
+ * ```
  */
 export function operatorKeyFrom(
   crypto: Pick<Crypto, "sha256" | "publicKeyOf">,

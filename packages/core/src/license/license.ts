@@ -111,7 +111,13 @@ export function complaintOfLicenseRoot(value: unknown): string | undefined {
   return complaintText(shape, value);
 }
 
-/** Signs license terms with a root's secret key (32 bytes). Throws a TypeError if the terms are malformed. */
+/**
+ * Signs license terms with a root's secret key (32 bytes). Throws a TypeError if the terms are malformed.
+ * @example
+ * ```ts
+ * const license = issueLicense(crypto, { keyId: "my-root", secretKey: vendor.secretKey }, terms);
+ * ```
+ */
 export function issueLicense(
   crypto: Pick<Crypto, "sign">,
   root: { keyId: string; secretKey: Uint8Array },
@@ -126,7 +132,14 @@ export function issueLicense(
   return document as unknown as License;
 }
 
-/** Checks that a configured root signed the license, and may sign for its customer. Does not check the dates. */
+/**
+ * Checks that a configured root signed the license, and may sign for its customer. Does not check the dates.
+ * @example
+ * ```ts
+ * const checked = checkLicense(crypto, roots, parseJson(text));
+ * console.log(checked.ok ? checked.value.expires_at : checked.rejection.message);
+ * ```
+ */
 export function checkLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown): Result<License> {
   const complaint = complaintOfLicense(document);
   if (complaint !== undefined) return err("license_malformed", complaint);

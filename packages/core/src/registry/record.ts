@@ -36,22 +36,47 @@ export type RecordKey = string;
 
 export const VERSION_PER_MS = 1024;
 
-/** The key of a record in a registry. */
+/**
+ * The key of a record in a registry.
+ * @example
+ * ```ts
+ * const key = recordKey(record);
+ * records.set(key, mergeRecords(crypto, records.get(key), record));
+ * ```
+ */
 export function recordKey(record: { readonly kind: string; readonly owner: string; readonly id: string }): RecordKey {
   return `${record.kind}|${record.owner}|${record.id}`;
 }
 
-/** True for a deletion. */
+/**
+ * True for a deletion.
+ * @example
+ * ```ts
+ * console.log(isTombstone(record) ? "deleted" : record.body);
+ * ```
+ */
 export function isTombstone(record: SignedRecord): record is Tombstone {
   return (record as { readonly deleted?: boolean }).deleted === true;
 }
 
-/** Returns the timestamp in a version. */
+/**
+ * Returns the timestamp in a version.
+ * @example
+ * ```ts
+ * const writtenAt = new Date(versionAt(record.version));
+ * ```
+ */
 export function versionAt(version: number): Millis {
   return Math.floor(version / VERSION_PER_MS);
 }
 
-/** The version of an owner's next write. Ignores a previous version that is more than `aheadMs` ahead of the clock. */
+/**
+ * The version of an owner's next write. Ignores a previous version that is more than `aheadMs` ahead of the clock.
+ * @example
+ * ```ts
+ * const version = nextVersion(held?.version, Date.now());
+ * ```
+ */
 export function nextVersion(previous: number | undefined, now: Millis, aheadMs = LIMITS.versionAheadMs): number {
   const fromClock = Math.floor(now) * VERSION_PER_MS;
   const counts = previous !== undefined && versionAt(previous) <= now + aheadMs;
@@ -146,6 +171,11 @@ export function contentHash(crypto: Pick<Crypto, "sha256">, record: SignedRecord
 /**
  * Checks that the owner's id commits to the key, and that the key signed `bytes` (the signed bytes). The most expensive
  * check: make it last.
+ * @example
+ * ```ts
+ * const proven = checkRecordProof(crypto, record);
+ * if (!proven.ok) console.error(proven.rejection.message);
+ * ```
  */
 export function checkRecordProof(crypto: Crypto, record: SignedRecord, bytes?: Uint8Array): Result<SignedRecord> {
   const publicKey = bytesFromBase64url(record.key);

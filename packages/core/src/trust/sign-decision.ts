@@ -38,6 +38,10 @@ export interface Decider {
 /**
  * Founds a cluster of one peer. Its id commits to the operator's key, which stands above every other operator. See `admitPeer`
  * for `peer`.
+ * @example
+ * ```ts
+ * const { clusterId, records } = foundCluster({ crypto, operator, customerId, now: Date.now() }, identity.peerId);
+ * ```
  */
 export function foundCluster(
   by: Decider,
@@ -51,6 +55,11 @@ export function foundCluster(
 /**
  * Admits a peer to the cluster. Given the peer's identity instead of its id, the peer also agrees to belong to the operator's
  * client: it is one of that person's devices.
+ * @example
+ * ```ts
+ * const admission = admitPeer({ crypto, operator, customerId, now: Date.now() }, newcomer.peerId);
+ * feed({ type: "decide", records: [admission] });
+ * ```
  */
 export function admitPeer(by: Decider, peer: PeerId | Identity): SignedRecord {
   const body = { admitted_at: rfc3339FromMs(by.now) };
@@ -98,6 +107,11 @@ export function rotateKey(
 /**
  * Ends a peer or a client.
  * @param decisionsUntil for a client: its decisions up to this instant still count; up to now if left out
+ * @example
+ * ```ts
+ * const revocation = revoke({ crypto, operator, customerId, now: Date.now() }, peerId, "stolen");
+ * feed({ type: "decide", records: [revocation] });
+ * ```
  */
 export function revoke(by: Decider, id: PeerId | ClientId, reason: string, decisionsUntil?: Millis): SignedRecord {
   const body = { reason, revoked_at: rfc3339FromMs(endOf(by)) };

@@ -37,7 +37,14 @@ const voucherShape = object({
   signature: text(86, 86),
 });
 
-/** The reason why a value is not a voucher, or `undefined`. Does not check the signature. */
+/**
+ * The reason why a value is not a voucher, or `undefined`. Does not check the signature.
+ * @example
+ * ```ts
+ * const complaint = complaintOfVoucher(parseJson(text));
+ * if (complaint !== undefined) console.error(complaint);
+ * ```
+ */
 export function complaintOfVoucher(value: unknown): string | undefined {
   return complaintText(voucherShape, value);
 }

@@ -27,7 +27,13 @@ export type JoinFailure =
   /** A member answered, but gave no reason. Members before 0.5 give none. */
   | "refused";
 
-/** An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so. */
+/**
+ * An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so.
+ * @example
+ * ```ts
+ * await node.services.put("web", service).catch((error: HostError) => console.log(error.code));
+ * ```
+ */
 export class HostError extends Error {
   override readonly name: string = "HostError";
   readonly code: HostErrorCode;

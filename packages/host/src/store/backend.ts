@@ -9,7 +9,13 @@ export interface Backend {
   close(): Promise<void>;
 }
 
-/** Keeps the entries in memory. They survive `close`, so a test can open the backend again. */
+/**
+ * Keeps the entries in memory. They survive `close`, so a test can open the backend again.
+ * @example
+ * ```ts
+ * const node = await openNode({ kinds, store: memoryBackend() });
+ * ```
+ */
 export function memoryBackend(): Backend {
   const textByKey = new Map<string, string>();
   return {

@@ -3,7 +3,13 @@ import { HostError, type HostErrorCode } from "@arctic/host/internal";
 /** The kind of failure that a `TeamError` reports. */
 export type TeamErrorCode = HostErrorCode;
 
-/** An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so. */
+/**
+ * An error whose message says what went wrong and what to do next. Nothing was changed, unless the message says so.
+ * @example
+ * ```ts
+ * await team.todos.put("milk", todo).catch((error: TeamError) => console.log(error.code));
+ * ```
+ */
 export class TeamError extends HostError {
   override readonly name = "TeamError";
 }

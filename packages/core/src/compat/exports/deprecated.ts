@@ -53,6 +53,11 @@ export interface NodeCrypto extends Crypto {
 /**
  * A provider over Node's own `node:crypto` (OpenSSL), some ten times as fast as noble: `cryptoFromNode(await
  * import("node:crypto"))`. Both accept the same signatures. Needs Node 22.
+ * @example
+ * ```ts
+ * import * as nodeCrypto from "node:crypto";
+ * const crypto = cryptoFromNode(nodeCrypto);
+ * ```
  */
 export function cryptoFromNode(node: NodeCryptoModule): NodeCrypto {
   return { ...presentCryptoFromNode(node), verifyAhead: async () => {} };
