@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { runJobs } from "../support/worker-pool.ts";
+import { runJobs } from "@arctic/testkit/base/worker-pool.ts";
 import { type BatchResult, RUNS_PER_BATCH, runBatch } from "./run.ts";
 
 const HELP = `Usage: npm run fuzz -- [--runs N] [--seed S]

@@ -1,4 +1,4 @@
-import { runJobs } from "../support/worker-pool.ts";
+import { runJobs } from "@arctic/testkit/base/worker-pool.ts";
 import { type Fault, type FaultCounts, noFaults } from "./faults.ts";
 import { traceOf } from "./membership/scenario.ts";
 import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { runJobs } from "../../support/worker-pool.ts";
+import { runJobs } from "@arctic/testkit/base/worker-pool.ts";
 import { FAULTS, type Fault } from "./history.ts";
 import type { Answer, Job } from "./worker.ts";
 
