@@ -6,7 +6,7 @@ import { isOutrun, verdictsOf } from "./targets.ts";
 import { type Case, caseName, isPlain, type Situation, WAY_TITLES, WAYS } from "./trials.ts";
 import { WORK_TITLES } from "./works.ts";
 
-/** Formats the tables for RESULTS.md, and the output line for a single trial. */
+/** Formats the tables for README.md, and the output line for a single trial. */
 
 const CAPTIONS = {
   none: "Each workload alone: mean / p90 response time in ms, and a call's packet loss. _Samples_ is the number of Arctic's samples.",

@@ -2,7 +2,7 @@ import { figure, markdownTable, type Row, summaryOf } from "../support/report.ts
 import { nameOf } from "./lines.ts";
 import type { LineResult, Measured, Way } from "./ways.ts";
 
-/** Formats the figures of all paths as tables for RESULTS.md. */
+/** Formats the figures of all paths as tables for README.md. */
 
 type Column = readonly [title: string, way: Way, cell: (measured: Measured) => string];
 
