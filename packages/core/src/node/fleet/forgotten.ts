@@ -5,6 +5,7 @@
  */
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import { hasShape, listOf, object, text } from "../../encoding/shape.ts";
+import { utf8FromText } from "../../encoding/utf8.ts";
 import { fingerprintOf, type OwnerId } from "../../identity/id.ts";
 import { decisionKind } from "../../kinds/define.ts";
 import { issueRecord, type SignedRecord, VERSION_PER_MS } from "../../registry/record.ts";
@@ -48,7 +49,7 @@ export function signForgotten(
   }
   const fingerprints = [...listed].sort();
   // The id follows from the contents, so that no holder's list replaces a different list of another holder.
-  const id = base64urlFromBytes(crypto.sha256(new TextEncoder().encode(fingerprints.join())).subarray(0, 12));
+  const id = base64urlFromBytes(crypto.sha256(utf8FromText(fingerprints.join())).subarray(0, 12));
   const head = { kind: forgottenKind.name, id, version: now * VERSION_PER_MS, customerId };
   return issueRecord(crypto, operator, head, { body: { fingerprints } });
 }
