@@ -60,7 +60,7 @@ export function isPlaceholder(address: string): boolean {
 
 /**
  * Returns a placeholder for the members of each delegated group, and for each enrolled device that a rule names. With them,
- * a preview shows what a rule allows people, whoever has signed in. Their addresses are reserved (RFC 1112).
+ * a preview shows what a rule allows people, even before the first sign-in. Their addresses are reserved (RFC 1112).
  */
 export function placeholdersFor(
   groups: readonly string[] | undefined,

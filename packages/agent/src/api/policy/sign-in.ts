@@ -112,7 +112,7 @@ function peopleOf(peer: LocalPeer): Person[] {
   });
 }
 
-/** Returns the gateways that are too old to carry the traffic of enrolled devices, or undefined if that affects nobody. */
+/** Returns the gateways that are too old to carry the traffic of enrolled devices, or undefined if no person is affected. */
 export function gatewaysWithoutEnrolments(peer: LocalPeer): { peer_id: PeerId; name: string }[] | undefined {
   if (peer.policy.delegation === undefined) return undefined;
   const { access, failovers } = peer.policy;

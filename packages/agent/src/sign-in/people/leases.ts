@@ -61,7 +61,7 @@ export function planLeases(
   const mayShare = (one: LeaseHolder): boolean => isCurrent(one) || (hasToken(one) && one.until === undefined);
 
   const current = holders.filter(isCurrent);
-  // In an outage nobody is current. One last advance then gives people the rest of their leases, without rewriting each person.
+  // In an outage no lease is current. One last advance then gives people the rest of their leases, without rewriting each person.
   const leaders = current.length > 0 ? current : holders.filter(mayShare);
   const step = current.length > 0 ? leaseSeconds / STEPS_PER_LEASE : 0;
   const reachable = leaders.length > 0 ? Math.min(...leaders.map(endOf)) : held;

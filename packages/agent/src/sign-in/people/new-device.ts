@@ -8,7 +8,7 @@ import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Refusal } from "../refusal.ts";
 
-/** Throws Refusal unless this is a WireGuard public key in base64url that nobody has, and that is not revoked. */
+/** Throws Refusal unless this is a WireGuard public key in base64url that is neither in use nor revoked. */
 export function checkNewKey(peer: LocalPeer, key: unknown): asserts key is string {
   if (typeof key !== "string" || !/^[\w-]{42}[AEIMQUYcgkosw048]$/.test(key) || hasSmallOrder(key))
     throw new Refusal("key_invalid", "the public key is not an X25519 key in base64url");

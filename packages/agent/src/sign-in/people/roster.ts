@@ -38,7 +38,7 @@ const MAX_BODY_BYTES = 7_600;
 const LONGEST_UNTIL = 2 ** 37;
 const RECORD_IDS = Array.from({ length: ENROLMENT_RECORDS }, (_, index) => String(index));
 
-/** @param issuer undefined if nobody counts */
+/** @param issuer undefined if no person counts */
 export function rosterFrom(records: readonly Pick<LiveRecord, "id" | "body">[], issuer: string | undefined): Roster {
   const entryById = new Map<string, Entry>();
   const idsByRecord = new Map<string, string[]>();

@@ -29,7 +29,7 @@ export async function requestProvider(address: string, outgoing: Outgoing): Prom
   }
 }
 
-/** True if nobody on the path can read a request to this address. */
+/** True if a request to this address cannot be read on its way. */
 export function isProtected(url: URL): boolean {
   return url.protocol === "https:" || isLoopbackUrl(url);
 }
