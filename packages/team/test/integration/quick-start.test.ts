@@ -245,7 +245,7 @@ const overWebRtc = `
 /** A program that runs each contract test against a new database, and prints the results. */
 const storeChecks = `
   import { indexedDbBackend } from "../src/store/indexed-db.ts";
-  import { backendContract, refusesSecondOpening } from "./support/backend-contract.ts";
+  import { backendContract, refusesSecondOpening } from "@arctic/testkit/contracts/backend-contract.ts";
   for (const [name, check] of Object.entries({ ...backendContract, "is open only once": refusesSecondOpening }))
     console.log(name + ": " + (await check(() => indexedDbBackend(name)).then(() => "yes", String)));
 `;
