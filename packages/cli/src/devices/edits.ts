@@ -1,13 +1,8 @@
 /** Changes to an existing device that need more than its own record. */
-import {
-  type Change,
-  type Client,
-  type Device,
-  type DeviceInput,
-  inputOfRule,
-  type PolicyChange,
-} from "@arctic/agent/client";
-import { isSuspended, lanNameOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
+
+import type { Change, Client, Device, DeviceInput } from "@arctic/agent/client";
+import { deviceRenaming, rulesNamingDevice } from "@arctic/agent/internal";
+import { isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { pickNamed } from "../access/changes.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { readHistory } from "../history/configuration.ts";
@@ -39,29 +34,12 @@ export async function renameDevice(client: Client, before: Device, name: string,
     throw new Failure(EXIT.general, "PEER_OUTDATED", "the answering agent is too old to rename a device.", {
       next: "Upgrade Arctic there, or ask another peer with --url. Nothing was changed.",
     });
-  const names = new Map([
-    [before.name, name],
-    [lanNameOf(before.name), lanNameOf(name)],
-  ]);
-  const naming = (selectors: readonly string[]) =>
-    rules.filter(({ from, to }) => [...from, ...to].some((one) => selectors.includes(one)));
-  const [foreign] = naming([...names.values()]);
+  const [foreign] = rulesNamingDevice(rules, name);
   if (foreign !== undefined)
     throw new Failure(EXIT.general, "CONFLICT", `the rule ${foreign.name} refers to the name ${name} already.`, {
       next: "Choose another name, or first change that rule. Nothing was changed.",
     });
-  await client.applyChanges([
-    { type: "device", name: before.name, value: null, if_match: before.etag },
-    { type: "device", name, value, if_new: true },
-    ...naming([...names.keys()]).map(
-      (rule): PolicyChange => ({
-        type: "rule",
-        name: rule.name,
-        value: inputOfRule(withNames(rule, names)),
-        if_match: rule.etag,
-      }),
-    ),
-  ]);
+  await client.applyChanges(deviceRenaming(rules, before, name, value));
 }
 
 /**

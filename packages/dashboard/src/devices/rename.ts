@@ -1,6 +1,7 @@
 import type { Device } from "@arctic/agent/client";
 import { createBatch } from "@arctic/agent/client/portable";
-import { lanNameOf, readName, withNames } from "@arctic/core/access";
+import { deviceRenaming, rulesNamingDevice } from "@arctic/agent/internal";
+import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
@@ -10,7 +11,7 @@ import type { State } from "../state/store.ts";
 
 /** Renames a device, and the rules that name it, in one change set, as `arctic devices update --name` does. */
 export function renaming(state: State, device: Device): Question {
-  const own = rulesNaming(state, device.name);
+  const own = rulesNamingDevice(state.rules, device.name);
   return {
     title: `Rename ${device.name}?`,
     lines: [
@@ -22,23 +23,10 @@ export function renaming(state: State, device: Device): Question {
       const name = newName(typed, device);
       const current = await readCurrentState();
       // The device would gain the access of a rule that has the new name already.
-      const [foreign] = rulesNaming(current, name);
+      const [foreign] = rulesNamingDevice(current.rules, name);
       if (foreign !== undefined)
         throw refusal(`The rule ${foreign.name} refers to ${name} already. Choose another name, or change that rule.`);
-      const names = new Map([
-        [device.name, name],
-        [lanNameOf(device.name), lanNameOf(name)],
-      ]);
-      const changes = [
-        { type: "device", name: device.name, value: null, if_match: device.etag },
-        { type: "device", name, value: fieldsOf(POLICY_FIELDS.device, device), if_new: true },
-        ...rulesNaming(current, device.name).map((rule) => ({
-          type: "rule",
-          name: rule.name,
-          value: fieldsOf(POLICY_FIELDS.rule, withNames(rule, names)),
-          if_match: rule.etag,
-        })),
-      ];
+      const changes = deviceRenaming(current.rules, device, name, fieldsOf(POLICY_FIELDS.device, device));
       await request("POST", "/v1/access/changes", {
         headers: { "x-arctic-batch": createBatch("rename") },
         body: { changes },
@@ -54,10 +42,6 @@ function newName(typed: string, device: Device): string {
   if (!name.ok) throw refusal(`New name: "${typed}" ${name.problem}`);
   if (name.value === device.name) throw refusal("The device has this name already.");
   return name.value;
-}
-
-function rulesNaming({ rules }: State, device: string): State["rules"] {
-  return rules.filter(({ from, to }) => [...from, ...to].some((one) => one === device || one === lanNameOf(device)));
 }
 
 function refusal(message: string): RequestError {

@@ -1,7 +1,9 @@
 /** The page that lists everything that the gateways' resolvers answer and forward. */
+
 import type { Client, ClusterDomain, DnsName, Domain, Server } from "@arctic/agent/client";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, readPages, request } from "../api/request.ts";
+import { Folded } from "../parts/folded.tsx";
 import { List, SearchField, searchWordsOf } from "../parts/list.tsx";
 import { Card, type Column, DescriptionList, NAME_COLUMN, Refusal } from "../parts/parts.tsx";
 import { hasScope } from "../state/rights.ts";
@@ -44,13 +46,17 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
       </div>
       <Refusal error={refusal} />
       {problems.length > 0 && (
-        <ul class="problems" aria-label="Problems of the resolvers">
-          {problems.map(({ text, severity }) => (
-            <li key={text} class={severity}>
-              {text}
-            </li>
-          ))}
-        </ul>
+        <Folded items={problems}>
+          {(some) => (
+            <ul class="problems" aria-label="Problems of the resolvers">
+              {some.map(({ text, severity }) => (
+                <li key={text} class={severity}>
+                  {text}
+                </li>
+              ))}
+            </ul>
+          )}
+        </Folded>
       )}
       <Card
         title="Cluster domain"

@@ -1,8 +1,10 @@
 /** The outages that this agent has recorded in the last 24 hours, and the changes that operators made in that time. */
+
 import type { History, LinkHistory, Peer } from "@arctic/agent/client";
 import { entriesOf, isAgent, secondsText } from "@arctic/agent/client/portable";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
+import { Folded } from "../parts/folded.tsx";
 import { agoText, countText } from "../parts/format.ts";
 import { Card, Refusal } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";
@@ -39,13 +41,7 @@ export function RecentOutages({ state: { peers, overview } }: { readonly state: 
       <Refusal error={refusal} />
       {histories === undefined && refusal === undefined && <p class="empty">Reading the link history…</p>}
       {recordingError !== undefined && <p class="reason">{`Not recording: ${recordingError}`}</p>}
-      {failed.length > 0 && <ul class="events">{failed.slice(0, SHOWN).map(item)}</ul>}
-      {failed.length > SHOWN && (
-        <details>
-          <summary>{`${failed.length - SHOWN} more`}</summary>
-          <ul class="events">{failed.slice(SHOWN).map(item)}</ul>
-        </details>
-      )}
+      {failed.length > 0 && <Folded items={failed}>{(some) => <ul class="events">{some.map(item)}</ul>}</Folded>}
       {histories !== undefined && (
         <p class="hint">
           {failed.length === 0 ? `${overview.seen_from} has recorded none.` : `Seen from ${overview.seen_from}.`} Each

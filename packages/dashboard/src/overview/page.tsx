@@ -1,4 +1,5 @@
 import type { Overview as AgentOverview } from "@arctic/agent/client";
+import { Folded } from "../parts/folded.tsx";
 import { countText } from "../parts/format.ts";
 import { Card } from "../parts/parts.tsx";
 import { pathsIn } from "../state/paths.ts";
@@ -8,7 +9,6 @@ import { ClusterMap } from "./map.tsx";
 import { SiteGrid } from "./site-grid.tsx";
 import { Tiles } from "./tiles.tsx";
 
-const SHOWN_PROBLEMS = 5;
 const MAX_MAPPED_SITES = 12;
 
 type Problem = AgentOverview["problems"][number];
@@ -26,13 +26,7 @@ export function Overview({ state }: { readonly state: State }) {
             No peer reports a problem. <code>arctic doctor</code> also checks the hosts.
           </p>
         ) : (
-          <Problems problems={problems.slice(0, SHOWN_PROBLEMS)} />
-        )}
-        {problems.length > SHOWN_PROBLEMS && (
-          <details>
-            <summary>{`${problems.length - SHOWN_PROBLEMS} more`}</summary>
-            <Problems problems={problems.slice(SHOWN_PROBLEMS)} />
-          </details>
+          <Folded items={problems}>{(some) => <Problems problems={some} />}</Folded>
         )}
       </Card>
       <div class="side-by-side">

@@ -17,6 +17,7 @@ export {
 } from "@arctic/client/internal";
 export { forbiddenRangeText } from "../../changes/forbidden-range.ts";
 export { mistakesIn } from "../../changes/mistakes.ts";
+export { deviceRenaming, rulesNamingDevice } from "../../changes/rename-device.ts";
 export { isEnrolledName, placeholdersFor } from "../../devices/enrolled.ts";
 export { type Losses, lossesWithout } from "../../devices/losses.ts";
 export { changeOfStep, isPolicyStep, withReplacementsJoined } from "../../history/step-changes.ts";
