@@ -37,7 +37,7 @@ while True:
 const DESKTOP = { width: 1280, height: 800, colorScheme: "light" } as const;
 const PHONE = { width: 360, height: 780, colorScheme: "light" } as const;
 const PICTURES: Readonly<Record<string, Omit<Screenshot, "path">>> = {
-  "dashboard.png": { ...DESKTOP, page: "#/", selector: ".path.busy ~ .path.busy" },
+  "dashboard.png": { ...DESKTOP, height: 960, page: "#/", selector: ".path.busy ~ .path.busy" },
   "dashboard-dark.png": { ...DESKTOP, colorScheme: "dark", page: "#/access", selector: ".matrix" },
   "dashboard-phone.png": { ...PHONE, height: 1400, page: "#/access", selector: ".matrix" },
   "dashboard-traffic.png": { ...DESKTOP, page: "#/traffic", selector: "main tbody tr + tr" },
