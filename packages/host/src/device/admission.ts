@@ -16,12 +16,19 @@ const PING_EVERY_MS = 1_000;
 const SILENT_MS = 3_000;
 
 /** Resolves to `undefined` once a member has admitted the device, or to the reason why the join failed. */
-export async function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
+export function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
+  let isLate = false;
+  const cancel = clock.deadline(ADMISSION_MS, () => {
+    isLate = true;
+  });
+  return pollAdmission(device, crypto, () => isLate).finally(cancel);
+}
+
+async function pollAdmission(device: Device, crypto: Crypto, isLate: () => boolean): Promise<JoinFailure | undefined> {
   const { member, invite = "" } = device.profile;
   const inviteKey = operatorKeyFrom(crypto, invite, { clientId: member.clientId });
   const ownKey = operatorKeyFrom(crypto, member.secret, { clientId: member.clientId });
-  const until = clock.elapsedMs() + ADMISSION_MS;
-  for (let polls = 1; clock.elapsedMs() <= until; polls += 1) {
+  for (let polls = 1; !isLate(); polls += 1) {
     if (device.node.cluster.standing === "revoked") return "withdrawn";
     if (isGreeted(device)) return undefined;
     if (device.refusal !== undefined) {

@@ -1,3 +1,4 @@
+import { clock } from "../base/clock.ts";
 import { readableFormOf, urlOf } from "./address.ts";
 import { type Pipe, pipeOf, type SocketLike } from "./pipe.ts";
 
@@ -26,17 +27,17 @@ export function connectWebSocket(
     url.search += `${url.search && "&"}cluster=${cluster}${isSearch ? "&search" : ""}`;
     const socket = open(url.href, SUBPROTOCOL);
     const fail = (reason: string) => {
-      clearTimeout(timer);
+      cancel();
       reject(new Error(`${address}: ${reason}`));
     };
-    const timer = setTimeout(() => {
+    const cancel = clock.deadline(DIAL_MS, () => {
       fail("no answer in time");
       socket.close();
-    }, DIAL_MS);
+    });
     socket.addEventListener("error", () => fail("nothing answers at that address"));
     socket.addEventListener("close", () => fail("the connection was closed"));
     socket.addEventListener("open", () => {
-      clearTimeout(timer);
+      cancel();
       resolve(pipeOf(socket as SocketLike));
     });
   });

@@ -1,11 +1,22 @@
+import { createServer } from "node:http";
 import { type Backend, memoryBackend } from "@arctic/host";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { clock } from "../../src/base/clock.ts";
 import { openForTest, type TestNode } from "../support/nodes.ts";
 
-/** A newcomer gives up after ten seconds. A test skips that wait after it has cut the connection. */
-let skippedMs = 0;
-beforeEach(() => void vi.spyOn(clock, "elapsedMs").mockImplementation(() => performance.now() + skippedMs));
+/** A newcomer gives up after ten seconds. A test ends that wait after it has cut the connection. */
+const deadlines = new Set<() => void>();
+beforeEach(() => {
+  const { deadline } = clock;
+  vi.spyOn(clock, "deadline").mockImplementation((delayMs, callback) => {
+    const cancel = deadline(delayMs, callback);
+    deadlines.add(callback);
+    return () => {
+      deadlines.delete(callback);
+      cancel();
+    };
+  });
+});
 afterEach(() => void vi.restoreAllMocks());
 
 interface Cut {
@@ -32,7 +43,7 @@ function connectionTo(member: TestNode, cut?: Cut): MessagePort {
       isCut = true;
       cut.onCut?.();
       if (!cut.isSilent) for (const end of [near.port2, far.port1]) end.close();
-      skippedMs += 11_000;
+      for (const pass of deadlines) pass();
     }
     if (!isCut) port.postMessage(event.data);
   };
@@ -86,6 +97,15 @@ describe("a join that is cut at any of its messages", () => {
     // The channel takes two messages, the handshake three, and the admission at least two.
     expect(failures).toBeGreaterThanOrEqual(7);
   });
+});
+
+it("a join outlasts a stall of its process that is longer than its deadline", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  const member = await openForTest({ listen: { server, host: "127.0.0.1" } });
+  server.once("connection", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10_500));
+  const newcomer = await openForTest({ invite: member.invite() });
+  expect(newcomer.peers()).toHaveLength(2);
 });
 
 describe("a join whose answer was lost", () => {

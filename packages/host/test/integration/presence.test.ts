@@ -34,7 +34,9 @@ it("shows all clients of a server as alive, although a report names only 64 of t
   const hub = await openForTest({ name: "hub", listen: LOOPBACK });
   const invite = hub.invite({ uses: 70 });
   const clients: TestNode[] = [];
-  while (clients.length < 70) clients.push(await openForTest({ name: `client ${clients.length}`, invite }));
+  // Ephemeral nodes verify each other's leases. With 70 nodes in one process, that alone takes a third of a core.
+  while (clients.length < 70)
+    clients.push(await openForTest({ name: `client ${clients.length}`, invite, ephemeral: false }));
   const [first, last] = [clients[0], clients[69]] as [TestNode, TestNode];
   await expect.poll(() => aliveAt(first), { timeout: 60_000 }).toHaveLength(71);
   await last.close();
