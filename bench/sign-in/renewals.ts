@@ -29,7 +29,7 @@ export interface Size {
 }
 
 const PAGE_URL = "https://vpn.example.com";
-/** A peer offers all its records after every tenth heartbeat, so a window of this many heartbeats has one offer. */
+/** A peer offers its own records after every tenth heartbeat, so a window of this many heartbeats has one offer. */
 const WINDOW_HEARTBEATS = 10;
 /** With the usual heartbeat of a minute, the common lease advances once in this many windows. */
 const WINDOWS_PER_STEP = LEASE_SECONDS / 8 / 60 / WINDOW_HEARTBEATS;
@@ -73,6 +73,8 @@ export async function renewalRows({ people, sites, heartbeatSeconds }: Size): Pr
       async () => (await cluster.at(1).client.getSignIn()).people_count >= people,
     );
     await until("all leases are renewed", () => provider.renewals >= people);
+    // The first offer on a link names all records, and belongs to the cost of a start.
+    await sleep(WINDOW_HEARTBEATS * heartbeatSeconds * 1000);
     const after = await measure(gateway);
     const renewalPercent = (after.cpuMsPerRenewal * people) / RENEWAL_INTERVAL_S / 10;
     const memoryMb = rssOf(gateway.process);

@@ -115,8 +115,9 @@ export const burstRecords = 16;
 export const pushEveryMs = 100;
 export const offerAfterMs = 100;
 export const offerEntries = 1024;
-/** A peer offers all its own records once in this many heartbeats. */
+/** A peer offers its own records once in this many heartbeats: all of them at first, and later a few in turn. */
 export const ownRecordsOfferedEvery = 10;
+export const ownRecordsOfferedAgain = 8;
 /** The shortest time between two comparisons with other peers. */
 export const comparedEveryMs = 500;
 

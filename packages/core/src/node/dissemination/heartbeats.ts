@@ -13,13 +13,15 @@ interface Sent {
   hashes: RegistryHashes | undefined;
   /** The characters that the other side has sent since its last ping. */
   receivedChars: number;
+  /** How many own records were offered after heartbeats, repetitions included. */
+  offered: number;
 }
 
 /** Sends heartbeats to linked members. Their hashes show whether both sides hold the same records. */
 export class Heartbeats {
   readonly #state: NodeState;
   readonly #reports: ReachabilityReports;
-  readonly #sent = new PerLink((): Sent => ({ count: 0, hashes: undefined, receivedChars: 0 }));
+  readonly #sent = new PerLink((): Sent => ({ count: 0, hashes: undefined, receivedChars: 0, offered: 0 }));
 
   constructor(state: NodeState, reports: ReachabilityReports) {
     this.#state = state;
@@ -105,14 +107,25 @@ export class Heartbeats {
       link.heartbeat = { ...link.heartbeat, hashes: Object.freeze(hashes) };
   }
 
-  /**
-   * Sends the regular heartbeat. Every tenth heartbeat is followed by an offer of all this peer's own records, in case
-   * the other side always reports equal hashes.
-   */
   #sendRegular(link: Link): void {
     if (!this.#state.isMember(link.peer)) return;
     this.send(link);
-    if (this.#sent.of(link).count % LIMITS.ownRecordsOfferedEvery === 0)
-      sendOffer(this.#state.outbox, link, this.#state.registry.ofOwner(this.#state.self));
+    if (this.#sent.of(link).count % LIMITS.ownRecordsOfferedEvery === 0) this.#offerOwn(link);
+  }
+
+  /**
+   * Offers this peer's own records, in case the other side always reports equal hashes. The first offer on a link names
+   * them all, and gossip names each later record. Further offers only repeat, so they name a few records in turn: an
+   * idle link's traffic must not grow with the registry.
+   */
+  #offerOwn(link: Link): void {
+    const { outbox, registry, self } = this.#state;
+    const sent = this.#sent.of(link);
+    const own = registry.ofOwner(self);
+    const from = sent.offered % own.length;
+    const inTurn = [...own.slice(from), ...own.slice(0, from)];
+    const entries = sent.offered === 0 ? own : inTurn.slice(0, LIMITS.ownRecordsOfferedAgain);
+    sent.offered += entries.length;
+    sendOffer(outbox, link, entries);
   }
 }

@@ -119,22 +119,36 @@ describe("gossip", () => {
     ).toEqual(["left", "right"]);
   });
 
-  it("a peer that always reports equal hashes still receives its neighbour's own records now and then", () => {
+  /** Returns the ids in each offer that a peer with some services sends to an idle member, which reports equal hashes. */
+  function idleOffers(services: number, minutes: number) {
     const { bob, link } = memberLink();
-    const { record } = bob.handle(write("one"), NOW);
-    if (record === undefined) throw new Error("the write was refused");
+    for (let at = 0; at < services; at += 1) bob.handle(write(`service-${at}`), NOW);
+    link.wake(NOW + SECOND_MS);
     link.heard.length = 0;
-    for (let second = 1; second <= 15 * 60; second += 1) {
+    for (let second = 2; second <= minutes * 60; second += 1) {
       link.wake(NOW + second * SECOND_MS);
       const { hashes } = bob.node.registry;
       const ping = link.last("ping");
       if (ping !== undefined) link.say({ type: "pong", nonce: ping.nonce, hashes });
       const beat = { type: "heartbeat" as const, boot: "liar", seq: second, time: rfc3339FromMs(link.now) };
       if (second % 60 === 0) link.say({ ...beat, hashes, records: [] });
+      if (second === 60) link.heard.length = 0;
     }
-    expect(link.heard.filter(({ type }) => type === "heartbeat").length).toBeGreaterThan(12);
-    const offered = link.heard.flatMap((message) => (message.type === "offer" ? message.entries : []));
-    expect(offered).toContainEqual(["service", bob.id, record.id, record.version]);
+    const own = bob.node.registry.live("service").map(({ id, version }) => ["service", bob.id, id, version]);
+    expect(own).toHaveLength(services);
+    return { own, offers: link.heard.flatMap((message) => (message.type === "offer" ? [message.entries] : [])) };
+  }
+
+  it("a peer that always reports equal hashes still receives its neighbour's own records now and then", () => {
+    const { own, offers } = idleOffers(30, 15);
+    expect(offers.flat()).toEqual(expect.arrayContaining(own));
+  });
+
+  it.each([1, 8, 30])("later offers are short, and repeat each of %d own records in turn", (services) => {
+    const { own, offers } = idleOffers(services, 70);
+    const later = offers.slice(1);
+    for (const entries of later) expect(entries.length).toBeLessThanOrEqual(LIMITS.ownRecordsOfferedAgain);
+    expect(later.flat()).toEqual(expect.arrayContaining(own));
   });
 
   it("a replayed heartbeat is dropped and refreshes nothing", () => {
