@@ -2,8 +2,10 @@
  * Checks that the current code opens the data stored in each earlier format version. `samples/README.md` says where
  * the samples come from.
  */
+
 import { readFileSync } from "node:fs";
 import { base64urlFromBytes } from "@arctic/core";
+import { defineKind, openNode } from "@arctic/host";
 import { clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
@@ -17,12 +19,13 @@ import { StateFile } from "../../packages/agent/src/notifications/state-file.ts"
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
 import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
-import { loginTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
+import { loginTicketFrom, sharedTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
 import { createLog } from "../../packages/dataplane/src/linux/log.ts";
 import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
 import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
 import { HandshakeLog } from "../../packages/dataplane/src/tempest/devices/handshake-log.ts";
+import { storedOffersSchema } from "../../packages/dataplane/src/tempest/probes/offers.ts";
 import { FlowFile } from "../../packages/dataplane/src/traffic/flow-file.ts";
 import { openTeam } from "../../packages/team/src/index.ts";
 import { type Sample, unpack } from "./unpack.ts";
@@ -125,6 +128,63 @@ it("an agent opens the state of 0.5, with its revoked keys, device files and fai
   await expect.poll(() => dataplane.deviceKey, { timeout: 60_000 }).toBe(device_key);
 });
 
+it("an agent opens the state of 0.6, with its names, expiring rule, people and shared ticket", async () => {
+  const { at, json } = open("cluster-0.6");
+  const { now, operator, ...expected } = json("expected.json");
+  travelTo(now);
+  const agent = await startTestAgent(at("roots.json"), {
+    stateDir: at("state"),
+    signInPort: 0,
+    signInHost: "127.0.0.1",
+  });
+  onTestFinished(agent.remove);
+  const client = clientOf(agent, operator);
+  expect({
+    networks: await client.allNetworks(),
+    servers: await client.allServers(),
+    domains: await client.allDomains(),
+    rules: await client.allRules(),
+    devices: await client.allDevices(),
+    people: await client.allPeople(),
+    delegation: (await client.getSignIn()).delegation,
+    tickets: await client.listTickets(),
+  }).toMatchObject(expected);
+});
+
+it("the CLI reads a shared ticket of version 1", () => {
+  const { at, json } = open("shared-ticket-1");
+  const ticket = sharedTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
+  expect(ticket && { ...ticket, secret: base64urlFromBytes(ticket.secret) }).toMatchObject(json("expected.json"));
+});
+
+it("a node opens the store of a fleet of 0.6, honours its invite, and keeps a forgotten member out", async () => {
+  const { at, json } = open("fleet-0.6");
+  const { now, secret, invite, names, things } = json("expected.json");
+  travelTo(now);
+  const kinds = { things: defineKind("thing", z.json()) };
+  const seed = await openNode({ kinds, secret, store: at("seed.db"), listen: { host: "127.0.0.1" } });
+  onTestFinished(() => seed.close());
+  expect(seed.things.list()).toMatchObject(things);
+  expect(
+    seed
+      .peers()
+      .map(({ name }) => name)
+      .sort(),
+  ).toEqual(names);
+
+  const connect = () => {
+    const { port1, port2 } = new MessageChannel();
+    seed.accept(port1);
+    return port2;
+  };
+  const newcomer = await openNode({ kinds, invite, connection: connect() });
+  onTestFinished(() => newcomer.close());
+  await expect.poll(() => newcomer.things.list()).toMatchObject(things);
+  const forgotten = await openNode({ kinds, store: at("forgotten.db"), connection: connect() });
+  onTestFinished(() => forgotten.close());
+  await expect.poll(() => forgotten.things.put("back", 3).then(String, String)).toContain("was removed");
+});
+
 it("an agent reads the notifications of version 1", () => {
   const { at, json } = open("notifications-1");
   expect(new StateFile(at("notifications.json"), silentLog).read()).toMatchObject(json("expected.json"));
@@ -154,15 +214,24 @@ it.each([1, 2])("a team opens a store of version %i", async (version) => {
   ).toEqual(members);
 });
 
-it.each(["plan-1", "dataplane-0.5"])("the data plane reads the plan of version 1 in %s", async (name) => {
-  const { at, json } = open(name);
-  expect(await readPlan(await openStateDir(at(".")))).toMatchObject(json("plan.json"));
-});
+it.each(["plan-1", "dataplane-0.5", "dataplane-0.6"])(
+  "the data plane reads the plan of version 1 in %s",
+  async (name) => {
+    const { at, json } = open(name);
+    expect(await readPlan(await openStateDir(at(".")))).toMatchObject(json("plan.json"));
+  },
+);
 
 it("the data plane reads the devices' handshakes of 0.5", async () => {
   const { at, json } = open("dataplane-0.5");
   const { handshakes } = await new HandshakeLog(await openStateDir(at("."))).history();
   expect(handshakes).toEqual(json("expected.json").handshakes);
+});
+
+it("the data plane reads the peers' offers of 0.6", async () => {
+  const { at, json } = open("dataplane-0.6");
+  const state = await openStateDir(at("."));
+  expect(await state.recall("peer-offers.json", storedOffersSchema)).toEqual(json("peer-offers.json"));
 });
 
 it("the data plane opens a flow log of version 1", async () => {
