@@ -1,5 +1,6 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { countMarkedTables, withRecordedTables } from "./support/bench-page.mjs";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
@@ -17,26 +18,28 @@ await main(async () => {
     return 0;
   }
   if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
+  const page = process.argv.includes("--record") ? recordedPage(fileByName.get(name), flags) : undefined;
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
   // The default baseline is release 0.2, with which their pages compare.
   const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, "6a5ae964") : flags;
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
-  if (process.argv.includes("--record")) process.env.ARCTIC_BENCH_PAGE = recordedPage(fileByName.get(name));
   const output = [];
   const code = await step(`bench ${name}`, () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {
       onOutput: (part) => output.push(part),
     }),
   );
-  process.stdout.write(Buffer.concat(output));
+  const text = Buffer.concat(output).toString();
+  process.stdout.write(text);
+  if (page !== undefined) writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), flags, text));
   return code;
 });
 
-function recordedPage(file) {
+function recordedPage(file, flags) {
   const page = file.replace(/main\.ts$/, "README.ts").replace(/\.ts$/, ".md");
-  if (readFileSync(join(root, page), "utf8").includes("<!-- recorded -->")) return join(root, page);
-  throw new Failure(`${page} has no table that is marked as recorded. Run without --record, and copy the tables.`);
+  if (countMarkedTables(readFileSync(join(root, page), "utf8"), flags) > 0) return join(root, page);
+  throw new Failure(`${page} has no table for these flags. Use the flags in one of its marks "<!-- recorded … -->".`);
 }
 
 function benches() {

@@ -1,5 +1,3 @@
-import { readFileSync, writeFileSync } from "node:fs";
-
 /** One measured value and its baseline, from the same run. */
 export interface Row {
   readonly name: string;
@@ -52,16 +50,6 @@ export function report(rows: readonly Row[], text: string = tableOf(rows)): void
   const lines = process.argv.includes("--json") ? rows.map((item) => JSON.stringify(item)) : [text];
   process.stdout.write(`${lines.join("\n")}\n`);
   process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
-  if (process.env.ARCTIC_BENCH_PAGE !== undefined) record(process.env.ARCTIC_BENCH_PAGE, rows);
-}
-
-/** Replaces the page's table that is marked as recorded. */
-function record(page: string, rows: readonly Row[]): void {
-  const recorded = /(?<=<!-- recorded -->\n\n)(\|.*\n)+/;
-  writeFileSync(
-    page,
-    readFileSync(page, "utf8").replace(recorded, () => `${tableOf(rows)}\n`),
-  );
 }
 
 /** Formats the rows as a Markdown table for the benchmark's page. Omits the baseline and the ratio if no row has a baseline. */
