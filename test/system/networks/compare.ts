@@ -9,7 +9,8 @@ import { isDeepStrictEqual } from "node:util";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
-import { type Tunnels, tunnelsOf } from "./device-tunnels.ts";
+import { AGENT_SETTINGS, ownerAt } from "./devices/owner.ts";
+import { type Tunnels, tunnelsOf } from "./devices/tunnels.ts";
 import { type ExpectedRecord, expectedRecordsOf, wrongRecordsOf } from "./flow-log.ts";
 import {
   differenceOf,
@@ -145,9 +146,11 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   const plainProbes = startProbes(plainSites);
   const plain = { sites: plainSites, probes: plainProbes, apply: await joinByRouters(plainSites, setup) };
   const sentPackets = await watchWire(sites, setup);
-  const cluster = await formCluster(sites, setup);
+  const enrolling = setup.isPhoneEnrolled ? setup.deviceGateways?.phone : undefined;
+  const cluster = await formCluster(sites, setup, enrolling && { [enrolling]: AGENT_SETTINGS });
+  const owner = enrolling && (await ownerAt(sites, cluster, enrolling));
   const tunnels = tunnelsOf(sites);
-  const operator = operatorOf(cluster, tunnels, sites.folder);
+  const operator = operatorOf(cluster, tunnels, sites.folder, owner);
   return { setup, plain, tunnels, operator, sentPackets, arctic: { sites, probes, cluster } };
 }
 

@@ -4,7 +4,7 @@
  * The core maps addresses statelessly.
  */
 
-import { cableDevices, deviceRoutes, ownSourcesOnly } from "./device-cables.ts";
+import { cableDevices, deviceRoutes, ownSourcesOnly } from "./devices/cables.ts";
 import {
   addressIn,
   cidrOf,

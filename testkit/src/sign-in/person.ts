@@ -1,5 +1,7 @@
 /** A program on the gateway's host that runs the provider, and plays one person at the page. It answers each JSON line on its input. */
+
 import { createInterface } from "node:readline";
+import { enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import { createDeviceKeys, deviceFile } from "../../../packages/agent/src/api/client/portable/device-file.ts";
 import { until } from "../agents/agents.ts";
 import { PageVisitor } from "../agents/page-visitor.ts";
@@ -12,7 +14,7 @@ const url = process.argv[2] ?? "";
 const provider = await startIdentityProvider({ redirectUris: [`${url}/callback`] });
 const visitor = new PageVisitor({ url, origin: () => url });
 
-const calls = {
+const calls: Record<string, (...args: string[]) => Promise<unknown>> = {
   issuer: async () => provider.issuer,
   /** Returns the time at which the provider sent the person back to the page. */
   signIn: async () => {
@@ -23,10 +25,16 @@ const calls = {
     if (refusal !== undefined) throw new Error(`the sign-in was refused: ${refusal}`);
     return returnedAt;
   },
-  enrol: async () => {
-    const { privateKey, public_key } = createDeviceKeys();
-    return deviceFile(await visitor.addDevice("laptop", public_key), privateKey);
-  },
+  deviceName: async (label = "laptop") => enrolledNameOf(personIdOf(provider.issuer, "alice"), label),
+  /** With `address`, deletes the device and enrols it again until the gateway picks that address. */
+  enrol: (label = "laptop", address = "") =>
+    until(`the device gets the address ${address}`, async () => {
+      const { privateKey, public_key } = createDeviceKeys();
+      const file = deviceFile(await visitor.addDevice(label, public_key), privateKey);
+      if (file?.includes(`Address = ${address}`)) return file;
+      await visitor.call("DELETE", `devices/${label}`);
+      return undefined;
+    }),
   disable: () => {
     provider.accounts.delete("alice");
     return until("the lease has ended", async () => !(await visitor.me()).lease.is_active);
@@ -34,7 +42,7 @@ const calls = {
 };
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const [name] = JSON.parse(line) as [keyof typeof calls];
-  console.log(JSON.stringify(await calls[name]()));
+  const [name, ...args] = JSON.parse(line) as [string, ...string[]];
+  console.log(JSON.stringify(await calls[name]?.(...args)));
 }
 await provider.stop();

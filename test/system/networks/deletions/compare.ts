@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { formCluster } from "../cluster.ts";
-import { tunnelsOf } from "../device-tunnels.ts";
+import { tunnelsOf } from "../devices/tunnels.ts";
 import { commandsBetween } from "../model/commands.ts";
 import { familyOf, uplinkOf } from "../model/layout.ts";
 import { EMPTY, type State } from "../model/state.ts";

@@ -15,6 +15,9 @@ import {
   visiblePrefix,
 } from "./state.ts";
 
+/** The lines that stand for what happens to the owner of an enrolled phone. */
+export const OWNER = { signsIn: "the phone's owner signs in", leaves: "the phone's owner loses access" } as const;
+
 /** New rules are added before old rules are deleted, so traffic that both states allow is never refused in between. */
 export function commandsBetween(before: State, after: State): string[] {
   const gone = before.rules.filter(({ name }) => !after.rules.some((rule) => rule.name === name));
@@ -23,7 +26,7 @@ export function commandsBetween(before: State, after: State): string[] {
     // A lost device is locked out before the rules that name it are deleted.
     ...before.devices
       .filter((one) => isDevice(one) && networkNamed(after, one.name) === undefined)
-      .map(({ name }) => `devices delete ${name} --yes`),
+      .map(({ name, device }) => (device?.isEnrolled ? OWNER.leaves : `devices delete ${name} --yes`)),
     ...gone.filter((rule) => !isResolved(after, rule)).map(deletion),
     ...serversOnlyIn(before, after).map(({ name }) => `names delete ${name} --yes`),
     ...after.networks.flatMap((network) => networkCommands(before, after, network)),
@@ -74,6 +77,7 @@ function deviceCommands(before: State, after: State, lan: Network): string[] {
   const network = `--network=${behind === undefined ? "" : cidrOf(behind.real)}`;
   if (networkNamed(before, name) !== undefined)
     return old?.name === behind?.name ? [] : [`devices update ${name} ${network}`];
+  if (device?.isEnrolled) return [OWNER.signsIn];
   const flags = `--peer ${device?.gateway} --address ${addressIn(real, HOST.main)}${groupFlag(lan)}`;
   // A branch whose internet goes through b would capture the packets to this address.
   const endpoint = name === "laptop" && device?.gateway === "b" ? ` --endpoint ${PUBLIC_ADDRESS}:${DEVICE_PORT}` : "";

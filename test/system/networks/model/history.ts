@@ -77,8 +77,9 @@ export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / S
 export function historyOf(seed: number): History {
   const streams = createRandom(setupNumberOf(seed));
   const layout = setupFrom(diceOf(streams.fork()), setupNumberOf(seed) % 3 !== 0);
-  const setup = withSettings(diceOf(streams.fork()), layout);
-  const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES];
+  const setup = { ...withSettings(diceOf(streams.fork()), layout), isPhoneEnrolled: setupNumberOf(seed) % 3 === 2 };
+  const ofPeople = Array<Change>(setup.isPhoneEnrolled ? 15 : 0).fill(addOrDeleteDevice);
+  const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES, ...ofPeople];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
   const steps: Step[] = [{ state: { ...firstState(dice, setup), hasNames: seed % 2 === 1 } }];
   while (steps.length <= STEPS) {
@@ -266,7 +267,11 @@ function withDevice(state: State, setup: Setup, name: string): State {
 }
 
 const addOrDeleteDevice: Change = (dice, state, setup) => {
-  const { name } = dice.pick(deviceLansOf(setup));
+  const lans = deviceLansOf(setup);
+  const enrolled = lans.filter(({ device }) => device?.isEnrolled);
+  const { name, device } = dice.pick(enrolled.length > 0 && dice.chance(0.8) ? enrolled : lans);
+  // A person signs in at the gateway itself.
+  if (device?.isEnrolled && device.gateway === state.failure?.gateway) return { state };
   if (networkNamed(state, name) !== undefined)
     return { state: { ...state, devices: state.devices.filter((one) => ![one.name, one.machine].includes(name)) } };
   return addDeviceRule(dice, withDevice(state, setup, name), setup);

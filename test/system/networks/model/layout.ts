@@ -28,6 +28,8 @@ export interface Setup {
   readonly isLossy: boolean;
   /** The gateway of each device. Absent if the histories have no devices. */
   readonly deviceGateways?: Readonly<Record<DeviceName, Gateway>>;
+  /** Whether a person enrols the phone with a sign-in. Otherwise the operator adds it. */
+  readonly isPhoneEnrolled?: boolean;
 }
 
 export interface Host {
@@ -51,7 +53,7 @@ export interface Lan {
   /** The LAN's prefix when it is mapped with `--as`. */
   readonly mapped: string;
   /** Present for a device, whose only address has the number `HOST.main`, and for the LAN behind a device. */
-  readonly device?: { readonly name: DeviceName; readonly gateway: Gateway };
+  readonly device?: { readonly name: DeviceName; readonly gateway: Gateway; readonly isEnrolled: boolean };
 }
 
 export const DEVICE_LINK = "arctic-dev";
@@ -102,10 +104,14 @@ export function lansOf({ hasSameAddresses }: Setup): Lan[] {
 }
 
 /** Each device, and the LAN behind the kiosk. */
-export function deviceLansOf({ deviceGateways }: Setup): Lan[] {
+export function deviceLansOf({ deviceGateways, isPhoneEnrolled = false }: Setup): Lan[] {
   if (deviceGateways === undefined) return [];
   const lan = (machine: DeviceName, name: string, real: string): Lan => {
-    const device = { name: machine, gateway: deviceGateways[machine] };
+    const device = {
+      name: machine,
+      gateway: deviceGateways[machine],
+      isEnrolled: isPhoneEnrolled && machine === "phone",
+    };
     return { name, site: siteOf(device.gateway), machine, link: DEVICE_LINK, real, mapped: real, device };
   };
   return [...DEVICES.map((name, at) => lan(name, name, `10.213.${at + 1}.`)), lan("kiosk", "kiosk.lan", "10.71.8.")];

@@ -15,9 +15,9 @@ import {
   type Lan,
   realCidrOf,
   type Setup,
-} from "./model/layout.ts";
-import { internetClients, networkNamed, type State } from "./model/state.ts";
-import { devicesOf, ip, type Sites, shell } from "./sites.ts";
+} from "../model/layout.ts";
+import { internetClients, networkNamed, type State } from "../model/state.ts";
+import { devicesOf, ip, type Sites, shell } from "../sites.ts";
 
 const numberOf = (place: Gateway | DeviceName): number => 10 + [...GATEWAYS, ...DEVICES].indexOf(place);
 const macOf = (place: Gateway | DeviceName): string => `02:00:00:00:07:${numberOf(place)}`;

@@ -1,13 +1,15 @@
 /** The devices of Arctic's world. Each device runs wg-quick with the file that the CLI prints. */
 import type { Child } from "@arctic/testkit/hosts/world.ts";
-import type { Cluster } from "./cluster.ts";
-import { type DeviceName, isDevice } from "./model/layout.ts";
-import type { State } from "./model/state.ts";
-import type { Sites } from "./sites.ts";
+import type { Cluster } from "../cluster.ts";
+import { type DeviceName, isDevice } from "../model/layout.ts";
+import type { State } from "../model/state.ts";
+import type { Sites } from "../sites.ts";
 
 export interface Tunnels {
   /** Keeps the file that `devices add` has printed. */
   note(line: string, output: string): void;
+  /** Keeps a file from the sign-in page. */
+  keep(device: DeviceName, file: string): void;
   /**
    * Gives each device its file, and replaces the file only if Arctic reports it as outdated. A deleted device keeps
    * trying with its last file.
@@ -51,9 +53,12 @@ export function tunnelsOf(sites: Sites): Tunnels {
       const [, device] = /^devices add (\S+)/.exec(line) ?? [];
       if (device !== undefined) files.set(device, fileIn(output));
     },
+    keep: (device, file) => void files.set(device, file),
     follow: async (state, cluster) => {
       const names = state.devices.filter(isDevice).flatMap(({ device }) => device?.name ?? []);
       for (const name of names.length === 0 ? [] : await outdatedDevices(cluster)) {
+        // Only its owner can get a new file for an enrolled phone, which ignores the file's routes anyway.
+        if (!files.has(name)) continue;
         const key = /^PrivateKey = .*/m.exec(files.get(name) ?? "")?.[0] ?? "";
         const printed = fileIn(await cluster.arctic(`devices update ${name} --new-file`));
         files.set(name, printed.replace(/^# PrivateKey.*/m, key));
