@@ -1,12 +1,10 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
-import { baseEnvironment, programArguments } from "@arctic/testkit/base/programs.ts";
+import { type Cluster, PROGRAMS, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { makeHosts, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "../../src/api/client/index.ts";
@@ -24,15 +22,14 @@ interface Host {
   /** The name of the host's network namespace. */
   readonly name: string;
   readonly address: string;
-  readonly stateDir: string;
   /** Calls the agent from inside the namespace. */
   caller: ChildProcess | undefined;
   fingerprint: string;
-  log: string;
 }
 
 describeUnlessMissing(await missingForWorld(), "two agents with their data planes", () => {
   let world: World<Place>;
+  let cluster: Cluster<Place>;
   const hosts: Host[] = [];
   let authority: Authority;
   let made: [Bootstrapped, Bootstrapped];
@@ -42,16 +39,12 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     authority = createAuthority();
     world = await makeHosts(["a", "b", "lan"]);
     for (const [index, place] of (["a", "b"] as const).entries()) {
-      const stateDir = join(world.folder, place);
-      mkdirSync(join(stateDir, "agent"), { mode: 0o700, recursive: true });
       hosts.push({
         place,
         name: world.name(place),
         address: `10.231.7.${index + 1}`,
-        stateDir,
         caller: undefined,
         fingerprint: "",
-        log: "",
       });
     }
     const [a, b] = hosts as [Host, Host];
@@ -61,8 +54,17 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
       ip(`-n ${host.name} link set eth0 up`);
       ip(`-n ${host.name} address add ${host.address}/24 dev eth0`);
     }
-    for (const host of hosts) startHost(host);
-    for (const host of hosts) await until(`the agent on ${host.name}`, () => findFingerprint(host));
+    const programs = {
+      "arctic-dataplane": { settings: { ARCTIC_REMOVE_ON_STOP: "true", ARCTIC_FLOW_LOG: "on" } },
+      "arctic-agent": {
+        settings: { ARCTIC_LICENSE_ROOTS: authority.rootsPath, CLUSTER_HEARTBEAT_INTERVAL_SECONDS: "2" },
+      },
+    };
+    cluster = await startCluster({ world, gateways: { a: programs, b: programs } });
+    for (const host of hosts) {
+      const line = await cluster.process(host.place, "arctic-agent").waitFor(/^.*"agent\.listening".*\n/m);
+      host.fingerprint = JSON.parse(line).tls_fingerprint;
+    }
     const license = authority.issue();
     const bootstrap = async (host: Host, name: string) =>
       (await call(host, "bootstrap", [{ license, name, accept_anybody: true }], undefined)) as Bootstrapped;
@@ -133,7 +135,9 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
       return counted.every((count) => count === 1);
     });
     const logged = () =>
-      a.log.split("\n").find((line) => line.includes('"event":"flow"') && line.includes('"10.232.0.9:80"'));
+      logOf(a)
+        .split("\n")
+        .find((line) => line.includes('"event":"flow"') && line.includes('"10.232.0.9:80"'));
     expect(await until("the entry has logged it", logged)).toMatch(
       /"source":"10\.233\.0\.2:\d+".*"reset":"connect_unreachable"/,
     );
@@ -196,40 +200,8 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     execFileSync("ip", ["netns", "exec", world.name("lan"), ...command], { timeout: 60_000 });
   }
 
-  function startHost(host: Host): void {
-    const socket = join(host.stateDir, "dataplane.sock");
-    inNamespace(host, "arctic-dataplane", {
-      ARCTIC_DATAPLANE_SOCKET: socket,
-      ARCTIC_DATAPLANE_STATE_DIR: join(host.stateDir, "dataplane"),
-      ARCTIC_REMOVE_ON_STOP: "true",
-      ARCTIC_FLOW_LOG: "on",
-    });
-    inNamespace(host, "arctic-agent", {
-      ARCTIC_STATE_DIR: join(host.stateDir, "agent"),
-      ARCTIC_LICENSE_ROOTS: authority.rootsPath,
-      ARCTIC_DATAPLANE_SOCKET: socket,
-      CLUSTER_HEARTBEAT_INTERVAL_SECONDS: "2",
-    });
-  }
-
-  function inNamespace(
-    host: Host,
-    program: "arctic-agent" | "arctic-dataplane",
-    environment: Record<string, string>,
-  ): void {
-    const variables = Object.entries({ ...baseEnvironment(), ...environment }).map((pair) => pair.join("="));
-    const argv = ["env", "-i", ...variables, process.execPath, ...programArguments(program)];
-    const child = world.start(host.place, ...argv).process;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.on("data", (chunk: Buffer) => {
-        host.log += chunk.toString("utf8").replaceAll(/^/gm, `${program} `);
-      });
-    }
-  }
-
-  function findFingerprint(host: Host): boolean {
-    host.fingerprint = /"event":"agent\.listening".*"tls_fingerprint":"([0-9a-f]{64})"/.exec(host.log)?.[1] ?? "";
-    return host.fingerprint !== "";
+  function logOf(host: Host): string {
+    return PROGRAMS.map((program) => cluster.process(host.place, program).output()).join("");
   }
 
   async function call(
@@ -249,7 +221,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     const answered = once(host.caller, "message");
     host.caller.send(request);
     const [answer] = (await answered) as [AgentAnswer];
-    if ("error" in answer) throw new Error(`${method} on ${host.name}: ${answer.error}\n${host.log.slice(-3_000)}`);
+    if ("error" in answer) throw new Error(`${method} on ${host.name}: ${answer.error}\n${logOf(host).slice(-3_000)}`);
     return answer.value;
   }
 
