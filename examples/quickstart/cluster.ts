@@ -11,19 +11,13 @@ export type HostSpec = {
   namespace?: string;
   /** The API's address for other hosts, as HOST:PORT. */
   address: string;
-  /** The built checkout whose programs to run. Defaults to this checkout. */
-  programs?: string;
   /** The data plane's `ARCTIC_UPLINKS`. */
   uplinks?: string;
-  /** The agent's `ARCTIC_LICENSE_ROOTS`, for a cluster that `arctic init` does not create. */
-  licenseRoots?: string;
-  /** Further variables for the agent. */
-  settings?: Readonly<Record<string, string>>;
 };
 
 /** Starts a data plane like an installed one, with its files in the run directory. */
-export function startDataplane(run: Run, { name, namespace, programs = checkout, uplinks }: HostSpec): Running {
-  const dataplaneProgram = join(programs, "packages/dataplane/dist/main.js");
+export function startDataplane(run: Run, { name, namespace, uplinks }: HostSpec): Running {
+  const dataplaneProgram = join(checkout, "packages/dataplane/dist/main.js");
   const directory = hostDirectory(run, name);
   return start(run, `${name}-dataplane`, namespace, [process.execPath, dataplaneProgram], {
     ARCTIC_DATAPLANE_STATE_DIR: join(directory, "dataplane"),
@@ -35,8 +29,8 @@ export function startDataplane(run: Run, { name, namespace, programs = checkout,
 
 /** Starts an agent like an installed one, with its files in the run directory. */
 export function startAgent(run: Run, spec: HostSpec): Running {
-  const { name, namespace, address, programs = checkout, licenseRoots } = spec;
-  const agentProgram = join(programs, "packages/agent/dist/main.js");
+  const { name, namespace, address } = spec;
+  const agentProgram = join(checkout, "packages/agent/dist/main.js");
   const onLoopback = namespace === undefined;
   return start(run, `${name}-agent`, namespace, [process.execPath, agentProgram], {
     API_PORT: address.slice(address.lastIndexOf(":") + 1),
@@ -44,8 +38,6 @@ export function startAgent(run: Run, spec: HostSpec): Running {
     ARCTIC_STATE_DIR: join(hostDirectory(run, name), "agent"),
     ARCTIC_DATAPLANE_SOCKET: socketPath(run, name),
     LOG_FORMAT: "text",
-    ...spec.settings,
-    ...(licenseRoots === undefined ? {} : { ARCTIC_LICENSE_ROOTS: licenseRoots }),
     ...(onLoopback ? { API_HOST: "127.0.0.1", ALLOW_LOOPBACK_PEERS: "true" } : {}),
   });
 }
@@ -88,8 +80,8 @@ export type Arctic = {
 };
 
 /** Runs the CLI in a namespace from which it can reach the cluster. */
-export function arcticIn(run: Run, namespace: string | undefined, programs: string = checkout): Arctic {
-  const commandProgram = join(programs, "packages/cli/bin/arctic.js");
+export function arcticIn(run: Run, namespace: string | undefined): Arctic {
+  const commandProgram = join(checkout, "packages/cli/bin/arctic.js");
   const configuration = join(run.directory, "config.yaml");
   const command = [process.execPath, commandProgram];
   const argv = within(namespace, command);

@@ -12,5 +12,6 @@ await main(async () => {
   if (process.getuid?.() !== 0) throw new Failure("The upgrade test needs network namespaces: run it as root.");
   await setup({ debian: trafficPackages, types: false });
   const args = await withBuiltRelease(process.argv.slice(2));
+  process.env.ARCTIC_TEST_BUILT = "1";
   return runPinnedNode(["--conditions=arctic-source", "test/upgrade/main.ts", ...args]);
 });

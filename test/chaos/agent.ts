@@ -1,15 +1,12 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import { hostDirectory } from "../../examples/quickstart/cluster.ts";
-import { missingCapabilities } from "../../examples/quickstart/host/capabilities.ts";
-import { run } from "../../examples/quickstart/host/command.ts";
-import { poll, servicesAt } from "../../examples/quickstart/state.ts";
+import { servicesAt } from "@arctic/testkit/cluster/operator.ts";
 import type { ChaosOptions } from "./options.ts";
-import { type RunningCluster, startRunningCluster } from "./running-cluster.ts";
+import { killAgent, type RunningCluster, startRunningCluster, waitForAgent } from "./running-cluster.ts";
 import { watchFlows } from "./watched-flows.ts";
 
 /** The CLI takes about 300 ms to send its request, and the agent takes less than a second to start. */
@@ -23,15 +20,11 @@ const SETTLED_MS = 30_000;
  * number of the kill.
  */
 export async function killAgents({ kills, seed }: ChaosOptions, progress: (text: string) => void): Promise<string[]> {
-  const missing = missingCapabilities().map(({ reason }) => reason);
-  if (missing.length > 0) throw new Error(`this needs network namespaces, but: ${missing.join("; ")}`);
   const random = createRandom(seed);
-  const folder = await mkdtemp(join(tmpdir(), "arctic-chaos-"));
-  const cluster = await startRunningCluster(join(folder, "run"));
-  const close = (): Promise<void> => cluster.close().finally(() => rm(folder, { recursive: true, force: true }));
+  const cluster = await startRunningCluster();
   const findings: string[] = [];
   const expected = new ExpectedServices();
-  await withCleanup(close, async () => {
+  await withCleanup(cluster.world.destroy, async () => {
     const flows = await watchFlows(cluster);
     for (let kill = 1; kill <= kills; kill += 1) {
       const found = [...(await oneKill(cluster, expected, random)), ...flows.interruptions()];
@@ -47,13 +40,11 @@ export async function killAgents({ kills, seed }: ChaosOptions, progress: (text:
 
 /** The services that the kernel has counters for. The upper half of a packet's mark is the service's number. */
 async function servicesInKernel(cluster: RunningCluster, host: "alpha" | "gamma"): Promise<ReadonlySet<string>> {
-  const folder = join(hostDirectory(cluster.run, host), "dataplane");
-  const listing = ["nsenter", `--net=${join(folder, "namespace")}`, "nft", "list", "set", "inet", "arctic", "counted"];
-  const text = await run(listing);
+  const text = await cluster.world.behindVeth(host, "nft", "list", "set", "inet", "arctic", "counted");
   const numbers = new Set(
     [...text.matchAll(/original \. 0x([0-9a-f]{8})/g)].map(([, mark]) => Number(`0x${mark}`) >>> 16),
   );
-  const file = join(folder, "numbers.json");
+  const file = join(cluster.world.folder, host, "numbers.json");
   const { services } = JSON.parse(await readFile(file, "utf8")) as { services: { taken: Record<string, number> } };
   const idByNumber = new Map(Object.entries(services.taken).map(([id, number]) => [number, id]));
   return new Set([...numbers].map((number) => idByNumber.get(number) ?? `number ${number}`));
@@ -97,15 +88,14 @@ async function oneKill(cluster: RunningCluster, expected: ExpectedServices, rand
   const host = random.pick(["alpha", "gamma"] as const) ?? "alpha";
   const changed = change(cluster, expected, random);
   await sleep(random.between(0, LONGEST_MS));
-  await cluster.killAgent(host);
+  await killAgent(cluster, host);
   if (random.next() < 0.3) {
-    cluster.startAgent(host);
+    cluster.programs.launch(host, "arctic-agent");
     await sleep(random.between(0, LONGEST_MS));
-    await cluster.killAgent(host);
+    await killAgent(cluster, host);
   }
-  cluster.startAgent(host);
-  await Promise.all([cluster.agentAnswers(host), changed]);
-  await cluster.agentApplied(host);
+  cluster.programs.launch(host, "arctic-agent");
+  await Promise.all([waitForAgent(cluster, host), changed]);
   return settled(cluster, expected);
 }
 

@@ -1,140 +1,87 @@
-import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
-import { type Arctic, type HostSpec, startAgent, waitUntilAlive, within } from "../../examples/quickstart/cluster.ts";
-import { startTicksOf } from "../../examples/quickstart/host/remove.ts";
-import { addresses, type World } from "../../examples/quickstart/host/world.ts";
-import { closeRun, logPath, openRun, type Run } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
-import { runWithTraffic } from "../../examples/quickstart/steps.ts";
-import { Screen } from "../../examples/quickstart/view/screen.ts";
+/** Three gateways with agents, networks, a rule and a service. Alpha and gamma have NAT, and a firewall that drops by default. */
+import { fileURLToPath } from "node:url";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import { AGENT_PORT, type Cluster, startCluster } from "@arctic/testkit/cluster/cluster.ts";
+import { type Arctic, arcticOn, waitUntilActive, waitUntilConverged } from "@arctic/testkit/cluster/operator.ts";
+import { ADDRESSES, GATEWAYS, type Gateway, makeBackbone } from "@arctic/testkit/hosts/backbone.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
+import { serveDownloads } from "@arctic/testkit/traffic/seeded-downloads.ts";
 
-export type HostName = "alpha" | "beta" | "gamma";
+const FIREWALL = fileURLToPath(new URL("../../examples/quickstart/gateway.nft", import.meta.url));
+const COMMANDS = [
+  "networks add 10.71.1.0/24 --peer alpha --name client-lan",
+  "networks add 10.71.3.0/24 --peer gamma --name server-lan",
+  "access allow --name apps --from client-lan --to server-lan --ports tcp/9000,udp/9001,icmp",
+  `names add wiki ${ADDRESSES.server}`,
+  `services create --name own-address --source-peer alpha --target-peer gamma --dest-cidr 10.71.4.0/24 --fully-transparent --requires-interface --desired-ipv4 ${ADDRESSES.service}/24`,
+];
+const LIMIT_MS = 120_000;
 
-/** A program that runs in the background. */
-interface Background {
-  /** Its standard output so far. */
-  output(): string;
-  isRunning(): boolean;
-  /** Sends the signal, and resolves with the whole output when the program has ended. */
-  end(signal: NodeJS.Signals): Promise<string>;
+export interface RunningCluster {
+  readonly world: World<string>;
+  readonly programs: Cluster<Gateway>;
+  /** The CLI on alpha. */
+  readonly arctic: Arctic;
 }
 
-/**
- * Runs the quickstart in `directory` and leaves its cluster up.
- * @throws Error if a check fails. Everything is removed first.
- */
-export async function startRunningCluster(directory: string): Promise<RunningCluster> {
-  const run = await openRun(directory, new Screen(process.stderr), new AbortController().signal);
+/** Returns when the client reaches the server. The programs end when the world is destroyed. */
+export async function startRunningCluster(): Promise<RunningCluster> {
+  const world = await makeBackbone();
   try {
-    const { checks, arctic, world } = await runWithTraffic(run, { quick: true });
-    const failed = checks.all.filter(({ ok }) => !ok).map(({ name, detail }) => `${name}: ${detail}`);
-    if (arctic === undefined || world === undefined || failed.length > 0)
-      throw new Error(`the quickstart's checks failed: ${failed.join("; ")}`);
-    return new RunningCluster(run, arctic, world);
+    for (const gateway of ["alpha", "gamma"]) await world.inside(gateway, "nft", "-f", FIREWALL);
+    const download = await serveDownloads(world);
+    const programsOf = (name: Gateway) => ({
+      "arctic-dataplane": {},
+      "arctic-agent": { settings: { ARCTIC_ADVERTISE: `${ADDRESSES[name]}:${AGENT_PORT}` } },
+    });
+    const gateways = Object.fromEntries(GATEWAYS.map((name) => [name, programsOf(name)]));
+    const programs = await startCluster<Gateway>({ world, gateways });
+    const runOn = (host: Gateway, line: string) => arcticOn(world, host).text(...line.split(" "));
+    await programs.form(GATEWAYS, runOn, () => `https://127.0.0.1:${AGENT_PORT}`);
+    for (const line of COMMANDS) await runOn("alpha", line);
+    const arctic = arcticOn(world, "alpha");
+    await waitUntilConverged(arctic, GATEWAYS);
+    await waitUntilActive(arctic, ["own-address"], ["alpha", "gamma"]);
+    for (const server of [ADDRESSES.server, ADDRESSES.serverSecond])
+      await poll(LIMIT_MS, () => download(server, 1_000_000).then(() => undefined, String));
+    return { world, programs, arctic };
   } catch (error) {
-    await closeRun(run);
+    await world.destroy();
     throw error;
   }
 }
 
+/** Waits until the data plane has applied the agent's plan, which is the last step of the agent's start. */
+export async function waitForAgent({ programs }: RunningCluster, host: Gateway): Promise<void> {
+  for (const event of [/agent.listening/, /dataplane.plan_applied/])
+    await programs.process(host, "arctic-agent").waitFor(event);
+}
+
+/** Kills a host's agent with SIGKILL. Throws if it has ended by itself. */
+export async function killAgent({ programs }: RunningCluster, host: Gateway): Promise<void> {
+  const agent = programs.process(host, "arctic-agent");
+  if ((agent.process.exitCode ?? agent.process.signalCode) !== null)
+    throw new Error(`the agent of ${host} is not running:\n${agent.output()}`);
+  await agent.end("SIGKILL");
+}
+
 /**
- * The quickstart's cluster with its networks, rule and service: three built agents and data planes, in
- * network namespaces.
+ * Pings the server 50 times a second. Returns a function that stops the pings and counts the lost replies. Both
+ * calls wait for 50 replies, and throw if the replies do not arrive.
  */
-export class RunningCluster {
-  readonly run: Run;
-  readonly arctic: Arctic;
-  readonly world: World;
-  /** The length of each agent's log when that agent was last started. */
-  readonly #logStartByHost = new Map<HostName, number>();
-
-  constructor(run: Run, arctic: Arctic, world: World) {
-    this.run = run;
-    this.arctic = arctic;
-    this.world = world;
-  }
-
-  /** Kills the host's agent with SIGKILL and waits until it is gone. */
-  async killAgent(host: HostName): Promise<void> {
-    const found = this.run.inventory.state.processes.findLast(({ name }) => name === `${host}-agent`);
-    if (found === undefined || startTicksOf(found.pid) !== found.start_ticks)
-      throw new Error(`the agent of ${host} is not running`);
-    process.kill(found.pid, "SIGKILL");
-    while (startTicksOf(found.pid) === found.start_ticks) await sleep(5);
-  }
-
-  /** Starts the agent again; does not wait for it. */
-  startAgent(host: HostName): void {
-    this.#logStartByHost.set(host, this.#log(host).length);
-    startAgent(this.run, this.#spec(host));
-  }
-
-  /** Waits until the host's agent answers GET /livez. */
-  async agentAnswers(host: HostName): Promise<void> {
-    const agent = this.run.processes.findLast(({ name }) => name === `${host}-agent`);
-    if (agent === undefined) throw new Error(`${host} never had an agent`);
-    await waitUntilAlive(this.run, this.#spec(host), agent);
-  }
-
-  /** Waits until the data plane has applied the agent's plan, which is the last step of the agent's startup. */
-  async agentApplied(host: HostName): Promise<void> {
-    await poll(60_000, async () => {
-      const logged = this.#log(host).slice(this.#logStartByHost.get(host) ?? 0);
-      return logged.includes("dataplane.plan_applied") ? undefined : `the agent of ${host} has not applied its plan`;
-    });
-  }
-
-  /** Starts a command in the client's namespace. */
-  startInClient(argv: readonly string[]): Background {
-    const [command = "", ...args] = within(this.world.namespaceByPlace.client, argv);
-    const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
-    let output = "";
-    child.stdout.on("data", (part) => {
-      output += String(part);
-    });
-    const ended = new Promise((resolve) => child.on("close", resolve));
-    return {
-      output: () => output,
-      isRunning: () => child.exitCode === null && child.signalCode === null,
-      end: async (signal) => {
-        child.kill(signal);
-        await ended;
-        return output;
-      },
-    };
-  }
-
-  /**
-   * Pings the server 50 times a second. Returns a function that stops the pings and counts the lost replies. Both
-   * calls wait for 50 replies, and throw if the replies do not arrive.
-   */
-  async startPing(): Promise<() => Promise<number>> {
-    const ping = this.startInClient(["ping", "-n", "-i", "0.02", addresses.server]);
-    const answered = () => [...ping.output().matchAll(/bytes from \S+ icmp_seq=(\d+) /g)].map(([, seq]) => Number(seq));
-    const moreAnswers = () => {
-      const wanted = answered().length + 50;
-      return poll(60_000, async () => (answered().length > wanted ? undefined : "the server answers no ping"));
-    };
+export async function startPing({ world }: RunningCluster): Promise<() => Promise<number>> {
+  const ping = world.start("client", "ping", "-n", "-i", "0.02", ADDRESSES.server);
+  const answered = () => [...ping.output().matchAll(/bytes from \S+ icmp_seq=(\d+) /g)].map(([, seq]) => Number(seq));
+  const moreAnswers = () => {
+    const wanted = answered().length + 50;
+    return poll(60_000, async () => (answered().length > wanted ? undefined : "the server answers no ping"));
+  };
+  await moreAnswers();
+  return async () => {
     await moreAnswers();
-    return async () => {
-      await moreAnswers();
-      await ping.end("SIGINT");
-      // Requests after the last reply may still be in flight, so only gaps count. Sequence numbers wrap at 16 bits.
-      const sequence = answered().map((seq, index) => seq + Math.round((index - seq) / 65_536) * 65_536);
-      return sequence.reduce((a, b) => Math.max(a, b)) - new Set(sequence).size;
-    };
-  }
-
-  close(): Promise<void> {
-    return closeRun(this.run);
-  }
-
-  #spec(host: HostName): HostSpec {
-    return { name: host, namespace: this.world.namespaceByPlace[host], address: `${addresses[host]}:8080` };
-  }
-
-  #log(host: HostName): string {
-    return readFileSync(logPath(this.run, `${host}-agent`), "utf8");
-  }
+    await ping.end("SIGINT");
+    // Requests after the last reply may still be in flight, so only gaps count. Sequence numbers wrap at 16 bits.
+    const sequence = answered().map((seq, index) => seq + Math.round((index - seq) / 65_536) * 65_536);
+    return sequence.reduce((a, b) => Math.max(a, b)) - new Set(sequence).size;
+  };
 }

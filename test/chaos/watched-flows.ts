@@ -1,5 +1,5 @@
-import { addresses } from "../../examples/quickstart/host/world.ts";
-import type { RunningCluster } from "./running-cluster.ts";
+import { ADDRESSES } from "@arctic/testkit/hosts/backbone.ts";
+import { type RunningCluster, startPing } from "./running-cluster.ts";
 
 /** A TCP flow and a stream of pings that must survive all kills. */
 export interface WatchedFlows {
@@ -11,7 +11,7 @@ export interface WatchedFlows {
 
 /** Reads slowly until it is stopped. Prints the number of bytes, and the reason if the flow ends. */
 const SLOW_READER = `
-const socket = require("node:net").connect({ host: "${addresses.server}", port: 9000 });
+const socket = require("node:net").connect({ host: "${ADDRESSES.server}", port: 9000 });
 let read = 0;
 socket.on("connect", () => socket.write(JSON.stringify({ seed: "chaos", bytes: 1e12 }) + "\\n"));
 socket.on("data", (piece) => { read += piece.length; socket.pause(); setTimeout(() => socket.resume(), 20); });
@@ -20,8 +20,8 @@ setInterval(() => console.log("read " + read), 200);
 `;
 
 export async function watchFlows(cluster: RunningCluster): Promise<WatchedFlows> {
-  const reader = cluster.startInClient([process.execPath, "-e", SLOW_READER]);
-  const endPing = await cluster.startPing();
+  const reader = cluster.world.start("client", process.execPath, "-e", SLOW_READER);
+  const endPing = await startPing(cluster);
   let lastRead = 0;
   const interruptions = (): string[] => {
     const [, read = "0"] = [...reader.output().matchAll(/^read (\d+)$/gm)].at(-1) ?? [];

@@ -1,42 +1,38 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { describeSystem } from "@arctic/testkit/base/system.ts";
+import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import { programArguments } from "@arctic/testkit/base/programs.ts";
+import { ADDRESSES, type Gateway } from "@arctic/testkit/hosts/backbone.ts";
+import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
+import { seededHash } from "@arctic/testkit/traffic/seeded-downloads.ts";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
-import { within } from "../../examples/quickstart/cluster.ts";
-import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
-import { run } from "../../examples/quickstart/host/command.ts";
-import { addresses } from "../../examples/quickstart/host/world.ts";
-import { metricsAt } from "../../examples/quickstart/metrics.ts";
-import { seededHash } from "../../examples/quickstart/programs/stream.ts";
-import { checkout } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
-import { type HostName, type RunningCluster, startRunningCluster } from "../chaos/running-cluster.ts";
+import {
+  killAgent,
+  type RunningCluster,
+  startPing,
+  startRunningCluster,
+  waitForAgent,
+} from "../chaos/running-cluster.ts";
 
 const SEED = "running-cluster";
 const BYTES = 100_000_000;
-/** The set-up runs the whole quickstart, which takes minutes on a busy machine. */
+/** The set-up can take minutes on a busy machine. */
 const SETUP_MS = 600_000;
 
-let folder = "";
 let cluster: RunningCluster;
 
-describeSystem("a running cluster", allCapabilities, () => {
+describeUnlessMissing(await missingForWorld(), "a running cluster", () => {
   beforeAll(async () => {
-    folder = mkdtempSync("/tmp/arctic-running-cluster-");
-    cluster = await startRunningCluster(join(folder, "run"));
+    cluster = await startRunningCluster();
   }, SETUP_MS);
-  afterAll(async () => {
-    await cluster?.close();
-    rmSync(folder, { recursive: true, force: true });
-  });
+  afterAll(() => cluster?.world.destroy());
 
   test("a download, UDP and ICMP lose nothing while agents are killed and restarted", async () => {
     const reached = recordSteps();
-    const endPing = await cluster.startPing();
-    const datagrams = cluster.startInClient(DATAGRAMS);
+    const endPing = await startPing(cluster);
+    const datagrams = cluster.world.start("client", ...DATAGRAMS);
     await expect.poll(datagrams.output).toContain("sending");
-    const download = cluster.startInClient(SLOW_DOWNLOAD);
+    const download = cluster.world.start("client", ...SLOW_DOWNLOAD);
     await poll(60_000, async () => ((await flowsOpen()) > 0 ? undefined : "alpha counts no open flow"));
     reached("the traffic flows");
     for (const host of ["alpha", "gamma"] as const) {
@@ -44,13 +40,15 @@ describeSystem("a running cluster", allCapabilities, () => {
       reached(`${host} has restarted`);
     }
     // The download must outlast the restarts to prove anything.
-    expect(download.isRunning()).toBe(true);
+    expect(download.process.exitCode).toBeNull();
 
-    expect(JSON.parse(await download.end("SIGTERM"))).toEqual({ sha256: seededHash(SEED, BYTES) });
+    await download.end("SIGTERM");
+    expect(JSON.parse(download.output())).toEqual({ sha256: seededHash(SEED, BYTES) });
     reached("the download has ended");
     expect(await endPing()).toBe(0);
     reached("ping has ended");
-    const udp = JSON.parse((await datagrams.end("SIGTERM")).replace("sending", "")) as {
+    await datagrams.end("SIGTERM");
+    const udp = JSON.parse(datagrams.output().replace("sending", "")) as {
       sent: number;
       answered: number;
     };
@@ -59,9 +57,13 @@ describeSystem("a running cluster", allCapabilities, () => {
   });
 
   test("gamma installs alpha's next tunnel key while the current key carries traffic", async () => {
-    const main = join(checkout, "packages/dataplane/dist/main.js");
-    const socket = join(cluster.run.directory, "alpha/dataplane.sock");
-    const rotated = await run([process.execPath, main, "rotate-tunnel-key", "--control-socket", socket]);
+    const rotate = ["rotate-tunnel-key", "--control-socket", `${cluster.world.folder}/alpha.sock`];
+    const rotated = await cluster.world.inside(
+      "alpha",
+      process.execPath,
+      ...programArguments("arctic-dataplane"),
+      ...rotate,
+    );
     const [announced = ""] = rotated.split(" ");
     await poll(60_000, async () => {
       const peers = await wireguardPeersOf("gamma");
@@ -71,9 +73,7 @@ describeSystem("a running cluster", allCapabilities, () => {
       expect(peers).toHaveLength(2);
       return undefined;
     });
-    const echoed = await run(
-      within(cluster.world.namespaceByPlace.client, ["ping", "-n", "-c", "3", addresses.server]),
-    );
+    const echoed = await cluster.world.inside("client", "ping", "-n", "-c", "3", ADDRESSES.server);
     expect(echoed).toContain("3 received");
   });
 });
@@ -90,10 +90,10 @@ function recordSteps(): (step: string) => void {
 }
 
 /** The WireGuard peers of a host, with keys in base64url as in the plan. */
-async function wireguardPeersOf(host: HostName): Promise<{ key: string; allowedIps: string }[]> {
-  const pid = cluster.run.inventory.state.processes.find(({ name }) => name === `${host}-dataplane`)?.pid;
+async function wireguardPeersOf(host: Gateway): Promise<{ key: string; allowedIps: string }[]> {
+  const { pid } = cluster.programs.process(host, "arctic-dataplane").process;
   // The socket of wireguard-go is in the data plane's own mount namespace.
-  const dump = await run(["nsenter", "-t", String(pid), "-m", "-n", "wg", "show", "tempest0", "dump"]);
+  const dump = await cluster.world.inside(host, "nsenter", "-t", String(pid), "-m", "wg", "show", "tempest0", "dump");
   const lines = dump.trim().split("\n").slice(1);
   return lines.map((line) => {
     const [key = "", , , allowedIps = ""] = line.split("\t");
@@ -101,17 +101,20 @@ async function wireguardPeersOf(host: HostName): Promise<{ key: string; allowedI
   });
 }
 
-async function restartAgent(host: HostName): Promise<void> {
-  await cluster.killAgent(host);
+async function restartAgent(host: Gateway): Promise<void> {
+  await killAgent(cluster, host);
   await sleep(700);
-  cluster.startAgent(host);
-  await cluster.agentAnswers(host);
-  await cluster.agentApplied(host);
+  cluster.programs.launch(host, "arctic-agent");
+  await waitForAgent(cluster, host);
 }
 
 /** The number of open flows to the server's LAN at alpha, where they enter the cluster. */
 async function flowsOpen(): Promise<number> {
-  return (await metricsAt(cluster.world, "alpha")).sum("service_flows_open", { service: "network server-lan" });
+  const print = 'fetch("http://127.0.0.1:8080/metrics").then((reply) => reply.text()).then(console.log)';
+  const metrics = await cluster.world.inside("alpha", process.execPath, "-e", print);
+  const [, id] = /^arctic_service_info\{.*service_id="(\w+)".*name="network server-lan"/m.exec(metrics) ?? [];
+  const samples = metrics.matchAll(new RegExp(`^arctic_service_flows_open\\{.*"${id}".* (\\d+)$`, "gm"));
+  return [...samples].reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
 /**
@@ -121,7 +124,7 @@ async function flowsOpen(): Promise<number> {
 const SLOW_DOWNLOAD = [
   process.execPath,
   "-e",
-  `const socket = require("node:net").connect(9000, ${JSON.stringify(addresses.server)});
+  `const socket = require("node:net").connect(9000, ${JSON.stringify(ADDRESSES.server)});
    const hash = require("node:crypto").createHash("sha256");
    let isSlow = true;
    process.on("SIGTERM", () => { isSlow = false; socket.resume(); });
@@ -143,7 +146,7 @@ const DATAGRAMS = [
   `const socket = require("node:dgram").createSocket("udp4");
    let sent = 0, answered = 0;
    socket.on("message", () => { if (++answered === 101) console.log("sending"); });
-   const timer = setInterval(() => { sent += 1; socket.send(String(sent), 9001, ${JSON.stringify(addresses.server)}); }, 10);
+   const timer = setInterval(() => { sent += 1; socket.send(String(sent), 9001, ${JSON.stringify(ADDRESSES.server)}); }, 10);
    const conclude = () => { console.log(JSON.stringify({ sent, answered })); process.exit(); };
    process.on("SIGTERM", () => {
      clearInterval(timer);

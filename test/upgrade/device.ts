@@ -1,22 +1,20 @@
 /** The checks of devices during an upgrade. */
+
 import assert from "node:assert/strict";
-import { type Arctic, arcticIn, type HostSpec, within } from "../../examples/quickstart/cluster.ts";
-import { finish } from "../../examples/quickstart/host/command.ts";
-import type { World } from "../../examples/quickstart/host/world.ts";
-import type { Run } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import { type Arctic, arcticOn } from "@arctic/testkit/cluster/operator.ts";
+import { finishInside, type World } from "@arctic/testkit/hosts/world.ts";
 import { LANS, type Lan, machineOf, PORTS } from "./lans.ts";
 import { Laptop } from "./laptop.ts";
-import { waitUntilSettled } from "./released-cluster.ts";
+import { type Host, waitUntilSettled } from "./released-cluster.ts";
 
 export interface MixedCluster {
-  readonly run: Run;
-  readonly world: World;
+  readonly world: World<string>;
   /** The release's CLI. */
   readonly arctic: Arctic;
-  readonly upgraded: HostSpec;
+  readonly upgraded: Host;
   /** A gateway that still runs the release. */
-  readonly old: HostSpec;
+  readonly old: Host;
 }
 
 const LIMIT_MS = 60_000;
@@ -24,7 +22,7 @@ const ALLOWED_PORTS = `icmp,tcp/${PORTS.open}`;
 const ALLOWED = ["ping", "open port"] as const;
 
 /** Adds the device that stays connected with the same file throughout the upgrade. */
-export async function connectPhone(phone: Laptop, arctic: Arctic, gateway: HostSpec): Promise<undefined> {
+export async function connectPhone(phone: Laptop, arctic: Arctic, gateway: Host): Promise<undefined> {
   const must = commandsAt(arctic, gateway);
   await phone.connect(await must(`devices add phone --peer ${gateway.name} --address ${phone.address}`));
   await must(`access allow --name phone --from phone --to all --ports ${ALLOWED_PORTS}`);
@@ -37,10 +35,10 @@ export async function expectPhoneWorking(phone: Laptop): Promise<void> {
 
 /** A device joins an upgraded gateway, and reaches a LAN of an old gateway. Throws if a rule does not hold. */
 export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<undefined> {
-  const { run, world, upgraded, old } = cluster;
-  const must = commandsAt(arcticIn(run, world.namespaceByPlace.backbone), upgraded);
+  const { world, upgraded, old } = cluster;
+  const must = commandsAt(arcticOn(world, "backbone"), upgraded);
   const lan = lanOf(old);
-  const laptop = await Laptop.plugIn(run, world, "laptop", upgraded.name, 77);
+  const laptop = await Laptop.plugIn(world, "laptop", upgraded.name, 77);
   try {
     await laptop.connect(
       await must(`devices add laptop --peer ${upgraded.name} --group staff --address ${laptop.address}`),
@@ -66,14 +64,14 @@ export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<
 }
 
 /** The upgraded gateway answers its LAN with the address of `wiki`, and a trace from the old gateway's LAN says why not. */
-async function expectNameBesideRelease({ run, world, upgraded, old }: MixedCluster, address: string): Promise<void> {
+async function expectNameBesideRelease({ world, upgraded, old }: MixedCluster, address: string): Promise<void> {
   const { name, prefix } = lanOf(upgraded);
   const dig = ["dig", "+short", "+tries=1", "+time=1", `@${prefix}.1`, "wiki.arctic.internal"];
   await poll(LIMIT_MS, async () => {
-    const answer = (await finish(within(`arctic-${run.id}-${name}`, dig))).stdout.trim();
+    const answer = (await finishInside(world, name, ...dig)).stdout.trim();
     return answer === address ? undefined : `${upgraded.name} answers "${answer}" instead of ${address}`;
   });
-  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
+  const arctic = arcticOn(world, "backbone");
   const trace = await arctic.finish("trace", address, "wiki", "--url", `https://${upgraded.address}`);
   assert.match(trace.stdout, new RegExp(`${old.name} is too old to resolve names`));
 }
@@ -84,10 +82,10 @@ async function expectNameBesideRelease({ run, world, upgraded, old }: MixedClust
  * that gateway's LAN.
  */
 export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promise<undefined> {
-  const { run, world, arctic, upgraded, old } = cluster;
-  const newCli = commandsAt(arcticIn(run, world.namespaceByPlace.backbone), upgraded);
+  const { world, arctic, upgraded, old } = cluster;
+  const newCli = commandsAt(arcticOn(world, "backbone"), upgraded);
   const oldCli = commandsAt(arctic, upgraded);
-  const tablet = await Laptop.plugIn(run, world, "tablet", old.name, 78);
+  const tablet = await Laptop.plugIn(world, "tablet", old.name, 78);
   const expectAllowed = () => tablet.expectPassingEverywhere(ALLOWED);
   const expectLockedOut = () => tablet.expectPassingEverywhere([]);
   const addDevice = `devices add tablet --peer ${old.name} --group guests --address ${tablet.address}`;
@@ -114,10 +112,10 @@ export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promi
 }
 
 /** Returns a function that runs a command line through a host's agent. */
-export function commandsAt(arctic: Arctic, { address }: HostSpec): (line: string) => Promise<string> {
+export function commandsAt(arctic: Arctic, { address }: Host): (line: string) => Promise<string> {
   return (line) => arctic.text(...line.split(" "), "--url", `https://${address}`);
 }
 
-export function lanOf({ name }: HostSpec): Lan {
+export function lanOf({ name }: Host): Lan {
   return LANS.find(({ gateway }) => gateway === name) as Lan;
 }

@@ -1,16 +1,17 @@
 /** The checks of change sets, descriptions and expiring rules beside an agent that knows none of them. */
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { arcticIn, type HostSpec } from "../../examples/quickstart/cluster.ts";
+import { arcticOn } from "@arctic/testkit/cluster/operator.ts";
 import type { MixedCluster } from "./device.ts";
 
 type Cli = Pick<MixedCluster["arctic"], "text">;
-type Host = Pick<HostSpec, "name" | "address">;
+type Host = { readonly name: string; readonly address: string };
 
-export function expectFieldsBesideRelease({ run, world, arctic, upgraded, old }: MixedCluster): Promise<undefined> {
-  const newCli = arcticIn(run, world.namespaceByPlace.backbone);
-  return expectFields(newCli, arctic, upgraded, old, join(run.directory, "fields.json"));
+export function expectFieldsBesideRelease({ world, arctic, upgraded, old }: MixedCluster): Promise<undefined> {
+  const newCli = arcticOn(world, "backbone");
+  return expectFields(newCli, arctic, upgraded, old, join(world.folder, "fields.json"));
 }
 
 export async function expectFields(

@@ -1,6 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { type Child, startChild } from "@arctic/testkit/hosts/world.ts";
-import { within } from "../../examples/quickstart/cluster.ts";
+import type { Child, World } from "@arctic/testkit/hosts/world.ts";
 import { PORTS } from "./lans.ts";
 
 const FLOWS = fileURLToPath(new URL("../chaos/steady-flows.ts", import.meta.url));
@@ -9,14 +8,19 @@ const LAST_BYTES_MS = 120_000;
 /** Long-lived TCP connections that send continuously, and check each byte that the server echoes. */
 export class HeldConnections {
   readonly #holders: { readonly name: string; readonly count: number; readonly child: Child }[] = [];
+  readonly #world: World<string>;
 
-  /** Starts the server for such connections. */
-  async serve(namespace: string): Promise<void> {
-    await startIn(namespace, process.execPath, FLOWS, "serve", `${PORTS.steady}`).waitFor(/listening/);
+  constructor(world: World<string>) {
+    this.#world = world;
   }
 
-  async open(name: string, namespace: string, server: string, count: number): Promise<void> {
-    const child = startIn(namespace, process.execPath, FLOWS, "hold", server, `${PORTS.steady}`, `${count}`);
+  /** Starts the server for such connections. */
+  async serve(host: string): Promise<void> {
+    await this.#world.start(host, process.execPath, FLOWS, "serve", `${PORTS.steady}`).waitFor(/listening/);
+  }
+
+  async open(name: string, host: string, server: string, count: number): Promise<void> {
+    const child = this.#world.start(host, process.execPath, FLOWS, "hold", server, `${PORTS.steady}`, `${count}`);
     this.#holders.push({ name, count, child });
     await child.waitFor(/holding/);
   }
@@ -39,9 +43,4 @@ export class HeldConnections {
     if (faults.join("") !== "") throw new Error(faults.join(""));
     return `${this.#holders.reduce((sum, { count }) => sum + count, 0)} connections`;
   }
-}
-
-export function startIn(namespace: string, ...argv: string[]): Child {
-  const [program = "", ...args] = within(namespace, argv);
-  return startChild(program, args);
 }

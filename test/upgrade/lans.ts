@@ -1,5 +1,5 @@
 /**
- * The networks of the upgrade test, beside the quickstart's services. Each LAN has one machine, at .10.
+ * The networks of the upgrade test, beside its services. Each LAN has one machine, at .10.
  *
  *     lyon  192.168.1.0/24 as 10.201.1.0/24 ── alpha ──┐
  *     hq    10.74.2.0/24 ───────────────────── beta  ──┼── backbone

@@ -1,49 +1,41 @@
 /** A device on the backbone, which connects with stock WireGuard. */
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Child } from "@arctic/testkit/hosts/world.ts";
-import { within } from "../../examples/quickstart/cluster.ts";
-import { run as command, finish } from "../../examples/quickstart/host/command.ts";
-import type { World } from "../../examples/quickstart/host/world.ts";
-import { ip } from "../../examples/quickstart/lines/line.ts";
-import type { Run } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
-import { startIn } from "./held-connections.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import { plugIntoBackbone } from "@arctic/testkit/hosts/backbone.ts";
+import { type Child, finishInside, type World } from "@arctic/testkit/hosts/world.ts";
 import { LANS, type Lan, machineOf, PORTS } from "./lans.ts";
 
 const LIMIT_MS = 60_000;
 /** wg-quick gets a /run of its own. */
 const WG_QUICK = 'mount -t tmpfs tmpfs /run; wg-quick up "$0"; echo is up; cat; wg-quick down "$0"';
 
+/** The hosts of all laptops. */
+export const LAPTOPS = ["phone", "laptop", "tablet", "enrolled"] as const;
+type Name = (typeof LAPTOPS)[number];
+
 type Probe = "ping" | "open port" | "switched port" | "ping back";
 
 export class Laptop {
-  readonly namespace: string;
   /** The address inside the tunnel. A file may change it. */
   address: string;
   /** The name of the gateway that the laptop connects to. */
   readonly gateway: string;
-  readonly #run: Run;
+  readonly #world: World<string>;
   readonly #name: string;
   #tunnel: Child | undefined;
 
   /** @param host the last byte of the laptop's addresses, on the backbone and inside the tunnel */
-  static async plugIn(run: Run, world: World, name: string, gateway: string, host: number): Promise<Laptop> {
-    const laptop = new Laptop(run, name, gateway, host);
-    const { namespace } = laptop;
-    run.inventory.addNamespace(namespace);
-    await command(["ip", "netns", "add", namespace]);
-    await ip(world, "backbone", `link add ${name} up master br0 type veth peer name eth0 netns ${namespace}`);
-    const stdin = `link set eth0 up\naddr add 10.70.0.${host}/24 dev eth0\n`;
-    await command(["ip", "-n", namespace, "-batch", "-"], { stdin });
-    return laptop;
+  static async plugIn(world: World<string>, name: Name, gateway: string, host: number): Promise<Laptop> {
+    await plugIntoBackbone(world, name, host);
+    return new Laptop(world, name, gateway, host);
   }
 
-  private constructor(run: Run, name: string, gateway: string, host: number) {
-    this.#run = run;
+  private constructor(world: World<string>, name: Name, gateway: string, host: number) {
+    this.#world = world;
     this.#name = name;
     this.gateway = gateway;
-    this.namespace = `arctic-${run.id}-${name}`;
     this.address = `10.213.0.${host}`;
   }
 
@@ -51,9 +43,9 @@ export class Laptop {
   async connect(file: string): Promise<void> {
     await this.disconnect();
     this.address = /^Address = ([\d.]+)/m.exec(file)?.[1] ?? this.address;
-    const path = join(this.#run.directory, `${this.#name}.conf`);
+    const path = join(this.#world.folder, `${this.#name}.conf`);
     await writeFile(path, file, { mode: 0o600 });
-    this.#tunnel = startIn(this.namespace, "unshare", "--mount", "sh", "-ec", WG_QUICK, path);
+    this.#tunnel = this.#world.start(this.#name, "sh", "-ec", WG_QUICK, path);
     await this.#tunnel.waitFor(/is up/);
   }
 
@@ -80,7 +72,7 @@ export class Laptop {
 
   async #probe(lan: Lan, isKnown: boolean): Promise<string[]> {
     const server = machineOf(lan);
-    const passes = async (namespace: string, argv: string[]) => (await finish(within(namespace, argv))).code === 0;
+    const passes = async (host: string, argv: string[]) => (await finishInside(this.#world, host, ...argv)).code === 0;
     const ping = (address: string) => ["ping", "-c1", "-W1", address];
     // If its standard input is a socket, bash may read ~/.bashrc, which can take longer than the probe waits.
     const tcp = (port: number) => [
@@ -92,15 +84,12 @@ export class Laptop {
       `head -c 1 </dev/tcp/${server}/${port} | grep -q .`,
     ];
     const probes = { ping: ping(server), "open port": tcp(PORTS.open), "switched port": tcp(PORTS.switched) };
-    const results = Object.entries(probes).map(async ([name, argv]) =>
-      (await passes(this.namespace, argv)) ? name : [],
-    );
+    const results = Object.entries(probes).map(async ([name, argv]) => ((await passes(this.#name, argv)) ? name : []));
     const passing = (await Promise.all(results)).flat();
     // A packet to an address that a gateway does not know follows the default route, which the run would
     // count as a leak.
     const mayPingBack = isKnown && passing.includes("ping");
-    if (mayPingBack && (await passes(`arctic-${this.#run.id}-${lan.name}`, ping(this.address))))
-      passing.push("ping back");
+    if (mayPingBack && (await passes(lan.name, ping(this.address)))) passing.push("ping back");
     return passing;
   }
 }

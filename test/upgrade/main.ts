@@ -3,11 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { choiceFlag } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
-import { closeRun, openRun } from "../../examples/quickstart/run.ts";
-import { printLogs } from "../../examples/quickstart/summary.ts";
-import { Checks, Stopped } from "../../examples/quickstart/view/result.ts";
-import { Screen } from "../../examples/quickstart/view/screen.ts";
+import { makeBackbone } from "@arctic/testkit/hosts/backbone.ts";
+import { Checks } from "./checks.ts";
+import { LANS } from "./lans.ts";
+import { LAPTOPS } from "./laptop.ts";
+import { clusterIn } from "./released-cluster.ts";
 import { upgradeCluster } from "./upgrade.ts";
 
 /**
@@ -15,28 +17,31 @@ import { upgradeCluster } from "./upgrade.ts";
  * only one of the two.
  */
 
-const { values } = parseArgs({ options: { first: { type: "string", multiple: true, default: ["alpha", "gamma"] } } });
-const results: boolean[] = [];
+const LAST_LINES = 20;
 
-for (const first of values.first) {
+const { values } = parseArgs({ options: { first: { type: "string", multiple: true } } });
+const checks = new Checks();
+let failed = 0;
+
+for (const first of choiceFlag("first", values.first, ["alpha", "gamma"] as const)) {
   const folder = await mkdtemp(join(tmpdir(), "arctic-upgrade-"));
-  const run = await openRun(join(folder, "run"), new Screen(process.stdout), new AbortController().signal);
-  const checks = new Checks(run.screen, run.signal);
-  const close = (): Promise<void> => closeRun(run).finally(() => rm(folder, { recursive: true, force: true }));
+  const world = await makeBackbone([...LANS.map(({ name }) => name), ...LAPTOPS]);
+  const programs = clusterIn(world);
+  const close = (): Promise<void> => world.destroy().finally(() => rm(folder, { recursive: true, force: true }));
   await withCleanup(close, async () => {
     // Like a package, the copy is world-readable. Otherwise 0.2 workers run as root, and the upgrade
     // resets their flows.
     const release = join(folder, "release");
     await chmod(folder, 0o711);
     await cp(releaseCheckout(), release, { recursive: true, verbatimSymlinks: true });
-    await upgradeCluster(run, checks, release, first).catch((error: unknown) => {
-      if (!(error instanceof Stopped)) throw error;
-      printLogs(run, checks);
+    await upgradeCluster(world, programs, checks, release, first).catch((error: unknown) => {
+      failed += 1;
+      console.log(error);
+      const linesByHost = Map.groupBy(programs.logs(), (line) => line.split(":", 1)[0]);
+      for (const lines of linesByHost.values()) console.log(lines.slice(-LAST_LINES).join("\n"));
     });
   });
-  results.push(...checks.all.map(({ ok }) => ok));
 }
 
-const failed = results.filter((ok) => !ok).length;
-process.stdout.write(`${results.length - failed} passed, ${failed} failed\n`);
+console.log(`${checks.passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -1,12 +1,14 @@
 /** Checks that the monitoring commands work in a mixed cluster, and name the gateways that are too old to answer. */
-import { arcticIn, type HostSpec } from "../../examples/quickstart/cluster.ts";
+
+import { arcticOn } from "@arctic/testkit/cluster/operator.ts";
 import type { MixedCluster } from "./device.ts";
+import type { Host } from "./released-cluster.ts";
 
 const PARTIAL_RESULT = 6;
 
-export async function expectMonitoringBesideRelease({ run, world, old, upgraded }: MixedCluster): Promise<undefined> {
-  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
-  const expectAnswer = async (agent: HostSpec, line: string, code: number, wanted: RegExp): Promise<void> => {
+export async function expectMonitoringBesideRelease({ world, old, upgraded }: MixedCluster): Promise<undefined> {
+  const arctic = arcticOn(world, "backbone");
+  const expectAnswer = async (agent: Host, line: string, code: number, wanted: RegExp): Promise<void> => {
     const result = await arctic.finish(...line.split(" "), "--url", `https://${agent.address}`);
     const output = result.stdout + result.stderr;
     if (result.code !== code || !wanted.test(output))

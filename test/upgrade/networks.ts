@@ -1,12 +1,9 @@
 import { fileURLToPath } from "node:url";
-import type { Child } from "@arctic/testkit/hosts/world.ts";
-import { type Arctic, within } from "../../examples/quickstart/cluster.ts";
-import { run as command, finish } from "../../examples/quickstart/host/command.ts";
-import { hosts, type World } from "../../examples/quickstart/host/world.ts";
-import { ip } from "../../examples/quickstart/lines/line.ts";
-import type { Run } from "../../examples/quickstart/run.ts";
-import { poll } from "../../examples/quickstart/state.ts";
-import { type HeldConnections, startIn } from "./held-connections.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import type { Arctic } from "@arctic/testkit/cluster/operator.ts";
+import { GATEWAYS, ip } from "@arctic/testkit/hosts/backbone.ts";
+import { type Child, finishInside, type World } from "@arctic/testkit/hosts/world.ts";
+import type { HeldConnections } from "./held-connections.ts";
 import { LANS, type Lan, type LanReport, PATHS, type Path, PORTS } from "./lans.ts";
 
 const LAN_HOST = fileURLToPath(new URL("./lan-host.ts", import.meta.url));
@@ -19,7 +16,7 @@ const LAN_ADDRESSES = "{ 192.168.1.0/24, 10.201.1.0/24, 10.202.1.0/24, 10.74.0.0
 const WIRETAP = `table netdev wire {
   set clear { type ipv4_addr . ipv4_addr . inet_proto; flags dynamic; }
   chain watch {
-    type filter hook ingress devices = { ${hosts.join(", ")} } priority 0;
+    type filter hook ingress devices = { ${GATEWAYS.join(", ")} } priority 0;
     ip saddr ${LAN_ADDRESSES} add @clear { ip saddr . ip daddr . ip protocol }
     ip daddr ${LAN_ADDRESSES} add @clear { ip saddr . ip daddr . ip protocol }
   }
@@ -27,14 +24,12 @@ const WIRETAP = `table netdev wire {
 
 /** The LANs of `lans.ts` as networks of the cluster, with traffic on each path that runs through the whole upgrade. */
 export class Networks {
-  readonly #run: Run;
-  readonly #world: World;
+  readonly #world: World<string>;
   readonly #machineByLan = new Map<Lan, Child>();
   readonly #pingByPath = new Map<Path, Child>();
   #reports = 0;
 
-  constructor(run: Run, world: World) {
-    this.#run = run;
+  constructor(world: World<string>) {
     this.#world = world;
   }
 
@@ -44,13 +39,14 @@ export class Networks {
    */
   async build(): Promise<void> {
     for (const lan of LANS) await this.#buildLan(lan);
-    for (const host of hosts) {
-      await command(within(this.#world.namespaceByPlace[host], ["sysctl", "-qw", "net.ipv4.ip_forward=1"]));
+    for (const host of GATEWAYS) {
+      await this.#world.inside(host, "sysctl", "-qw", "net.ipv4.ip_forward=1");
       await ip(this.#world, host, "route add default via 10.70.0.1");
     }
     await this.#nft(WIRETAP);
-    const pings = PATHS.map(({ from, server }) => within(this.#namespaceOf(from), ["ping", "-nc1", "-W1", server]));
-    await Promise.all(pings.map((ping) => finish(ping)));
+    await Promise.all(
+      PATHS.map(({ from, server }) => finishInside(this.#world, from.name, "ping", "-nc1", "-W1", server)),
+    );
     const seen = await this.#clearPackets();
     if (PATHS.some(({ server }) => !seen.includes(server))) throw new Error(`the wiretap saw only: ${seen}`);
   }
@@ -66,7 +62,7 @@ export class Networks {
     await this.#expectTcp(PORTS.open, "open");
     await this.#nft("flush set netdev wire clear");
     for (const path of PATHS)
-      this.#pingByPath.set(path, startIn(this.#namespaceOf(path.from), "ping", "-n", "-i", "0.2", path.server));
+      this.#pingByPath.set(path, this.#world.start(path.from.name, "ping", "-n", "-i", "0.2", path.server));
     await this.expectWorking();
     return PATHS.map(({ name }) => name).join(", ");
   }
@@ -74,7 +70,7 @@ export class Networks {
   /** Opens long-lived connections on each path. `when` becomes part of their names. */
   async hold(held: HeldConnections, when: string): Promise<void> {
     await Promise.all(
-      PATHS.map(({ name, from, server }) => held.open(`${name}, ${when}`, this.#namespaceOf(from), server, HELD_EACH)),
+      PATHS.map(({ name, from, server }) => held.open(`${name}, ${when}`, from.name, server, HELD_EACH)),
     );
   }
 
@@ -122,20 +118,16 @@ export class Networks {
 
   async #buildLan(lan: Lan): Promise<void> {
     const { name, gateway, prefix, masquerade } = lan;
-    const namespace = this.#namespaceOf(lan);
-    this.#run.inventory.addNamespace(namespace);
-    await command(["ip", "netns", "add", namespace]);
-    const cable = `link add ${name} up type veth peer name eth0 netns ${namespace}`;
+    const cable = `link add ${name} up type veth peer name eth0 netns ${this.#world.name(name)}`;
     await ip(this.#world, gateway, cable, `addr add ${prefix}.1/24 dev ${name}`);
-    const route = masquerade ? "" : `route add default via ${prefix}.1\n`;
-    const stdin = `link set lo up\nlink set eth0 up\naddr add ${prefix}.10/24 dev eth0\n${route}`;
-    await command(["ip", "-n", namespace, "-batch", "-"], { stdin });
+    const routes = masquerade ? [] : [`route add default via ${prefix}.1`];
+    await ip(this.#world, name, "link set eth0 up", `addr add ${prefix}.10/24 dev eth0`, ...routes);
   }
 
   async #startMachine(lan: Lan, held: HeldConnections): Promise<void> {
     const servers = PATHS.filter(({ from }) => from === lan).map(({ server }) => server);
-    await held.serve(this.#namespaceOf(lan));
-    const machine = startIn(this.#namespaceOf(lan), process.execPath, LAN_HOST, ...servers);
+    await held.serve(lan.name);
+    const machine = this.#world.start(lan.name, process.execPath, LAN_HOST, ...servers);
     this.#machineByLan.set(lan, machine);
     await machine.waitFor(/listening/);
   }
@@ -182,10 +174,6 @@ export class Networks {
   }
 
   #nft(script: string): Promise<string> {
-    return command(within(this.#world.namespaceByPlace.backbone, ["nft", script]));
-  }
-
-  #namespaceOf({ name }: Lan): string {
-    return `arctic-${this.#run.id}-${name}`;
+    return this.#world.inside("backbone", "nft", script);
   }
 }

@@ -1,24 +1,22 @@
 /** Checks a device that a person enrols at an upgraded gateway, while another gateway still runs the release. */
+
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { arcticOn } from "@arctic/testkit/cluster/operator.ts";
 import { PUBLIC_CLIENT_ID } from "@arctic/testkit/sign-in/identity-provider.ts";
-import { arcticIn } from "../../examples/quickstart/cluster.ts";
 import { callsTo } from "../system/networks/sites.ts";
 import { commandsAt, lanOf, type MixedCluster } from "./device.ts";
-import { startIn } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
-
-export const SIGN_IN_SETTINGS = { ARCTIC_SIGN_IN_BEHIND_PROXY: "on" };
 
 const PAGE_URL = "http://127.0.0.1:8443";
 const PERSON = fileURLToPath(new URL("../../testkit/src/sign-in/person.ts", import.meta.url));
 
-export async function expectEnrolmentBesideRelease({ run, world, upgraded, old }: MixedCluster): Promise<undefined> {
-  const arctic = arcticIn(run, world.namespaceByPlace.backbone);
+export async function expectEnrolmentBesideRelease({ world, upgraded, old }: MixedCluster): Promise<undefined> {
+  const arctic = arcticOn(world, "backbone");
   const must = commandsAt(arctic, upgraded);
-  const program = startIn(upgraded.namespace ?? "", process.execPath, "--conditions=arctic-source", PERSON, PAGE_URL);
+  const program = world.start(upgraded.name, process.execPath, "--conditions=arctic-source", PERSON, PAGE_URL);
   const person = callsTo(program);
-  const laptop = await Laptop.plugIn(run, world, "enrolled", upgraded.name, 79);
+  const laptop = await Laptop.plugIn(world, "enrolled", upgraded.name, 79);
   try {
     const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
     await must(`sign-in setup ${client} --peer ${upgraded.name} --page-url ${PAGE_URL} --group people`);

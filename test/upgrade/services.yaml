@@ -1,4 +1,4 @@
-# The services of the upgrade test, in the quickstart's namespaces. Every release must be able to read this file.
+# The services of the upgrade test, on the test kit's backbone. Every release must be able to read this file.
 version: v1
 license: license.json # the test creates one and passes it with --license-file
 

@@ -153,6 +153,20 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
   return world;
 }
 
+export interface Finished {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Like `inside`, for a program that may fail. */
+export function finishInside<H extends string>(world: World<H>, host: H, ...argv: string[]): Promise<Finished> {
+  return run("ip", ["netns", "exec", world.name(host), ...argv], { timeout: 120_000, maxBuffer: 1 << 26 }).then(
+    (output) => ({ code: 0, ...output }),
+    ({ code, stdout, stderr, message }) => ({ code: Number(code) || 1, stdout, stderr: stderr || message }),
+  );
+}
+
 function killIfThere(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
