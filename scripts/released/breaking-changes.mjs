@@ -97,7 +97,7 @@ class Comparison {
   #members(was, is, flow) {
     const checker = this.#checker;
     const changed = [`: no longer ${flow === "taken" ? "takes" : "has"} ${checker.typeToString(was)}`];
-    if ((was.flags | is.flags) & TypeFlags.InstantiableNonPrimitive) return [];
+    if ([was, is].some(isGeneric)) return [];
     if (![was, is].every((type) => type.flags & (TypeFlags.Object | TypeFlags.Intersection))) {
       // The value of a constant may change.
       const [narrow, wide] = flow === "given" && !was.isStringLiteral() ? [is, widened(checker, was)] : [was, is];
@@ -154,6 +154,12 @@ class Comparison {
     const result = this.#types(was.getReturnType(), is.getReturnType(), flow).map((loss) => `()${loss}`);
     return [...arguments_, ...demanded, ...result];
   }
+}
+
+/** True for a type that depends on a type parameter, such as `T` or `keyof T & string`. */
+function isGeneric(type) {
+  const isKey = (part) => part.flags & TypeFlags.Index;
+  return type.flags & TypeFlags.InstantiableNonPrimitive || (type.isIntersection() && type.types.some(isKey));
 }
 
 function widened(checker, type) {

@@ -8,6 +8,7 @@ const CHANGES: readonly (readonly [string, string, string?])[] = [
   ["function NAME(a: { x: 1 }): { x: 1 }", "function NAME(a: { x?: 1; y?: 2 }): { x: 1; y: 2 }"],
   ["function NAME(): { type: 'a' }[]", "function NAME(): ({ type: 'a' } | { type: 'b' })[]"],
   ["const NAME: { readonly limit: 5 }", "const NAME: { readonly limit: 6 }"],
+  ["function NAME<T>(a: T, b: keyof T & string): T", "function NAME<T>(a: T, b: keyof T & string): T"],
   ["const NAME: string", "const other: string", ": is gone"],
   ["function NAME(a: string): void", "function NAME(a: number): void", "(a): no longer takes string"],
   ["function NAME(a?: string): void", "function NAME(): void", "(a): is gone"],
