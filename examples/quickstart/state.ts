@@ -35,32 +35,6 @@ async function differencesAt(arctic: Arctic, host: string, members: number): Pro
   return [`${host} knows ${totals.members} members`, ...reasons.map((reason) => `${host} says ${reason}`)];
 }
 
-/**
- * Waits until each host in `ends` reports every named service as active. If a host takes longer than `withinMs`,
- * throws an error with the reported reasons.
- */
-export async function waitUntilActive(
-  arctic: Arctic,
-  names: readonly string[],
-  ends: readonly string[],
-  withinMs: number,
-): Promise<void> {
-  for (const host of ends) {
-    await poll(withinMs, async () => {
-      const services = await servicesAt(arctic, host);
-      const waiting = names.filter((name) => services.find((one) => one.name === name)?.state !== "active");
-      if (waiting.length === 0) return undefined;
-      const problems = waiting.map((name) => {
-        const service = services.find((one) => one.name === name);
-        return service === undefined
-          ? `${name} is unknown`
-          : `${name} is ${service.state}: ${service.reason ?? "no reason given"}`;
-      });
-      return `${host} says ${problems.join("; ")}`;
-    });
-  }
-}
-
 export async function servicesAt(arctic: Arctic, host: string): Promise<Service[]> {
   const listed = (await arctic.json("services", "list", "--peer", host)) as Service[] | { services: Service[] };
   return Array.isArray(listed) ? listed : listed.services;
