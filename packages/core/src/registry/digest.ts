@@ -6,10 +6,7 @@ export const BUCKETS = 256;
 /** The bytes of a bucket's hash that a peer sends when it compares registries. */
 export const SHORT_HASH_BYTES = 8;
 
-interface Member {
-  readonly version: string;
-  readonly contentHash: Uint8Array;
-}
+type Member = readonly [version: string, contentHash: Uint8Array];
 
 /**
  * SHA-256 over 256 bucket hashes. A record's bucket is the first byte of SHA-256 of its registry key. A bucket hashes
@@ -27,7 +24,7 @@ export class Digest {
   }
 
   put(bucket: number, key: RecordKey, version: number, contentHash: Uint8Array): void {
-    this.#buckets[bucket]?.set(key, { version: String(version), contentHash });
+    this.#buckets[bucket]?.set(key, [String(version), contentHash]);
     this.#forget(bucket);
   }
 
@@ -67,7 +64,7 @@ export class Digest {
  */
 function bytesOf(members: [RecordKey, Member][]): Uint8Array {
   let length = 0;
-  for (const [key, { version, contentHash }] of members) length += 8 + key.length + version.length + contentHash.length;
+  for (const [key, [version, contentHash]] of members) length += 8 + key.length + version.length + contentHash.length;
   const bytes = new Uint8Array(length);
   let at = 0;
   const append = (text: string): void => {
@@ -75,7 +72,7 @@ function bytesOf(members: [RecordKey, Member][]): Uint8Array {
     at += 4;
     for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
   };
-  for (const [key, { version, contentHash }] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
+  for (const [key, [version, contentHash]] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
     append(key);
     append(version);
     bytes.set(contentHash, at);
