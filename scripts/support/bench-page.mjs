@@ -15,11 +15,15 @@ export function countMarkedTables(page, flags) {
   return [...page.matchAll(MARKED_TABLE)].filter(([, mark]) => isMarkFor(mark, flags)).length;
 }
 
-/** Replaces the tables that are marked for these flags with the output's first tables, in order. */
+const headOf = (table) => table.slice(0, table.indexOf("\n")).replaceAll(" ", "");
+
+/** Replaces each table that is marked for these flags with the next printed table that has its head, or else the next. */
 export function withRecordedTables(page, flags, output) {
   const printed = output.match(TABLE) ?? [];
-  const wanted = countMarkedTables(page, flags);
-  if (printed.length < wanted)
-    throw new Failure(`The page has ${wanted} tables, but the run printed ${printed.length}.`);
-  return page.replace(MARKED_TABLE, (table, mark) => (isMarkFor(mark, flags) ? printed.shift() : table));
+  return page.replace(MARKED_TABLE, (table, mark) => {
+    if (!isMarkFor(mark, flags)) return table;
+    if (printed.length === 0) throw new Failure("The run has printed too few tables, so its page is unchanged.");
+    const same = printed.findIndex((one) => headOf(one) === headOf(table));
+    return printed.splice(0, Math.max(same, 0) + 1).at(-1);
+  });
 }
