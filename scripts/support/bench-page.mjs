@@ -15,15 +15,19 @@ export function countMarkedTables(page, flags) {
   return [...page.matchAll(MARKED_TABLE)].filter(([, mark]) => isMarkFor(mark, flags)).length;
 }
 
-const headOf = (table) => table.slice(0, table.indexOf("\n")).replaceAll(" ", "");
+const headOf = (table) => table.slice(0, table.indexOf("\n")).replaceAll(" ", "").split("|").slice(1, -1);
 
-/** Replaces each table that is marked for these flags with the next printed table that has its head, or else the next. */
+/** Replaces each table that is marked for these flags with the printed table that has the same columns, or most of them. */
 export function withRecordedTables(page, flags, output) {
   const printed = output.match(TABLE) ?? [];
   return page.replace(MARKED_TABLE, (table, mark) => {
     if (!isMarkFor(mark, flags)) return table;
-    if (printed.length === 0) throw new Failure("The run has printed too few tables, so its page is unchanged.");
-    const same = printed.findIndex((one) => headOf(one) === headOf(table));
-    return printed.splice(0, Math.max(same, 0) + 1).at(-1);
+    const head = headOf(table);
+    const differencesOf = (one) =>
+      headOf(one).length + head.length - 2 * headOf(one).filter((cell) => head.includes(cell)).length;
+    const candidates = printed.filter((one) => headOf(one)[0] === head[0]);
+    const [closest] = candidates.sort((a, b) => differencesOf(a) - differencesOf(b));
+    if (closest === undefined) throw new Failure(`The run printed no table "${head[0]}", so its page is unchanged.`);
+    return printed.splice(printed.indexOf(closest), 1)[0];
   });
 }
