@@ -3,19 +3,11 @@ import type { Clock } from "@arctic/core/host";
 /** The longest delay that the runtimes' timers support. A timer with a longer delay fires immediately. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-/** A deadline passes in steps of this length. */
-const STEP_MS = 250;
-
 const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => unknown };
 
 interface HostClock extends Clock {
   /** Runs the callback in a later turn of the event loop. Unlike a timer, it is not delayed in a background tab. */
   afterTurn(callback: () => void): void;
-  /**
-   * Like `after`, for giving up on an answer. While the process is busy or throttled, the answer may wait in a queue.
-   * Such a stall therefore counts as one step, however long it is.
-   */
-  deadline: Clock["after"];
 }
 
 /** The runtime's clocks and timers. */
@@ -25,14 +17,6 @@ export const clock: HostClock = {
   after(delayMs, callback) {
     const timer = setTimeout(callback, Math.min(Math.max(delayMs, 0), MAX_DELAY_MS));
     return () => clearTimeout(timer);
-  },
-  deadline(delayMs, callback) {
-    let cancel: () => void;
-    const wait = (leftMs: number): void => {
-      cancel = clock.after(STEP_MS, leftMs > STEP_MS ? () => wait(leftMs - STEP_MS) : callback);
-    };
-    wait(delayMs);
-    return () => cancel();
   },
   afterTurn(callback) {
     if (setImmediate !== undefined) return void setImmediate(callback);

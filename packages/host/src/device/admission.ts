@@ -7,6 +7,8 @@ import type { Device } from "./device.ts";
 
 /** How long a joining device waits for a member to admit it. */
 const ADMISSION_MS = 10_000;
+/** A longer stall of this process counts only as much. The answer may have waited in its queue meanwhile. */
+const STALL_MS = 250;
 /** How long a member that starts with a new invite waits to learn whether it was removed. */
 const REMOVAL_NOTICE_MS = 2_000;
 /** How long a device that one member has refused waits for another member's answer. */
@@ -16,19 +18,12 @@ const PING_EVERY_MS = 1_000;
 const SILENT_MS = 3_000;
 
 /** Resolves to `undefined` once a member has admitted the device, or to the reason why the join failed. */
-export function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
-  let isLate = false;
-  const cancel = clock.deadline(ADMISSION_MS, () => {
-    isLate = true;
-  });
-  return pollAdmission(device, crypto, () => isLate).finally(cancel);
-}
-
-async function pollAdmission(device: Device, crypto: Crypto, isLate: () => boolean): Promise<JoinFailure | undefined> {
+export async function awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined> {
   const { member, invite = "" } = device.profile;
   const inviteKey = operatorKeyFrom(crypto, invite, { clientId: member.clientId });
   const ownKey = operatorKeyFrom(crypto, member.secret, { clientId: member.clientId });
-  for (let polls = 1; !isLate(); polls += 1) {
+  for (let polls = 1, waitedMs = 0; waitedMs <= ADMISSION_MS; polls += 1) {
+    const polledAt = clock.elapsedMs();
     if (device.node.cluster.standing === "revoked") return "withdrawn";
     if (isGreeted(device)) return undefined;
     if (device.refusal !== undefined) {
@@ -41,6 +36,7 @@ async function pollAdmission(device: Device, crypto: Crypto, isLate: () => boole
     if (device.node.cluster.standing === "unknown") return "refused";
     if (polls % (PING_EVERY_MS / POLL_MS) === 0) device.engine.tryFeed({ type: "sync" });
     await sleep(POLL_MS);
+    waitedMs += Math.min(clock.elapsedMs() - polledAt, STALL_MS);
   }
   if (isGreeted(device)) return undefined;
   const isAnswered = device.node.peers

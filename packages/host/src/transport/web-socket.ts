@@ -1,4 +1,3 @@
-import { clock } from "../base/clock.ts";
 import { readableFormOf, urlOf } from "./address.ts";
 import { type Pipe, pipeOf, type SocketLike } from "./pipe.ts";
 
@@ -27,17 +26,17 @@ export function connectWebSocket(
     url.search += `${url.search && "&"}cluster=${cluster}${isSearch ? "&search" : ""}`;
     const socket = open(url.href, SUBPROTOCOL);
     const fail = (reason: string) => {
-      cancel();
+      clearTimeout(timer);
       reject(new Error(`${address}: ${reason}`));
     };
-    const cancel = clock.deadline(DIAL_MS, () => {
+    const timer = setTimeout(() => {
       fail("no answer in time");
       socket.close();
-    });
+    }, DIAL_MS);
     socket.addEventListener("error", () => fail("nothing answers at that address"));
     socket.addEventListener("close", () => fail("the connection was closed"));
     socket.addEventListener("open", () => {
-      cancel();
+      clearTimeout(timer);
       resolve(pipeOf(socket as SocketLike));
     });
   });

@@ -1,20 +1,21 @@
 import { createServer } from "node:http";
 import { type Backend, memoryBackend } from "@arctic/host";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { clock } from "../../src/base/clock.ts";
+import { clock, POLL_MS } from "../../src/base/clock.ts";
 import { openForTest, type TestNode } from "../support/nodes.ts";
 
-/** A newcomer gives up after ten seconds. A test ends that wait after it has cut the connection. */
-const deadlines = new Set<() => void>();
+/** A newcomer gives up after ten seconds. After a test has cut the connection, each of its next polls skips 250 ms. */
+let skippedMs = 0;
+let skipsLeft = 0;
 beforeEach(() => {
-  const { deadline } = clock;
-  vi.spyOn(clock, "deadline").mockImplementation((delayMs, callback) => {
-    const cancel = deadline(delayMs, callback);
-    deadlines.add(callback);
-    return () => {
-      deadlines.delete(callback);
-      cancel();
-    };
+  const { after } = clock;
+  skipsLeft = 0;
+  vi.spyOn(clock, "elapsedMs").mockImplementation(() => performance.now() + skippedMs);
+  vi.spyOn(clock, "after").mockImplementation((delayMs, callback) => {
+    if (delayMs !== POLL_MS || skipsLeft === 0) return after(delayMs, callback);
+    skipsLeft -= 1;
+    skippedMs += 250;
+    return after(0, callback);
   });
 });
 afterEach(() => void vi.restoreAllMocks());
@@ -43,7 +44,7 @@ function connectionTo(member: TestNode, cut?: Cut): MessagePort {
       isCut = true;
       cut.onCut?.();
       if (!cut.isSilent) for (const end of [near.port2, far.port1]) end.close();
-      for (const pass of deadlines) pass();
+      skipsLeft = 41;
     }
     if (!isCut) port.postMessage(event.data);
   };

@@ -307,8 +307,8 @@ describe("a device whose opening failed", () => {
     const port = Number(anna.core.node.registry.live("peer")[0]?.body.addresses?.toString().split(":").at(-1));
     const ben = { store: store("ben"), invite: anna.invite() };
     await anna.close();
-    // The ten-second wait takes one second.
-    vi.spyOn(clock, "deadline").mockImplementation((delayMs, callback) => clock.after(delayMs / 10, callback));
+    // Speed up the clock, so that the ten-second wait takes one second.
+    vi.spyOn(clock, "elapsedMs").mockImplementation(() => 10 * performance.now());
     await expect(open(ben)).rejects.toThrow("no member of the team can be reached");
     vi.restoreAllMocks();
     anna = await open({ store: store("anna"), listen: port });
