@@ -6,7 +6,11 @@ export function timingRows(): readonly (readonly [what: string, value: string])[
   return [
     ["new records are pushed to", `${LIMITS.pushLinks} links, at most every ${time(LIMITS.pushEveryMs)}`],
     ["they are offered to the others", `within ${time(LIMITS.offerAfterMs)}`],
-    ["a heartbeat is sent", "every 60 s, with an offer of all own records after every 10th"],
+    ["a heartbeat is sent", "every 60 s"],
+    [
+      "own records are offered",
+      `after every ${LIMITS.ownRecordsOfferedEvery}th heartbeat: all at first, then ${LIMITS.ownRecordsOfferedAgain} in turn`,
+    ],
     [
       "a ping is sent",
       `up to ${LIMITS.pingTries} times, ${time(LIMITS.pingTimeoutMs)} or 4 times the last answer time apart`,

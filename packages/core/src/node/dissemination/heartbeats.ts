@@ -107,25 +107,20 @@ export class Heartbeats {
       link.heartbeat = { ...link.heartbeat, hashes: Object.freeze(hashes) };
   }
 
+  /**
+   * Sends the regular heartbeat. Every tenth is followed by an offer of this peer's own records, in case the other side
+   * always reports equal hashes. The first offer on a link names them all, and gossip names each later record. Further
+   * offers only repeat, so they name a few records in turn: an idle link's traffic must not grow with the registry.
+   */
   #sendRegular(link: Link): void {
     if (!this.#state.isMember(link.peer)) return;
     this.send(link);
-    if (this.#sent.of(link).count % LIMITS.ownRecordsOfferedEvery === 0) this.#offerOwn(link);
-  }
-
-  /**
-   * Offers this peer's own records, in case the other side always reports equal hashes. The first offer on a link names
-   * them all, and gossip names each later record. Further offers only repeat, so they name a few records in turn: an
-   * idle link's traffic must not grow with the registry.
-   */
-  #offerOwn(link: Link): void {
-    const { outbox, registry, self } = this.#state;
     const sent = this.#sent.of(link);
-    const own = registry.ofOwner(self);
+    if (sent.count % LIMITS.ownRecordsOfferedEvery !== 0) return;
+    const own = this.#state.registry.ofOwner(this.#state.self);
     const from = sent.offered % own.length;
-    const inTurn = [...own.slice(from), ...own.slice(0, from)];
-    const entries = sent.offered === 0 ? own : inTurn.slice(0, LIMITS.ownRecordsOfferedAgain);
+    const entries = sent.offered === 0 ? own : own.slice(from, from + LIMITS.ownRecordsOfferedAgain);
     sent.offered += entries.length;
-    sendOffer(outbox, link, entries);
+    sendOffer(this.#state.outbox, link, entries);
   }
 }
