@@ -15,6 +15,8 @@ export interface Project {
 
 /** These seeded searches on virtual time stand among the unit tests of Pegasus. */
 const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
+/** This test keeps a core busy with 70 nodes in one process, so it must not run beside the tests that wait. */
+const MANY_NODES = "packages/host/test/integration/presence.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
 
 /** Each project is named for the question that its tests answer. */
@@ -25,7 +27,7 @@ export const PROJECTS: readonly Project[] = [
   {
     name: "simulation",
     workload: "computing",
-    include: ["test/simulation/**/*.test.ts", "test/revocation/*.test.ts", SIMULATED_LINES],
+    include: ["test/simulation/**/*.test.ts", "test/revocation/*.test.ts", SIMULATED_LINES, MANY_NODES],
   },
   { name: "attacks", workload: "computing", include: ["test/attacks/**/*.test.ts", "test/fuzz/**/*.test.ts"] },
   { name: "architecture", workload: "computing", include: ["test/architecture/**/*.test.ts"] },
@@ -39,6 +41,7 @@ export const PROJECTS: readonly Project[] = [
     name: "integration",
     workload: "waiting",
     include: ["packages/*/test/integration/**/*.test.ts", "test/compat/*.test.ts"],
+    exclude: [MANY_NODES],
   },
   { name: "system", workload: "waiting", include: SYSTEM_TESTS },
 ];
@@ -58,7 +61,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/cli/test/integration/operator/{change-sets,device-files,export,failover,fields,help-desk}.test.ts",
   "packages/cli/test/integration/operator/{load-balancer,merge,offboarding,plans,removal,rights}.test.ts",
   "packages/dataplane/test/integration/pegasus-splice.test.ts",
-  "packages/host/test/integration/presence.test.ts",
+  MANY_NODES,
   "test/revocation/revocation.test.ts",
   "test/simulation/storm.test.ts",
   "packages/team/test/integration/quick-start.test.ts",

@@ -30,7 +30,6 @@ it("follows a client that goes offline and returns, through a server", async () 
   }
 });
 
-// Like a simulation, this test computes, so a short limit would assert a speed.
 it("shows all clients of a server as alive, although a report names only 64 of them", async () => {
   const hub = await openForTest({ name: "hub", listen: LOOPBACK });
   const invite = hub.invite({ uses: 70 });
@@ -39,7 +38,7 @@ it("shows all clients of a server as alive, although a report names only 64 of t
   while (clients.length < 70)
     clients.push(await openForTest({ name: `client ${clients.length}`, invite, ephemeral: false }));
   const [first, last] = [clients[0], clients[69]] as [TestNode, TestNode];
-  await expect.poll(() => aliveAt(first), { timeout: 300_000 }).toHaveLength(71);
+  await expect.poll(() => aliveAt(first), { timeout: 60_000 }).toHaveLength(71);
   await last.close();
-  await expect.poll(() => aliveAt(first), { timeout: 300_000 }).toHaveLength(70);
-}, 900_000);
+  await expect.poll(() => aliveAt(first), { timeout: 60_000 }).toHaveLength(70);
+}, 180_000);
