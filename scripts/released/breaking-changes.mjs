@@ -97,7 +97,8 @@ class Comparison {
   #members(was, is, flow) {
     const checker = this.#checker;
     const changed = [`: no longer ${flow === "taken" ? "takes" : "has"} ${checker.typeToString(was)}`];
-    if ([was, is].some(isGeneric)) return [];
+    if ((was.flags | is.flags) & TypeFlags.InstantiableNonPrimitive) return [];
+    if (isGenericKey(was) && checker.typeToString(was) === checker.typeToString(is)) return [];
     if (![was, is].every((type) => type.flags & (TypeFlags.Object | TypeFlags.Intersection))) {
       // The value of a constant may change.
       const [narrow, wide] = flow === "given" && !was.isStringLiteral() ? [is, widened(checker, was)] : [was, is];
@@ -156,10 +157,9 @@ class Comparison {
   }
 }
 
-/** True for a type that depends on a type parameter, such as `T` or `keyof T & string`. */
-function isGeneric(type) {
-  const isKey = (part) => part.flags & TypeFlags.Index;
-  return type.flags & TypeFlags.InstantiableNonPrimitive || (type.isIntersection() && type.types.some(isKey));
+/** True for a type such as `keyof T & string`. The compiler treats the `T` of each surface as another type. */
+function isGenericKey(type) {
+  return type.isIntersection() && type.types.some(({ flags }) => flags & TypeFlags.Index);
 }
 
 function widened(checker, type) {
