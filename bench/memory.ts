@@ -79,7 +79,7 @@ async function measure(pair: Pair): Promise<Row[]> {
   const load = `${figure(Number(values.connections))} connections and ${values.downloads} stalled downloads`;
   return [
     ...budgets,
-    limited(`failures among ${load}`, "", failed, 0.5),
+    limited(`failures among ${load}`, "", failed, 0),
     ...hosts.flatMap(({ role, group }, at) => [
       limited(`${role} host: peak`, "MB", group.peakMb(), HOST_MB),
       limited(`${role} worker: idle`, "MB", idle[at] ?? Number.NaN, IDLE_MB),

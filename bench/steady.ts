@@ -60,7 +60,7 @@ await withTestbeds(async (open) => {
   }
   await load;
   const growths = NAMES.map((name) => growth(name, samples));
-  const failures = limited("failed rounds", "", failed, 0.5);
+  const failures = limited("failed rounds", "", failed, 0);
   report([...growths, failures], `${growthTable(growths)}\n\n${tableOf([failures])}`);
 });
 

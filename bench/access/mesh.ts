@@ -58,12 +58,7 @@ export async function meshRows(count: number): Promise<Row[]> {
     silent += await wrongDirections(world, numbers, 7000 + (CHANGES % 2));
     return [
       limited(`the compose file for a mesh of ${count} sites`, "lines", lines.length, 59),
-      limited(
-        `directions that do not behave as the rule says, out of ${count * (count - 1)}`,
-        "directions",
-        silent,
-        0.5,
-      ),
+      limited(`directions that do not behave as the rule says, out of ${count * (count - 1)}`, "", silent, 0),
       limited("a changed rule is in force everywhere", "ms", median(changedMs), 2000),
     ];
   } finally {

@@ -38,7 +38,7 @@ export async function joinRows(testbed: Testbed, { rounds }: Size): Promise<Row[
   const lost = sent - 1 - new Set(answers.map(([, number]) => Number(number)).filter((number) => number < sent)).size;
   return [
     limited("from `devices add` until the device reaches the far site", "ms", median(joinedMs), 2000),
-    limited(`pings that another device loses meanwhile, out of ${sent}`, "", lost, 0.5),
+    limited(`pings that another device loses meanwhile, out of ${sent}`, "", lost, 0),
     shown("the same: that device's slowest ping", "ms", Math.max(...answers.map(([, , ms]) => Number(ms)))),
   ];
 }

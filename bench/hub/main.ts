@@ -56,9 +56,9 @@ function failureRows(title: (protocol: Protocol) => string, failed: readonly Out
   const { TCP = [], UDP = [] } = Object.groupBy(failed, ({ protocol }) => protocol);
   const byCause = Map.groupBy(TCP, ({ failure }) => failure);
   return [
-    limited(title("TCP"), "requests", TCP.length, 0.5),
-    ...[...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "requests", own.length)),
-    limited(title("UDP"), "requests", UDP.length, 0.5),
+    limited(title("TCP"), "", TCP.length, 0),
+    ...[...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "", own.length)),
+    limited(title("UDP"), "", UDP.length, 0),
   ];
 }
 

@@ -139,7 +139,7 @@ async function changeRows({ arctic }: Cluster): Promise<Row[]> {
   const [answered = 0, lost = 0] = (await load.waitFor(/answered.*\n/)).match(/\d+/g)?.map(Number) ?? [];
   return [
     limited(`from a change to its answer at every site, worst of ${rounds}`, "ms", Math.max(...delays), 2_000),
-    { ...limited(`queries lost of ${answered + lost} meanwhile`, "queries", lost, 0), ratio: 0, ok: lost === 0 },
+    limited(`queries lost of ${answered + lost} meanwhile`, "queries", lost, 0),
   ];
 }
 

@@ -11,8 +11,7 @@ const PARTS: Readonly<Record<string, (peerHours: number) => Row[]>> = {
   alarms: (peerHours) => {
     const name = `live peers reported dead in ${peerHours.toLocaleString("en-US")} peer-hours, 5 % of frames lost`;
     const alarms = falseAlarms(settledCluster(100, 5), peerHours, 0.05);
-    // A limit of 0 gives no ratio to judge.
-    return [{ ...limited(name, "", alarms, 0), ok: alarms === 0 }];
+    return [limited(name, "", alarms, 0)];
   },
 };
 

@@ -28,7 +28,7 @@ export function row(
 
 /** A value with a fixed limit instead of a baseline. */
 export function limited(name: string, unit: string, value: number, limit: number): Row {
-  return row(name, unit, value, "limit", limit, { atMost: 1 });
+  return { ...row(name, unit, value, "limit", limit, { atMost: 1 }), ok: value <= limit };
 }
 
 /** Shows a baseline in a row from {@link limited}. The fixed limit remains the target. */
@@ -55,8 +55,8 @@ export function report(rows: readonly Row[], text: string = tableOf(rows)): void
 /** Formats the rows as a Markdown table for the benchmark's page. Omits the baseline and the ratio if no row has a baseline. */
 export function tableOf(rows: readonly Row[]): string {
   const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
-    const ours = `${figure(value)} ${unit}`;
-    const theirs = `${figure(rival_value)} ${unit}`;
+    const ours = `${figure(value)} ${unit}`.trimEnd();
+    const theirs = `${figure(rival_value)} ${unit}`.trimEnd();
     const mark = ok ? "" : ", missed";
     if (rival === "") return [name, ours, "", "", ""];
     if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];
