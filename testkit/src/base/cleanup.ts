@@ -1,6 +1,6 @@
-const SIGNALS = ["SIGINT", "SIGTERM"] as const;
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Runs `work`, then `cleanUp`. On SIGINT or SIGTERM, runs `cleanUp` immediately and exits with 1. */
+/** Runs `work`, then `cleanUp`. On SIGINT, SIGTERM or SIGHUP, runs `cleanUp` immediately and exits with 1. */
 export async function withCleanup<T>(cleanUp: () => Promise<void>, work: () => Promise<T>): Promise<T> {
   let cleaning: Promise<void> | undefined;
   const cleanUpOnce = () => {
