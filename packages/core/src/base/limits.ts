@@ -161,6 +161,27 @@ export const reportBurst = 8;
 export const reportEveryMs = 500;
 export const reportsWaiting = 16;
 
+// Two hosts with one key.
+export const duplicateReportedEveryMs = 10 * MINUTE_MS;
+/**
+ * The delay before the older of two links is pinged. A restart also causes a second link, but then the older link no
+ * longer answers.
+ */
+export const duplicatePingAfterMs = 2 * SECOND_MS;
+
+// Licenses.
+export const licenseWarningMs = 30 * DAY_MS;
+export const licenseGraceMs = 14 * DAY_MS;
+export const licenseReadOnlyMs = 30 * DAY_MS;
+/** How long a peer must run before its license's state advances one step. */
+export const licenseStepAfterMs = HOUR_MS;
+/** How often to check the license. A longer interval counts only as this much running time, because a clock can jump. */
+export const licenseTickMs = 10 * MINUTE_MS;
+/** The license's state does not change while this peer's clock differs from its neighbours' median by more than this. */
+export const licenseClockTrustMs = 10 * MINUTE_MS;
+/** The pause before a peer asks again for a license that a heartbeat has named. */
+export const licenseAskedAgainMs = 2 * MINUTE_MS;
+
 // Operators and vouchers.
 export const voucherTtlMs = DAY_MS;
 export const voucherRefreshMs = 6 * HOUR_MS;

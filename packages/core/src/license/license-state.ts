@@ -1,31 +1,20 @@
 import { median } from "../base/collections.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS, type Millis, msFromRfc3339 } from "../base/time.ts";
+import * as LIMITS from "../base/limits.ts";
+import { type Millis, msFromRfc3339 } from "../base/time.ts";
 import type { License } from "./license.ts";
 
 /** `valid` and `warning` and `grace` allow everything; `read_only` refuses operator writes; `suspended` stops services. */
 export type LicenseState = "valid" | "warning" | "grace" | "read_only" | "suspended";
 
-const WARNING_MS = 30 * DAY_MS;
-const GRACE_MS = 14 * DAY_MS;
-const READ_ONLY_MS = 30 * DAY_MS;
 const STATES: readonly LicenseState[] = ["valid", "warning", "grace", "read_only", "suspended"];
-
-/** How long a peer must run before its state advances one step. */
-const STEP_AFTER_MS = HOUR_MS;
-/**
- * How often to check the license. A longer interval counts only as this much running time, because a clock can jump.
- */
-export const LICENSE_TICK_MS = 10 * MINUTE_MS;
-/** The state does not change while this peer's clock differs from its neighbours' median by more than this. */
-const CLOCK_TRUST_MS = 10 * MINUTE_MS;
 
 /** Returns the state that follows from the license's dates at an instant. */
 export function licenseStateAt(license: License, now: Millis): LicenseState {
   const expiresAt = msFromRfc3339(license.expires_at) ?? 0;
-  if (now < expiresAt - WARNING_MS) return "valid";
+  if (now < expiresAt - LIMITS.licenseWarningMs) return "valid";
   if (now < expiresAt) return "warning";
-  if (now < expiresAt + GRACE_MS) return "grace";
-  if (now < expiresAt + GRACE_MS + READ_ONLY_MS) return "read_only";
+  if (now < expiresAt + LIMITS.licenseGraceMs) return "grace";
+  if (now < expiresAt + LIMITS.licenseGraceMs + LIMITS.licenseReadOnlyMs) return "read_only";
   return "suspended";
 }
 
@@ -51,11 +40,11 @@ export function advanceLicense(
 ): LicenseProgress {
   const at = STATES.indexOf(progress.state);
   const target = STATES.indexOf(facts.byDates);
-  if (Math.abs(median(facts.skewsMs)) > CLOCK_TRUST_MS) return progress;
+  if (Math.abs(median(facts.skewsMs)) > LIMITS.licenseClockTrustMs) return progress;
   if (target <= at) return { state: facts.byDates, behindMs: 0 };
-  const behindMs = progress.behindMs + Math.max(0, Math.min(facts.elapsedMs, LICENSE_TICK_MS));
+  const behindMs = progress.behindMs + Math.max(0, Math.min(facts.elapsedMs, LIMITS.licenseTickMs));
   const next = STATES[at + 1];
-  return behindMs >= STEP_AFTER_MS && next !== undefined
+  return behindMs >= LIMITS.licenseStepAfterMs && next !== undefined
     ? { state: next, behindMs: 0 }
     : { state: progress.state, behindMs };
 }

@@ -17,12 +17,19 @@ export const SCOPES = [
 /** The short name of a scope. */
 export type Scope = (typeof SCOPES)[number];
 
-const READING = ["peers.read", "services.read", "credentials.read", "access.read"] as const;
-
 /** Named sets of scopes. A viewer reads and diagnoses. An operator also changes everything except clients. */
 export const ROLES = {
-  viewer: READING,
-  operator: [...READING, "peers.write", "services.write", "access.write"],
+  viewer: ["peers.read", "services.read", "credentials.read", "access.read"],
+  // A spread would keep this table in bundles that do not use it.
+  operator: [
+    "peers.read",
+    "services.read",
+    "credentials.read",
+    "access.read",
+    "peers.write",
+    "services.write",
+    "access.write",
+  ],
   admin: ["admin"],
 } as const;
 

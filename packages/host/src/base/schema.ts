@@ -1,7 +1,7 @@
 /** Checks the application's values with its own schemas. See https://standardschema.dev. */
 import type { JsonValue } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { HostError } from "./host-error.ts";
+import { HostError, reasonOf } from "./host-error.ts";
 
 /**
  * Returns a JSON copy of a value, after validating that JSON as every reader will. Throws HostError if the schema
@@ -51,6 +51,6 @@ function textOf(value: unknown): string | undefined {
   try {
     return JSON.stringify(value);
   } catch (error) {
-    throw new HostError("value_refused", `the value is not JSON: ${error instanceof Error ? error.message : error}`);
+    throw new HostError("value_refused", `the value is not JSON: ${reasonOf(error)}`);
   }
 }

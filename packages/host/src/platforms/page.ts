@@ -1,4 +1,5 @@
 import { base64urlFromBytes, nobleCrypto } from "@arctic/core";
+import { clock } from "../base/clock.ts";
 import type { Platform } from "../device/platform.ts";
 import { indexedDbBackend } from "../store/indexed-db.ts";
 import { Tabs } from "../tabs/tabs.ts";
@@ -13,17 +14,7 @@ export const pagePlatform: Platform<number | ListenOptions> = {
   openTabs: Tabs.open,
   connect: (address, ...rest) => (isPageAddress(address) ? connectPage(address) : connectWebSocket(address, ...rest)),
   listen: (options, acceptor) => listenPages((typeof options === "number" ? options : options.port) ?? 0, acceptor),
-  pause() {
-    // Yield through a message, because browsers throttle the timers of background pages, but not their messages.
-    const { port1, port2 } = new MessageChannel();
-    return new Promise((resolve) => {
-      port1.onmessage = () => {
-        port1.close();
-        resolve();
-      };
-      port2.postMessage("");
-    });
-  },
+  pause: () => new Promise((resolve) => clock.afterTurn(resolve)),
   // The Web Cryptography API also prescribes the cofactorless equation. It is unavailable to pages without TLS, except
   // on localhost.
   async verifyAsync(publicKey, message, signature) {

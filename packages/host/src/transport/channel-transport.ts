@@ -1,6 +1,7 @@
 import type { Crypto, LinkId } from "@arctic/core";
 import { Channel } from "@arctic/core/channel";
 import type { Clock, DialRequest, Transport, TransportEvent } from "@arctic/core/host";
+import { reasonOf } from "../base/host-error.ts";
 import type { Pipe } from "./pipe.ts";
 
 export interface ChannelTransportOptions {
@@ -71,7 +72,7 @@ export class ChannelTransport implements Transport {
           this.#emit({ type: "opened", direction: "out", link, binding, dial, address });
         this.#adopt(pipe, undefined, opened, () => failed("the connection was closed during setup"));
       },
-      (error: unknown) => failed(error instanceof Error ? error.message : "the connection failed"),
+      (error: unknown) => failed(reasonOf(error)),
     );
   }
 

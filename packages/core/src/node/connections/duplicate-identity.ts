@@ -1,16 +1,11 @@
 import { keepLatest } from "../../base/collections.ts";
-import { MINUTE_MS, type Millis, SECOND_MS } from "../../base/time.ts";
+import * as LIMITS from "../../base/limits.ts";
+import type { Millis } from "../../base/time.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
-const REPORTED_AT_MOST_EVERY_MS = 10 * MINUTE_MS;
-/**
- * The delay before the older link is pinged. A restart also causes a second link, but then the older link no longer
- * answers.
- */
-const PING_AFTER_MS = 2 * SECOND_MS;
 const RUNS_KEPT = 4;
 
 /** A run of a member's process. Times are monotonic. */
@@ -44,7 +39,7 @@ export class DuplicateIdentity {
     this.#alive(link, link.openedAt);
     const older = links.to(link.peer);
     if (older === undefined) return;
-    timers.set(`${older.id} duplicate`, PING_AFTER_MS, () => {
+    timers.set(`${older.id} duplicate`, LIMITS.duplicatePingAfterMs, () => {
       for (const one of links.allTo(link.peer)) this.#runsWith(one);
       const nonce = this.#state.randomText();
       Object.assign(this.#pings.of(older), { nonce, at: this.#state.now.monotonic });
@@ -76,7 +71,7 @@ export class DuplicateIdentity {
       run.twin = { boot: otherBoot, at };
       other.twin = { boot, at };
     }
-    if (run.twin === undefined || now.monotonic > run.twin.at + REPORTED_AT_MOST_EVERY_MS) return;
+    if (run.twin === undefined || now.monotonic > run.twin.at + LIMITS.duplicateReportedEveryMs) return;
     for (const { id } of new Set([link, ...links.allTo(link.peer)]))
       outbox.send(id, { type: "duplicate", boots: [boot, run.twin.boot] });
   }
@@ -94,7 +89,7 @@ export class DuplicateIdentity {
   handleDuplicate({ peer }: Link, { boots }: MessageOf<"duplicate">): void {
     const { bootId, outbox, now } = this.#state;
     const isAboutUs = boots.includes(bootId) && boots.some((boot) => boot !== bootId);
-    if (!isAboutUs || now.monotonic < this.#reportedAt + REPORTED_AT_MOST_EVERY_MS) return;
+    if (!isAboutUs || now.monotonic < this.#reportedAt + LIMITS.duplicateReportedEveryMs) return;
     this.#reportedAt = now.monotonic;
     outbox.notify({ type: "duplicate_identity", reportedBy: peer });
   }

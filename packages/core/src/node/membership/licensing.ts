@@ -1,18 +1,12 @@
 import { keepLatest } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { err, ok, type Result } from "../../base/result.ts";
-import { MINUTE_MS, type Millis, msFromRfc3339 } from "../../base/time.ts";
+import { type Millis, msFromRfc3339 } from "../../base/time.ts";
 import type { JsonValue } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import { checkLicense, isSuccessor, type License, licenseHash } from "../../license/license.ts";
-import {
-  advanceLicense,
-  LICENSE_TICK_MS,
-  type LicenseProgress,
-  licenseStateAt,
-  renewedLicense,
-} from "../../license/license-state.ts";
+import { advanceLicense, type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
 import { isTombstone } from "../../registry/record.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -28,7 +22,6 @@ interface Asked {
   isSettled: boolean;
 }
 
-const ASK_AGAIN_MS = 2 * MINUTE_MS;
 const TRIES = 8;
 const HASHES_REMEMBERED = 64;
 
@@ -45,11 +38,11 @@ export class Licensing {
 
   /** Periodically advances the license's state according to its dates. */
   #checkLater(): void {
-    this.#state.timers.set("license", LICENSE_TICK_MS, (lateMs) => {
+    this.#state.timers.set("license", LIMITS.licenseTickMs, (lateMs) => {
       const { license, licenseProgress, now } = this.#state;
       const skewsMs = this.#state.skewsMs();
       const byDates = licenseStateAt(license, now.wall);
-      const elapsedMs = LICENSE_TICK_MS + lateMs;
+      const elapsedMs = LIMITS.licenseTickMs + lateMs;
       this.#setProgress(advanceLicense(licenseProgress, { byDates, elapsedMs, skewsMs }));
       this.#checkLater();
     });
@@ -82,7 +75,7 @@ export class Licensing {
     if (hash === undefined || issuedAt === undefined || hash === licenseHash) return;
     if ((msFromRfc3339(issuedAt) ?? 0) <= (msFromRfc3339(license.issued_at) ?? 0)) return;
     const asked = this.#askedByHash.get(hash);
-    if (asked !== undefined && (asked.isSettled || now < asked.at + ASK_AGAIN_MS)) return;
+    if (asked !== undefined && (asked.isSettled || now < asked.at + LIMITS.licenseAskedAgainMs)) return;
     if (asked !== undefined && asked.tries >= TRIES && asked.peers.has(peer)) return;
     const peers = (asked?.peers ?? new Set()).add(peer);
     this.#askedByHash.set(hash, { at: now, peers, tries: (asked?.tries ?? 0) + 1, isSettled: false });

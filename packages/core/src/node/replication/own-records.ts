@@ -9,7 +9,6 @@ import {
   checkRecordProof,
   contentHash,
   isTombstone,
-  type LiveRecord,
   nextVersion,
   type RecordContent,
   type RecordKey,
@@ -107,12 +106,6 @@ export class OwnRecords {
     if (registry.countOf(kind, self, true) >= limit)
       return err("record_quota", `${kind}: ${limit} were deleted in the last 30 days`);
     return this.#issue(kind, id, { deleted: true, ...(by && { by }), ...(batch && { batch }) });
-  }
-
-  /** The peer's own live `peer` record. */
-  peerRecord(): LiveRecord | undefined {
-    const record = this.#state.registry.get("peer", this.#state.self, this.#state.self);
-    return record === undefined || isTombstone(record) ? undefined : record;
   }
 
   /**

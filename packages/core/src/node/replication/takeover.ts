@@ -82,7 +82,7 @@ export class Takeover implements Invitations {
       if (isId("peer", owner) && state.isMember(owner))
         this.#apply.apply(record, contentHash(state.crypto, record), from);
     }
-    const own = this.#own.peerRecord();
+    const own = this.#state.registry.liveOne("peer", this.#state.self, this.#state.self);
     if (own !== undefined) this.#own.write("peer", state.self, own.body as JsonObject);
     return undefined;
   }
