@@ -66,25 +66,28 @@ export class Apply {
       return checked.ok ? checked.value : [];
     });
     let faults = rejections.length;
-    const queue = inGossipOrder(shaped);
-    const unknownByOwner = new Map<string, SignedRecord[]>();
-    for (const record of queue) {
-      if (faults > faultsLeft) return rejections;
-      const rejection = this.#applyOne(record, from);
-      if (rejection === undefined) {
-        // Retry the records that waited for this owner: a decision may come after the records of the owner that it
-        // names.
-        queue.push(...(unknownByOwner.get(record.id) ?? []));
-        unknownByOwner.delete(record.id);
-      } else if (rejection.code === "record_owner_unknown")
-        unknownByOwner.set(record.owner, [...(unknownByOwner.get(record.owner) ?? []), record]);
-      else {
-        rejections.push(rejection);
-        if (rejection.fault === "sender") faults += 1;
+    let queue = inGossipOrder(shaped);
+    // The second pass is for the decisions that came before their subject was known. A fleet refuses those.
+    for (let pass = 0; pass < 2; pass += 1) {
+      const unknownByOwner = new Map<string, SignedRecord[]>();
+      for (const record of queue) {
+        if (faults > faultsLeft) return rejections;
+        const rejection = this.#applyOne(record, from);
+        if (rejection === undefined) {
+          // Retry the records that waited for this owner: a decision may come after the records of the owner that it
+          // names.
+          queue.push(...(unknownByOwner.get(record.id) ?? []));
+          unknownByOwner.delete(record.id);
+        } else if (rejection.code === "record_owner_unknown")
+          unknownByOwner.set(record.owner, [...(unknownByOwner.get(record.owner) ?? []), record]);
+        else {
+          rejections.push(rejection);
+          if (rejection.fault === "sender") faults += 1;
+        }
       }
+      queue = [...unknownByOwner.values()].flat();
     }
-    const unknown = [...unknownByOwner.values()].flat();
-    return [...rejections, ...unknown.map(({ owner }) => rejectionOf("record_owner_unknown", owner))];
+    return [...rejections, ...queue.map(({ owner }) => rejectionOf("record_owner_unknown", owner))];
   }
 
   /** Applies decisions that were checked before. A decision that is already held is not an error. */
