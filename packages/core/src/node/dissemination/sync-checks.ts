@@ -1,7 +1,8 @@
 /**
- * Finds out whether this peer and its linked members have exchanged the records that they held at a given moment. Only
- * the group `others` counts. Equal hashes cannot show this while members keep writing, so both sides compare bucket by
- * bucket, and record by record in the buckets that differ.
+ * Finds out whether this peer and its linked members have exchanged the records that they held at a given moment. Equal
+ * hashes cannot show this while members keep writing, so both sides compare bucket by bucket, and record by record in
+ * the buckets that differ. The buckets are those of the group `others`, followed by those of `peers`: without the peer
+ * records, a peer that has left would count as a member.
  */
 import { type Millis, SECOND_MS } from "../../base/time.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
@@ -19,15 +20,16 @@ import { sendOffer } from "./offer.ts";
 
 /** The most records that one round lists on each side. The remaining buckets wait for a later round. */
 const MOST_LISTED = 2048;
+const COMPARED = 2 * BUCKETS;
 
-const bucketShape = integer(0, BUCKETS - 1);
+const bucketShape = integer(0, COMPARED - 1);
 const hashShape = text(11, 11);
 /** The key, version and short content hash of each record in a bucket. */
 const listingShape = listOf(tuple(text(1, 384), integer(1), hashShape), MOST_LISTED);
-const questionShape = object({ compare: listOf(tuple(bucketShape, hashShape), BUCKETS) });
+const questionShape = object({ compare: listOf(tuple(bucketShape, hashShape), COMPARED) });
 const answerShape = object({
-  same: listOf(bucketShape, BUCKETS),
-  listed: listOf(tuple(bucketShape, listingShape), BUCKETS),
+  same: listOf(bucketShape, COMPARED),
+  listed: listOf(tuple(bucketShape, listingShape), COMPARED),
 });
 
 type WantedKey = [kind: string, owner: OwnerId, id: string];
@@ -86,14 +88,14 @@ export class SyncChecks {
   /** Returns the fields that the pong adds if a member's ping asks for a comparison. */
   answer(link: Link, ping: unknown): Shaped<typeof answerShape> | undefined {
     if (!hasShape(questionShape, ping) || !this.#state.isMember(link.peer)) return undefined;
-    const hashes = bucketHashes(this.#state.registry, "others");
+    const hashes = this.#hashes();
     const same: number[] = [];
     const listed: [number, Shaped<typeof listingShape>][] = [];
     let room = MOST_LISTED;
     for (const [bucket, hash] of ping.compare) {
       if (hash === hashes[bucket]) same.push(bucket);
       else if (room > 0) {
-        const entries = this.#entriesIn(bucket);
+        const entries = [...this.#keysIn(bucket)].flatMap((key) => this.#state.registry.entry(key) ?? []);
         room -= entries.length;
         if (room >= 0) listed.push([bucket, entries.map((entry) => [entry.key, entry.record.version, hashOf(entry)])]);
       }
@@ -108,7 +110,8 @@ export class SyncChecks {
     if (comparison?.nonce !== pong.nonce) return;
     const { open, startedAt } = comparison;
     progress.hasOnlyHashes = !hasShape(answerShape, pong);
-    if (pong.hashes?.others === registry.hashes.others) open.clear();
+    const { others, peers } = registry.hashes;
+    if (pong.hashes?.others === others && pong.hashes.peers === peers) open.clear();
     else if (hasShape(answerShape, pong)) this.#settle(link, open, pong);
     comparison.nonce = undefined;
     // Slow down during a long transfer, because each round hashes the buckets that have changed.
@@ -119,13 +122,13 @@ export class SyncChecks {
   }
 
   #ask(link: Link): void {
-    const { registry, outbox, now } = this.#state;
+    const { outbox, now } = this.#state;
     const progress = this.#progress.of(link);
     if (progress.passed === this.#checks) return;
     progress.comparison ??= {
       check: this.#checks,
       startedAt: now.monotonic,
-      open: new Map(Array.from({ length: BUCKETS }, (_, bucket) => [bucket, undefined])),
+      open: new Map(Array.from({ length: COMPARED }, (_, bucket) => [bucket, undefined])),
       nextRoundAt: 0,
     };
     const { comparison } = progress;
@@ -133,7 +136,7 @@ export class SyncChecks {
     comparison.nonce = this.#state.randomText();
     // The pong that follows a heartbeat has the member's hashes, even if they have not changed.
     if (progress.hasOnlyHashes) this.#heartbeats.send(link);
-    const hashes = bucketHashes(registry, "others");
+    const hashes = this.#hashes();
     const compare = [...comparison.open.keys()].map((bucket) => [bucket, hashes[bucket]]);
     const ping = { type: "ping" as const, nonce: comparison.nonce, compare };
     outbox.send(link.id, ping);
@@ -149,7 +152,7 @@ export class SyncChecks {
       if (!open.has(bucket) || wanted.length + offered.length >= MOST_LISTED) continue;
       const theirs = new Map(listing.map(([key, version, hash]) => [key, { version, hash }]));
       const earlier = open.get(bucket);
-      const keys = earlier?.keys() ?? new Set([...theirs.keys(), ...registry.digest("others").keysIn(bucket)]);
+      const keys = earlier?.keys() ?? new Set([...theirs.keys(), ...this.#keysIn(bucket)]);
       const differing = new Map<RecordKey, number>();
       for (const key of keys) {
         const own = registry.entry(key);
@@ -170,9 +173,13 @@ export class SyncChecks {
     sendOffer(outbox, link, offered);
   }
 
-  #entriesIn(bucket: number): RegistryEntry[] {
+  #hashes(): string[] {
     const { registry } = this.#state;
-    return [...registry.digest("others").keysIn(bucket)].flatMap((key) => registry.entry(key) ?? []);
+    return [...bucketHashes(registry, "others"), ...bucketHashes(registry, "peers")];
+  }
+
+  #keysIn(bucket: number): Iterable<RecordKey> {
+    return this.#state.registry.digest(bucket < BUCKETS ? "others" : "peers").keysIn(bucket % BUCKETS);
   }
 }
 
