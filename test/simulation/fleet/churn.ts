@@ -5,14 +5,11 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import * as z from "zod";
 import { clock } from "../../../packages/host/src/base/clock.ts";
-import type { HostNode } from "../../../packages/host/src/node/contract.ts";
-import { defineKind } from "../../../packages/host/src/node/kind.ts";
 import { openNodeOn } from "../../../packages/host/src/node/open-node.ts";
 import { Process, World } from "../team/world.ts";
+import { kinds, type Replica } from "./replica.ts";
 
-const kinds = { services: defineKind("service", z.number()) };
 const FORGOTTEN_AFTER_MS = 15_000;
 /** A dead replica is forgotten after a third more than its time, and the sides of a partition dial within a minute. */
 const SETTLES_WITHIN_MS = 90_000;
@@ -21,12 +18,6 @@ const NOTICED_WITHIN_MS = 3_000;
 const CHECKED_EVERY = 25;
 /** The founder's credential; a lease, a peer record and a service for each replica; and what an invite leaves. */
 const RECORDS = { fixed: 1, perReplica: 3, perInvite: 5 } as const;
-
-interface Replica {
-  readonly name: string;
-  readonly process: Process;
-  readonly node: HostNode<typeof kinds>;
-}
 
 export class Churn {
   /** How often each event has happened. */

@@ -2,10 +2,18 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 
+/** The simulator replaces a module and the clock, so it needs its own process. */
+function simulate(...flags: string[]): Promise<string> {
+  const args = ["--conditions=arctic-source", fileURLToPath(new URL("main.ts", import.meta.url)), ...flags];
+  return new Promise((resolve) => execFile(process.execPath, args, (_, out, err) => resolve(err + out)));
+}
+
 it("a fleet's members and records follow the model through a seeded churn", async () => {
-  // The simulator replaces a module and the clock, so it needs its own process.
-  const main = fileURLToPath(new URL("main.ts", import.meta.url));
-  const args = ["--conditions=arctic-source", main, "--from", "2", "--replacements", "20"];
-  const said = await new Promise((resolve) => execFile(process.execPath, args, (_, out, err) => resolve(err + out)));
+  const said = await simulate("--from", "2", "--replacements", "20");
   expect(said).toMatch(/^seed 2: as the model; crash \d+, leave \d+, partition \d+, removal \d+, withdrawal \d+\n$/);
+}, 180_000);
+
+it("no removal is lost when admins replace each other without a pause", async () => {
+  const said = await simulate("--succession", "--from", "4", "--replicas", "3", "--replacements", "27");
+  expect(said).toMatch(/^seed 4: as the model; close and remove \d+, leave \d+, remove and close \d+, script \d+\n$/);
 }, 180_000);

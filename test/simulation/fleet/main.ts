@@ -1,9 +1,10 @@
-/** `npm run simulate:fleet -- [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet -- [--succession] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
 import { parseArgs } from "node:util";
 import { usePlainChannel } from "../team/world.ts";
 
 const { values } = parseArgs({
   options: {
+    succession: { type: "boolean" },
     replicas: { type: "string", default: "5" },
     replacements: { type: "string", default: "1000" },
     seeds: { type: "string", default: "1" },
@@ -11,18 +12,20 @@ const { values } = parseArgs({
   },
 });
 usePlainChannel();
-const { Churn } = await import("./churn.ts");
+const Simulation = values.succession
+  ? (await import("./succession.ts")).Succession
+  : (await import("./churn.ts")).Churn;
 
 const replacements = numberOf("replacements");
 for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); seed += 1) {
-  const churn = new Churn(seed, numberOf("replicas"));
-  const failure = await churn.run(replacements).catch((error: Error) => error.message);
-  const events = [...churn.counts].map(([event, count]) => `${event} ${count}`).sort();
+  const simulation = new Simulation(seed, numberOf("replicas"));
+  const failure = await simulation.run(replacements).catch((error: Error) => error.message);
+  const events = [...simulation.counts].map(([event, count]) => `${event} ${count}`).sort();
   console.log(`seed ${seed}: ${failure ?? "as the model"}; ${events.join(", ")}`);
   if (failure !== undefined) process.exitCode = 1;
 }
 
-function numberOf(flag: keyof typeof values): number {
+function numberOf(flag: Exclude<keyof typeof values, "succession">): number {
   const number = Number(values[flag]);
   if (Number.isInteger(number) && number > 0) return number;
   console.error(`--${flag} ${values[flag]} is not a positive whole number`);

@@ -4,6 +4,7 @@ import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
 import { endOfInvite } from "../membership/invite.ts";
 import type { Device } from "./device.ts";
+import { isGreeted } from "./engine.ts";
 
 /** How long a joining device waits for a member to admit it. */
 const ADMISSION_MS = 10_000;
@@ -68,9 +69,4 @@ export function joinError({ device, team }: Terms, reason: JoinFailure): HostErr
     refused: `the ${team} did not let this ${device} in: the invite was used before or removed. Ask for a new one`,
   };
   return new HostError("not_admitted", messages[reason], reason);
-}
-
-/** True once a member has accepted this device, as shown by its hashes: members send hashes only to other members. */
-export function isGreeted({ node }: Device): boolean {
-  return node.peers.list().some(({ hashes }) => hashes !== undefined);
 }

@@ -63,7 +63,8 @@ export interface HostMethods {
   invite(options?: InviteOptions): string;
   /**
    * Removes a node or a member by its id, or an unused invite by its text. Removing a member also removes its devices
-   * and unused invites. Resolves once the removal is saved and sent to the connected nodes.
+   * and unused invites. Resolves once the removal is saved and the connected nodes hold it. It waits two seconds at most
+   * for their answer.
    */
   remove(id: string, reason?: string): Promise<void>;
   /**
@@ -92,7 +93,10 @@ export interface HostMethods {
    * backup of this store, and refuses to replace anything else.
    */
   backup(store: string | Backend): Promise<void>;
-  /** Saves everything and disconnects. */
+  /**
+   * Saves everything and disconnects. Within five seconds of a removal or a deletion, it first waits up to two seconds
+   * until the connected nodes hold that change.
+   */
   close(): Promise<void>;
   /** Direct access to core, for features that this API does not expose. See @arctic/core. */
   readonly core: { readonly node: ClusterNode; feed(input: Input): SignedRecord | undefined };

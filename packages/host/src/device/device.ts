@@ -15,7 +15,7 @@ import { ChannelTransport, GIVEN } from "../transport/channel-transport.ts";
 import { CheckedTransport } from "../transport/checked-transport.ts";
 import { type Connection, pipeOf } from "../transport/pipe.ts";
 import type { HostMethods, HostOptions } from "./contract.ts";
-import { Engine, type RecordRules } from "./engine.ts";
+import { Engine, REMOVAL_DELIVERY_MS, type RecordRules } from "./engine.ts";
 import type { Platform } from "./platform.ts";
 import { SYNCED_WITHIN_MS, synced } from "./synced.ts";
 import { Warnings } from "./warnings.ts";
@@ -49,9 +49,6 @@ export interface Observer {
   onPeers(): void;
   onStop(): void;
 }
-
-/** How long to wait for a removal to reach the removed device. */
-const REMOVAL_DELIVERY_MS = 2_000;
 
 /** A running member of a cluster. It does not interpret its records: `openNode` and `openTeam` do that. */
 export class Device {
@@ -176,6 +173,7 @@ export class Device {
       linked: () => this.linked(),
       digest: () => Object.values(this.node.registry.hashes).join(),
       synced: (withinMs) => synced(this.engine, withinMs),
+      handOver: () => this.engine.handOver(),
     });
     if (options.connection !== undefined) this.#connect(options.connection);
     this.onStop(platform.onResume?.(() => this.engine.tryFeed({ type: "sync" })));
@@ -299,7 +297,7 @@ export class Device {
     return { client, secret, cluster: cluster.id, license: cluster.license, root, records };
   }
 
-  /** Applies the decisions of a removal. Resolves once they are saved and sent. */
+  /** Applies the decisions of a removal. Resolves once they are saved and delivered. */
   async decideRemoval(records: readonly SignedRecord[]): Promise<void> {
     try {
       this.engine.feed({ type: "decide", records });
@@ -321,11 +319,12 @@ export class Device {
     await this.delivered();
   }
 
-  /** Waits a short time until the links that a removal has ended have delivered it. */
+  /** Waits a short time until a removal has reached the connected members, and the devices whose links it has ended. */
   async delivered(): Promise<void> {
     const { tabs } = this.#parts;
     if (tabs !== undefined && !tabs.isLeader) await tabs.handOver(REMOVAL_DELIVERY_MS);
     const until = clock.elapsedMs() + REMOVAL_DELIVERY_MS;
+    await this.engine.handOver();
     while (this.transport.isClosing && clock.elapsedMs() < until) await sleep(POLL_MS);
   }
 }

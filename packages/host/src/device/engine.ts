@@ -14,7 +14,8 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
-import { clock, sleep } from "../base/clock.ts";
+import { beginSyncCheck } from "@arctic/core/internal/fleet";
+import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -48,6 +49,10 @@ const HEARTBEAT_MS = 45_000;
 const RETRY_MS = 1_000;
 /** The redial interval for unreachable members while the device has a connection. */
 const RETRY_UNREACHABLE_MS = 30_000;
+/** How long to wait for a removal to reach the connected devices. */
+export const REMOVAL_DELIVERY_MS = 2_000;
+/** Within this time, anti-entropy brings a record to the connected members that have missed or refused it. */
+const SPREADS_WITHIN_MS = 5_000;
 
 /** Runs a core node on a store and a transport. */
 export class Engine {
@@ -57,6 +62,8 @@ export class Engine {
   readonly #addressesToTry = new Set<string>();
   #isMergingSaved = false;
   #isClosed = false;
+  /** Until then, the connected members may lack the latest removal or deletion. Monotonic. */
+  #spreadsUntil = 0;
   #cancelRetry: (() => void) | undefined;
 
   constructor(options: EngineOptions) {
@@ -75,6 +82,8 @@ export class Engine {
       onNotice: (notice) => {
         if (notice.type === "peer_unlinked" || notice.type === "peer_unreachable") this.#scheduleRedial();
         if (notice.type === "joined") this.#addressesToTry.delete(notice.address);
+        if (notice.type === "applied" && notice.records.some(isRestriction))
+          this.#spreadsUntil = clock.elapsedMs() + SPREADS_WITHIN_MS;
         onNotice(notice);
       },
       createNode: (stored, startedAt) =>
@@ -164,9 +173,24 @@ export class Engine {
     }
   }
 
+  /**
+   * After a recent removal or deletion, waits a short time until the connected members hold it. Sending it is not
+   * enough: a member refuses it until it knows the signer's key, and a new link does not carry earlier records at once.
+   * If this node ended before anti-entropy had repaired that, the removed node or record could stay for good.
+   */
+  async handOver(): Promise<void> {
+    const until = Math.min(this.#spreadsUntil, clock.elapsedMs() + REMOVAL_DELIVERY_MS);
+    const hasPassed = beginSyncCheck(this.node);
+    while (clock.elapsedMs() < until && isGreeted(this) && !hasPassed()) {
+      this.#driver.feed({ type: "wake" });
+      await sleep(POLL_MS);
+    }
+  }
+
   async stop(): Promise<void> {
     this.#isClosed = true;
     this.#cancelRetry?.();
+    await this.handOver();
     const { store } = this.#options;
     // Try once more to save the removals that could not be saved.
     if (this.#driver.storageError !== undefined)
@@ -225,4 +249,9 @@ export class Engine {
     };
     this.feed({ type: "write", kind: "peer", id: identity.peerId, body });
   }
+}
+
+/** True once a member has accepted this device, as shown by its hashes: members send hashes only to other members. */
+export function isGreeted({ node }: Pick<Engine, "node">): boolean {
+  return node.peers.list().some(({ hashes }) => hashes !== undefined);
 }

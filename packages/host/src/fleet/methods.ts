@@ -1,9 +1,10 @@
 import { founderOf, isId } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
 import { membersWithoutFleets } from "../compat/fleets.ts";
-import { isGreeted, joinError } from "../device/admission.ts";
+import { joinError } from "../device/admission.ts";
 import type { HostMethods } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
+import { isGreeted } from "../device/engine.ts";
 import { endKey, invitationBy } from "../membership/decisions.ts";
 import { type Invite, textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
@@ -12,7 +13,7 @@ import { inviteOfSecret } from "./secret.ts";
 import { sharedInviteFrom, termsFrom, textOfSharedInvite, withdrawalBy } from "./shared-invites.ts";
 
 /** Returns the methods that a fleet adds to a device's methods, or replaces. */
-export function fleetMethods(device: Device): FleetMethods & Pick<HostMethods, "remove" | "synced"> {
+export function fleetMethods(device: Device): FleetMethods & Pick<HostMethods, "remove" | "synced" | "close"> {
   const { member, invite: usedSecret, cluster } = device.profile;
   const sharesInvite = member.secret === usedSecret;
   let leaving: Promise<boolean> | undefined;
@@ -35,6 +36,8 @@ export function fleetMethods(device: Device): FleetMethods & Pick<HostMethods, "
       leaving ??= leave(device);
       return leaving;
     },
+    // Leaving ends with closing. Only its own caller needs to know if it has failed.
+    close: () => leaving?.then(device.methods.close, device.methods.close) ?? device.methods.close(),
   };
 }
 
@@ -77,6 +80,7 @@ function invite(device: Device, options: SharedInviteOptions): string {
 async function leave(device: Device): Promise<boolean> {
   const { engine } = device;
   try {
+    await engine.handOver();
     if (device.node.cluster.standing !== "member") return true;
     const isHeard = isLinkedToMember(device);
     endOwnKeys(device);

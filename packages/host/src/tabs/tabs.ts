@@ -19,6 +19,8 @@ export interface Tab {
   digest(): string;
   /** Resolves to true once the peers that this tab is linked with hold the same records. */
   synced(withinMs: number): Promise<boolean>;
+  /** Waits a short time until those peers hold the latest removal. */
+  handOver?(): Promise<void>;
 }
 
 type Message =
@@ -150,7 +152,7 @@ export class Tabs {
     return isSynced;
   }
 
-  /** Resolves once the leader has read and sent what this tab has saved, or after `withinMs`. */
+  /** Resolves once the leader has read and delivered what this tab has saved, or after `withinMs`. */
   async handOver(withinMs: number): Promise<void> {
     await this.#askLeader(withinMs);
   }
@@ -194,6 +196,7 @@ export class Tabs {
         if (!this.isLeader) return;
         const { id, syncWithinMs } = message;
         await this.#readAnnounced();
+        if (syncWithinMs === undefined) await this.#tab?.handOver?.();
         const isDone = syncWithinMs === undefined || (await this.#tab?.synced(syncWithinMs).catch(() => false));
         if (isDone) this.#post({ type: "confirm", id });
         return;

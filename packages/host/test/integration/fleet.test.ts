@@ -176,6 +176,51 @@ describe("the life cycle", () => {
     await expect(next.remove(seed.id)).rejects.toMatchObject({ code: "decision_without_right" });
   });
 
+  test("a removal lasts although an admin joins only to make it, and closes at once", async () => {
+    const seed = await server({ name: "seed" });
+    for (let count = 0; count < 5; count += 1) {
+      const old = await server({ invite: seed.invite() });
+      await old.close();
+      const script = await openForTest({ invite: seed.invite({ as: "admin" }) });
+      await expect.poll(() => script.peers().some(({ id }) => id === old.id), { ...WITHIN, interval: 1 }).toBe(true);
+      await script.remove(old.id);
+      await script.close();
+      expect(seed.peers().map(({ id }) => id)).not.toContain(old.id);
+    }
+  });
+
+  test("synced() includes the departures that a node has missed", async () => {
+    const seed = await server();
+    const absent = await openForTest({ invite: seed.invite() });
+    const others = await Promise.all([1, 2, 3].map(() => openForTest({ invite: seed.invite() })));
+    await absent.synced();
+    // Anti-entropy pauses after the first return, so only `synced()` fetches the later departures.
+    for (const other of others) {
+      absent.setOnline(false);
+      const [isHeard] = await Promise.all([other.leave(), other.close()]);
+      expect(isHeard).toBe(true);
+      await expect.poll(() => seed.peers().map(({ id }) => id), { ...WITHIN, interval: 5 }).not.toContain(other.id);
+      // Let gossip finish, because it offers the latest records on a new link, too.
+      await sleep(200);
+      absent.setOnline(true);
+      absent.connect(addressOf(seed));
+      expect(await absent.synced()).toBe(true);
+      expect(absent.peers().map(({ id }) => id)).not.toContain(other.id);
+    }
+  });
+
+  test("a removal counts if it arrives together with the chain of admins that leads to the removed node", async () => {
+    const seed = await server();
+    const absent = await openForTest({ invite: seed.invite() });
+    absent.setOnline(false);
+    const admin = await server({ invite: seed.invite({ as: "admin" }) });
+    const removed = await openForTest({ invite: admin.invite() });
+    await admin.synced();
+    await seed.remove(removed.id);
+    absent.core.feed({ type: "merge", records: [...seed.core.node.registry.all()] });
+    expect(absent.core.node.peers.list().find(({ peerId }) => peerId === removed.id)?.standing).toBe("revoked");
+  });
+
   test("removed members are forgotten, and stay out even at a node that never knew them", async () => {
     const seed = await server();
     const [store, used] = [memoryBackend(), seed.invite()];
