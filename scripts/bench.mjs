@@ -25,11 +25,11 @@ await main(async () => {
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const output = [];
-  const code = await step(`bench ${name}`, () =>
+  const run = () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {
       onOutput: (part) => output.push(part),
-    }),
-  );
+    });
+  const code = await step(`bench ${name}`, run, (exitCode) => exitCode === 0);
   const text = Buffer.concat(output).toString();
   process.stdout.write(text);
   if (page !== undefined) writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), flags, text));

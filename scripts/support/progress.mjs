@@ -4,7 +4,7 @@ const coloured = terminal && !process.env.NO_COLOR;
 const paint = (code, text) => (coloured ? `\u001b[${code}m${text}\u001b[0m` : text);
 
 /** Runs `work`, prints one line at its end, and returns its result. A terminal also shows the line while it runs. */
-export async function step(message, work) {
+export async function step(message, work, isSuccess = () => true) {
   const startedAt = performance.now();
   const seconds = () => `${((performance.now() - startedAt) / 1000).toFixed(1)} s`;
   const redraw = () => process.stderr.write(`\r\u001b[K… ${message} ${paint(2, seconds())}`);
@@ -13,7 +13,7 @@ export async function step(message, work) {
     process.stderr.write(`${terminal ? "\r\u001b[K" : ""}${mark} ${message} ${paint(2, seconds())}\n`);
   try {
     const result = await work();
-    line(paint(32, "✓"));
+    line(isSuccess(result) ? paint(32, "✓") : paint(31, "✗"));
     return result;
   } catch (error) {
     line(paint(31, "✗"));
