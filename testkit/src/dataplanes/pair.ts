@@ -3,19 +3,12 @@ import { fileURLToPath } from "node:url";
 import type { DataplaneClient, Observation, PlanService } from "@arctic/dataplane";
 import { dataplanesOn, type Options, startCluster } from "../cluster/cluster.ts";
 import { type Child, type Host, makeWorld, type World } from "../hosts/world.ts";
-import { pingsInTurn } from "../traffic/pings.ts";
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "./plans.ts";
 
 const CLIENT = fileURLToPath(new URL("../traffic/lan-client.ts", import.meta.url));
 const SERVER = fileURLToPath(new URL("../traffic/lan-server.ts", import.meta.url));
 
 type DataplaneHost = Extract<Host, "a" | "b">;
-
-interface PingOptions {
-  readonly from?: "client" | DataplaneHost;
-  readonly count?: number;
-  readonly flags?: readonly string[];
-}
 
 /** Two real data planes between a client's LAN and a server's. */
 export interface Pair {
@@ -40,8 +33,8 @@ export interface Pair {
    * `ping` may wait as little as 200 ms for the last one.
    */
   ping(address: string): Promise<string>;
-  /** Like {@link ping}, but waits up to five seconds for each reply. Use it to expect all replies. */
-  pingInTurn(address: string, options?: PingOptions): Promise<string>;
+  /** Like {@link ping}, but sends the requests at once and waits five seconds. Use it to expect all three replies. */
+  pingAtOnce(address: string): Promise<string>;
   destroy(): Promise<void>;
 }
 
@@ -114,8 +107,7 @@ async function pairIn(world: World, options: Options): Promise<Pair> {
     ask: async (protocol, address, count) =>
       JSON.parse(await world.inside("client", process.execPath, CLIENT, protocol, address, String(count))),
     ping: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -i 0.2 -W 2 ${address} || true`),
-    pingInTurn: (address, { from = "client", count = 3, flags = [] } = {}) =>
-      world.inside(from, ...pingsInTurn(count, ...flags, address)),
+    pingAtOnce: (address) => world.inside("client", "sh", "-c", `ping -n -c 3 -l 3 -W 5 ${address} || true`),
     destroy: async () => {
       cluster.close();
       await world.destroy();

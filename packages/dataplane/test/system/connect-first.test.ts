@@ -126,7 +126,7 @@ describeUnlessMissing(missing, "a client whose connections are accepted after th
     expect(await connect("10.71.3.2", 22, "a")).toMatch(/^connected, connection/);
     expect(await connect("10.71.3.2", 22, "a")).toMatch(/^connected, connection/);
     expect(await connect("10.71.3.2", 81, "a")).toBe("ECONNREFUSED");
-    expect(await pair.pingInTurn("10.71.3.2", { from: "a", count: 2 })).toContain("2 received");
+    expect(await pair.world.inside("a", "ping", "-n", "-c", "2", "-l", "2", "10.71.3.2")).toContain("2 received");
     await pair.world.inside("a", "ip", "route", "del", "default");
   });
 });

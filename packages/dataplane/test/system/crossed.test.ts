@@ -5,7 +5,6 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Host, makeCrossedWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
-import { pingsInTurn } from "@arctic/testkit/traffic/pings.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 const missing = await missingForWorld();
@@ -124,7 +123,9 @@ describeUnlessMissing(missing, "three hosts, two of them with the same LAN addre
     "they also get their own answers to TCP, and to echo requests with the same id: %s",
     async (to) => {
       const pings = await Promise.all(
-        (["client", "twin"] as const).map((name) => world.inside(name, ...pingsInTurn(5, "-e", "77", to))),
+        (["client", "twin"] as const).map((name) =>
+          world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-l", "5", to),
+        ),
       );
       for (const said of pings) expect(said).toContain("5 received");
       const fetched = await Promise.all(

@@ -86,7 +86,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     async (address) => {
       const hosts = ["a", "b"] as const;
       const before = await Promise.all(hosts.map((host) => pair.service(host, SERVICE_ROUTED)));
-      expect(await pair.pingInTurn(address)).toContain("3 received");
+      expect(await pair.pingAtOnce(address)).toContain("3 received");
       for (const [at, host] of hosts.entries()) {
         const was = before[at]?.tempest;
         const is = (await pair.service(host, SERVICE_ROUTED)).tempest;
@@ -141,7 +141,20 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
   });
 
   test("a packet larger than the tunnel's MTU is fragmented", async () => {
-    const answer = await pair.pingInTurn("10.71.3.2", { count: 2, flags: ["-s", "3000", "-M", "dont"] });
+    const answer = await pair.world.inside(
+      "client",
+      "ping",
+      "-n",
+      "-c",
+      "2",
+      "-l",
+      "2",
+      "-s",
+      "3000",
+      "-M",
+      "dont",
+      "10.71.3.2",
+    );
     expect(answer).toContain("2 received");
   });
 
@@ -157,7 +170,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
       const answer = await pair.ask("tcp", address, 100_000);
       expect(answer).toMatchObject({ outcome: "answered", bytes: 100_000 });
       expect(String(answer.seen).split(" ")[0]).toBe(seen);
-      expect(await pair.pingInTurn(address)).toContain("3 received");
+      expect(await pair.pingAtOnce(address)).toContain("3 received");
       const after = await pair.service("a", SERVICE_LAN);
       expect(after.pegasus.flows_total - before.pegasus.flows_total).toBe(1);
       expect(after.tempest.packets_in - before.tempest.packets_in).toBe(3);
@@ -250,7 +263,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
         }),
       ],
     );
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     expect(await pair.ping("10.71.3.1")).toContain("100% packet loss");
     expect(await pair.ping("10.71.2.2")).toContain("100% packet loss");
   });
@@ -329,7 +342,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     await pair.restart("a");
     await pair.active("a");
     expect(await ipOnA("rule")).not.toContain("0x990");
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     expect(await pair.ask("tcp", "10.71.3.2", 1_000)).toMatchObject({ outcome: "answered" });
   });
 
@@ -345,7 +358,7 @@ describeUnlessMissing(missing, "two data planes between two LANs", () => {
     // The answers to earlier probes still count after the restart, so the service is active before the new handshake.
     await expect.poll(async () => (await pair.client("a").observe()).peers[0]?.tunnel?.handshake_at).toBeDefined();
     await pair.active("a");
-    expect(await pair.pingInTurn("fd71:3::2")).toContain("3 received");
+    expect(await pair.pingAtOnce("fd71:3::2")).toContain("3 received");
   });
 
   test("only their owner can access the keys and the control socket, and the log contains no key", async () => {

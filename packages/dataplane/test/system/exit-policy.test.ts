@@ -256,7 +256,7 @@ describeUnlessMissing(missing, "an exit whose source peer is compromised", () =>
     expect(await arrives("after-the-takeover")).toBe(true);
     expect(await asked()).toBe(`${flow[0]} x\n`);
     await world.inside("a", "ip", "route", "delete", `${flow[1]}/32`);
-    await expect.poll(() => pair.pingInTurn(flow[1])).toContain("3 received");
+    await expect.poll(() => pair.pingAtOnce(flow[1])).toContain("3 received");
   });
 
   test("in turn, a compromised exit can answer only the client that asked", async () => {

@@ -156,7 +156,7 @@ describeUnlessMissing(missing, "each combination of service, protocol and addres
       case "udp":
         return void expect(await askOnce(address)).toMatchObject({ outcome: "answered", answers: 5 });
       case "icmp":
-        return void expect(await pair.pingInTurn(address)).toContain("3 received");
+        return void expect(await pair.pingAtOnce(address)).toContain("3 received");
       case "gre":
         return void (await pair.world.inside("client", "python3", "-c", GRE, address));
     }

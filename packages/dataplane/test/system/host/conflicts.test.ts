@@ -94,7 +94,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     });
     await obey("a", lines);
     expect((await check("a")).code).toBe(0);
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     await pair.active("a");
     await pair.world.inside("a", "sh", "-c", "nft delete table ip filter; ip link del docker0");
   });
@@ -134,7 +134,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
 
   test("strict reverse-path filtering at an exit without a route back stops nothing", async () => {
     await pair.world.inside("b", "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter");
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
     expect(await pair.ask("tcp", "10.71.3.2", 10)).toMatchObject({ outcome: "answered" });
     expect((await check("b")).code).toBe(0);
   });
@@ -150,7 +150,7 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     await pair.apply([routed("entry")], [routed("exit")]);
     try {
       expect((await check("b")).code).toBe(0);
-      expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+      expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
       expect(await pair.ask("tcp", "10.71.3.2", 10)).toMatchObject({ outcome: "answered" });
     } finally {
       for (const host of ["a", "b"] as const) await world.inside(host, "ip", "route", "del", "default");

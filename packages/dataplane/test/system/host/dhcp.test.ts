@@ -75,7 +75,7 @@ describeUnlessMissing(missing, "service interfaces with DHCP, on one parent", ()
     await pair.active("a");
     await by((await addressOf(LINK)) ?? "");
     expect(await pair.ask("tcp", "10.71.3.2", 1_000)).toMatchObject({ outcome: "answered" });
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
   });
 
   test("the lease is renewed, and the address stays", async () => {

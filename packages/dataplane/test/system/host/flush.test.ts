@@ -47,7 +47,7 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     await pair.active("a");
     await expect.poll(() => probe.tried()).toBeGreaterThan(tried + 20);
     expect(await probe.leaked()).toBe(leaked);
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
   });
 
   test("does not leak traffic while no data plane runs, and the gateway's other traffic continues", async () => {
@@ -58,6 +58,6 @@ describeUnlessMissing(missing, "kernel state that another program removes", () =
     expect(await probe.leaked()).toBe(leaked);
     expect(await hasTable()).toBe(false);
     // This traffic belongs to no service: it goes from the client to the other side of host a.
-    expect(await pair.pingInTurn("10.71.2.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.2.2")).toContain("3 received");
   });
 });

@@ -26,7 +26,7 @@ describeUnlessMissing(await missingForWorld(), "data planes that may not create 
   test.each(["10.71.3.2", "fd71:3::2"])("carry TCP, UDP and ICMP to %s", async (server) => {
     expect(await pair.ask("tcp", server, 100_000)).toMatchObject({ outcome: "answered", bytes: 100_000 });
     expect(await pair.ask("udp", server, 10)).toMatchObject({ outcome: "answered", answers: 10 });
-    expect(await pair.pingInTurn(server)).toContain("3 received");
+    expect(await pair.pingAtOnce(server)).toContain("3 received");
   });
 
   test("say that they did not test the host's firewall", async () => {

@@ -42,7 +42,7 @@ describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => 
     await expect.poll(() => pair.ping("10.71.2.2"), { timeout: 15_000 }).toContain("3 received");
     const { tempest } = await pair.service("a", SERVICE_ROUTED);
     expect(tempest.packets_in).toBe(0);
-    expect(await pair.pingInTurn("10.71.3.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.3.2")).toContain("3 received");
   });
 
   test("reports a route without effect", async () => {
@@ -81,6 +81,6 @@ describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => 
     expect(await forwarding()).toBe("1\n1");
     await pair.process("a").end("SIGTERM");
     expect(await forwarding()).toBe("1\n1");
-    expect(await pair.pingInTurn("10.71.2.2")).toContain("3 received");
+    expect(await pair.pingAtOnce("10.71.2.2")).toContain("3 received");
   });
 });

@@ -78,7 +78,7 @@ describeUnlessMissing(await missingForWorld(), "the tunnel's keys", () => {
     await pair.restart("b");
     await announced();
     await pair.active("b");
-    expect((await pair.pingInTurn(SERVER)).match(/bytes from/g)?.length).toBe(3);
+    expect((await pair.pingAtOnce(SERVER)).match(/bytes from/g)?.length).toBe(3);
     expect(await runningKey("a")).toBe(before);
     expect((await peersOf("b")).length).toBe(2);
   });
