@@ -27,7 +27,8 @@ const NEEDS = [
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },
   {
     packages: gatewayPackages,
-    files: /test\/system\/((access|firewall|gateway|host|manual|networks|reports)\/|failover|devices\/resolver)/,
+    files:
+      /test\/system\/((access|firewall|gateway|host|manual|networks|reports)\/|failover|tempest\/first-packets|devices\/resolver)/,
     isSystemOnly: true,
     usesNetwork: true,
   },

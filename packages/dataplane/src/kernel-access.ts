@@ -5,8 +5,8 @@ import { kernelConntrack } from "./linux/netlink/conntrack.ts";
 import { kernelHtbCounters } from "./linux/netlink/htb-counters.ts";
 import { kernelGeneration } from "./linux/netlink/nft-generation.ts";
 import { kernelTableReader } from "./linux/netlink/nft-table.ts";
+import { kernelReceiveTuning } from "./linux/netlink/receive-tuning.ts";
 import { kernelSetCounters } from "./linux/netlink/set-counters.ts";
-import { kernelUdpGro } from "./linux/netlink/udp-gro.ts";
 import { createRunner, runnerInside } from "./linux/runner.ts";
 import { procSysctls } from "./linux/sysctl.ts";
 import type { KernelAccess } from "./reconcile/namespace-writer.ts";
@@ -17,7 +17,7 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   const generation = kernelGeneration();
   const changeWatch = kernelChangeWatch();
   const htbCounters = kernelHtbCounters();
-  const udpGro = kernelUdpGro(namespace !== undefined);
+  const tuneReceiving = kernelReceiveTuning(namespace !== undefined);
   const setCounters = kernelSetCounters();
   const readTable = kernelTableReader();
   return {
@@ -30,6 +30,6 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
     deleteFlows: kernelConntrack(within),
     removeFormerPolicies: () => within(removeFormerPolicies),
     sysctls: procSysctls(within),
-    udpGro: { enable: (links, tunnel) => within(() => udpGro.enable(links, tunnel)) },
+    tuneReceiving: (links) => within(() => tuneReceiving(links)),
   };
 }

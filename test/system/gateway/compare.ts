@@ -259,6 +259,7 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
         `whole ${address} 9000`,
         `fragmented ${address} 9000`,
         `traceroute ${address}`,
+        `repeat 10 echo-burst ${address}`,
         ...[9002, 9003].map((port) => `connect ${address} ${port}`),
         ...[2, 20, 64].map((hopLimit) => `header ${address} ${hopLimit}`),
       ]),

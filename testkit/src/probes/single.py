@@ -4,8 +4,10 @@ keep-busy ADDRESS: keeps a connection busy and sends datagrams until its input e
     connection lasted.
 """
 import errno
+import itertools
 import json
 import os
+import random
 import re
 import socket
 import struct
@@ -16,6 +18,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 WAIT_S = 2
+BURST_PACKETS = 6
+ECHO_NUMBERS = itertools.count(random.randrange(60_000))
 IP_MTU_DISCOVER, IPV6_MTU_DISCOVER, DO_NOT_FRAGMENT = 10, 23, 3
 
 
@@ -144,19 +148,39 @@ def marked(address, mark):
         return "refused" if connection.connect_ex((address, 9003)) == errno.ECONNREFUSED else "no answer"
 
 
-def echo(address):
+def echo(address, count=1):
+    """Sends the echo requests of one new flow at once. The flow counts as answered if every request gets its reply."""
     is6 = ":" in address
     with socket.socket(family_of(address), socket.SOCK_RAW, 58 if is6 else 1) as sock:
         sock.settimeout(WAIT_S)
         sock.connect((address, 0))
-        number = threading.get_native_id() % 60_000
-        sock.send(struct.pack("!BBHHH", 128 if is6 else 8, 0, 0xF7FF - number, number, 0))
+        number = next(ECHO_NUMBERS) % 60_000
+        missing = set(range(count))
+        for sequence in missing:
+            sock.send(struct.pack("!BBHHH", 128 if is6 else 8, 0, 0xF7FF - number - sequence, number, sequence))
         ends_at = time.monotonic() + WAIT_S
-        while time.monotonic() < ends_at:
-            kind, answered = struct.unpack_from("!B3xH", sock.recv(99), 0 if is6 else 20)
+        while missing and time.monotonic() < ends_at:
+            kind, answered, sequence = struct.unpack_from("!B3xHH", sock.recv(99), 0 if is6 else 20)
             if (kind, answered) == (129 if is6 else 0, number):
-                return "answered"
-        return "no answer"
+                missing.discard(sequence)
+        return "no answer" if missing else "answered"
+
+
+def datagram_burst(address, port):
+    """Sends the datagrams of one new flow at once. Their sizes grow, so that GRO does not coalesce them."""
+    with socket.socket(family_of(address), socket.SOCK_DGRAM) as sock:
+        sock.settimeout(WAIT_S)
+        for sequence in range(BURST_PACKETS):
+            sock.sendto(bytes(64 + sequence), (address, int(port)))
+        for _ in range(BURST_PACKETS):
+            sock.recv(999)
+        return "answered"
+
+
+def repeat(count, *probe):
+    """Repeats a probe until it has been answered `count` times, or fails once."""
+    is_answered = all(outcome(" ".join(probe)) == "answered" for _ in range(int(count)))
+    return "answered" if is_answered else "no answer"
 
 
 def inside(namespace, *probe):
@@ -180,7 +204,10 @@ def advertise():
 
 KINDS = {
     "in": inside,
+    "repeat": repeat,
     "echo": echo,
+    "echo-burst": lambda address: echo(address, BURST_PACKETS),
+    "udp-burst": datagram_burst,
     "marked": marked,
     "advertise": advertise,
     "tcp": tcp,

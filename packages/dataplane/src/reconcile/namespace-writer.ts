@@ -5,12 +5,12 @@ import type { DeleteFlows } from "../linux/netlink/conntrack.ts";
 import type { HtbCounters } from "../linux/netlink/htb-counters.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { ReadTable } from "../linux/netlink/nft-table.ts";
+import type { TuneReceiving } from "../linux/netlink/receive-tuning.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
-import type { UdpGro } from "../linux/netlink/udp-gro.ts";
 import type { Runner, RunResult } from "../linux/runner.ts";
 import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
 import { type DesiredObjects, type DesiredSysctl, hasSameObjects } from "../planning/desired.ts";
-import { NFT_TABLE } from "../planning/names.ts";
+import { DEVICE_LINK, NFT_TABLE } from "../planning/names.ts";
 import { argumentsOf, type Change, type Changes, changesBetween, type LinkRemoval } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";
 import { TableWriter } from "./table-writer.ts";
@@ -26,7 +26,7 @@ export interface KernelAccess {
   readonly deleteFlows: DeleteFlows;
   readonly removeFormerPolicies: () => void;
   readonly sysctls: Sysctls;
-  readonly udpGro: UdpGro;
+  readonly tuneReceiving: TuneReceiving;
 }
 
 /** Stores the original values of foreign sysctls. */
@@ -63,8 +63,8 @@ export class NamespaceWriter {
   readonly #isInner: boolean;
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
-  /** The observation for whose interfaces GRO has been enabled. */
-  #observedWithGro: ObservedKernel | undefined;
+  /** The observation for whose interfaces RPS and GRO have been enabled. */
+  #lastTuned: ObservedKernel | undefined;
   #isChangedSinceApply = false;
   /** The last comparison. It is valid until the desired or the observed state changes. */
   #compared:
@@ -107,13 +107,13 @@ export class NamespaceWriter {
     await this.#runIp(changes.additions);
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
-    if (hasLines || this.#observed !== this.#observedWithGro) this.#enableGro(desired);
+    if (hasLines || this.#observed !== this.#lastTuned) this.#tuneTunnels(desired);
     // Read the state again, because the kernel does not report all changes, for example to aliases and neighbours.
     if (hasLines) this.forget();
     // All changes so far were this writer's own. Ask for another pass if something is missing although no program
     // reported an error.
     const pending = await this.pending(desired);
-    this.#observedWithGro = this.#observed;
+    this.#lastTuned = this.#observed;
     this.#isChangedSinceApply = pending.some(({ error }) => error === undefined);
     return {
       added: [...changes.creations, ...changes.foundations, ...changes.additions].map(argumentsOf),
@@ -164,10 +164,10 @@ export class NamespaceWriter {
     return this.#compared.changes;
   }
 
-  #enableGro({ links }: DesiredObjects): void {
-    const tunnels = links.filter((link) => link.kind === "vxlan");
-    const names = tunnels.map(({ name }) => name);
-    if (tunnels[0] !== undefined) this.access.udpGro.enable(names, tunnels[0].lower);
+  #tuneTunnels({ links }: DesiredObjects): void {
+    const vxlan = links.filter((link) => link.kind === "vxlan");
+    const wireguard = links.filter(({ name }) => name === vxlan[0]?.lower || name === DEVICE_LINK);
+    this.access.tuneReceiving({ wireguard: wireguard.map(({ name }) => name), vxlan: vxlan.map(({ name }) => name) });
   }
 
   #hasKernelChanged(): boolean {

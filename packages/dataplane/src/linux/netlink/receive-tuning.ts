@@ -1,35 +1,45 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { lastError, libc } from "../libc.ts";
 import { attribute, genericFamily, nested, requestGeneric } from "./netlink.ts";
 
 /**
- * UDP GRO: the kernel coalesces datagrams of one flow that leave a tunnel close together, forwards them as one packet,
+ * Configures how the kernel receives packets from Arctic's tunnels.
+ *
+ * Receive packet steering (RPS) queues each flow on one CPU, which then processes its packets one by one. Without RPS,
+ * VXLAN and the kernel's WireGuard pass a whole batch through the prerouting hook before any packet is forwarded. Each
+ * packet of a new flow then creates a conntrack entry, and for some protocols, such as ICMP, many kernels drop all but
+ * the first packet. RPS on WireGuard also keeps a flow in order while its datagrams wait for GRO, because WireGuard's
+ * threads move between CPUs.
+ *
+ * With UDP GRO, the kernel coalesces datagrams of one flow that leave a tunnel close together, forwards them as one packet,
  * and segments them again on the outgoing interface. Without GRO, each packet passes all routes and rules separately.
  */
-export interface UdpGro {
-  /** Enables GRO on interfaces above the tunnel, if the kernel supports it. Idempotent. */
-  enable(links: readonly string[], tunnel: string): void;
+
+/** The names of the tunnel interfaces in one namespace. */
+export interface TunnelLinks {
+  readonly wireguard: readonly string[];
+  readonly vxlan: readonly string[];
 }
 
+/** Enables RPS on all these interfaces, and GRO on the VXLAN devices, as far as the kernel allows. Idempotent. */
+export type TuneReceiving = (links: TunnelLinks) => void;
+
 /** @param isInner whether the calls run in the inner namespace, whose interfaces /sys does not show. */
-export function kernelUdpGro(isInner: boolean): UdpGro {
+export function kernelReceiveTuning(isInner: boolean): TuneReceiving {
   let sys: string | undefined;
-  return {
-    enable: (links, tunnel) => {
+  return ({ wireguard, vxlan }) => {
+    const ethtool = vxlan.length === 0 ? undefined : genericFamily("ethtool");
+    for (const link of [...wireguard, ...vxlan]) {
       try {
         sys ??= isInner ? mountSysfs() : "/sys";
-        keepFlowsTogether(`${sys}/class/net/${tunnel}`);
-        const ethtool = genericFamily("ethtool");
-        for (const link of links) {
-          const path = `${sys}/class/net/${link}/gro_flush_timeout`;
-          if (ethtool === undefined || !existsSync(path) || readFileSync(path, "utf8").trim() === WAIT_NS) continue;
-          if (setFeature(ethtool, link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
-        }
+        const folder = `${sys}/class/net/${link}`;
+        enableRps(folder);
+        if (ethtool !== undefined && !wireguard.includes(link)) enableGro(ethtool, link, folder);
       } catch {
-        // The tunnel is gone, or the kernel does not support this. Packets are then forwarded one by one.
+        // The interface is gone, /sys is read-only, or the kernel lacks the feature. The interface keeps its defaults.
       }
-    },
+    }
   };
 }
 
@@ -49,14 +59,15 @@ function mountSysfs(): string {
   return `/proc/self/fd/${mount}`;
 }
 
-/**
- * Enables RPS, which pins each flow to one CPU as it leaves the tunnel. Datagrams wait on their CPU to be coalesced,
- * and WireGuard's threads move between CPUs, so a flow's datagrams could otherwise be reordered.
- */
-function keepFlowsTogether(tunnelFolder: string): void {
-  const path = `${tunnelFolder}/queues/rx-0/rps_cpus`;
+/** Reading the CPUs is slow, and a hub has hundreds of interfaces. */
+let maskOfAllCpus: string | undefined;
+
+/** Keeps a mask that the administrator has set. */
+function enableRps(folder: string): void {
+  const path = `${folder}/queues/rx-0/rps_cpus`;
   if (/[1-9a-f]/.test(readFileSync(path, "utf8"))) return;
-  writeFileSync(path, cpuMask(cpus().length));
+  maskOfAllCpus ??= cpuMask(cpus().length);
+  writeFileSync(path, maskOfAllCpus);
 }
 
 /** The mask of the first `count` CPUs in the format of /sys: hexadecimal, in groups of 32 bits, highest group first. */
@@ -70,6 +81,12 @@ export function cpuMask(count: number): string {
 
 /** How long a datagram waits for the next datagram of its flow, in nanoseconds. */
 const WAIT_NS = "50000";
+
+function enableGro(ethtool: number, link: string, folder: string): void {
+  const path = `${folder}/gro_flush_timeout`;
+  if (readFileSync(path, "utf8").trim() === WAIT_NS) return;
+  if (setFeature(ethtool, link, "rx-udp-gro-forwarding")) writeFileSync(path, WAIT_NS);
+}
 
 const ETHTOOL_MSG_FEATURES_SET = 12;
 const ETHTOOL_A_FEATURES_HEADER = 1;
