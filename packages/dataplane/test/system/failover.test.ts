@@ -109,7 +109,8 @@ describeUnlessMissing(missing, "a network behind two exits", () => {
       const share = async (host: "b" | "c", priority: number): Promise<void> => {
         const file = await world.file(`${host}.conf`, conf.replace("priority 120", `priority ${priority}`));
         const pids = ["-p", `${file}.pid`, "-r", `${file}.vrrp`];
-        world.start(host, KEEPALIVED, "--dont-fork", "--log-console", "--use-file", file, ...pids);
+        // When keepalived stops, it may send SIGKILL to its own process group, which must not include the test runner.
+        world.start(host, "setsid", KEEPALIVED, "--dont-fork", "--log-console", "--use-file", file, ...pids);
       };
       await Promise.all([share("b", 120), share("c", 100)]);
       const isAt = async (host: "b" | "c"): Promise<boolean> =>
