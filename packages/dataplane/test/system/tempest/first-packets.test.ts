@@ -57,10 +57,21 @@ describeUnlessMissing(await missingForWorld(), "a flow that starts with a burst"
       return counters.reduce((sum, [, count]) => sum + Number(count), 0);
     }
 
-    test.each(BURSTS)("loses no packet: %s", async (burst) => {
+    async function expectWhole(burst: string): Promise<void> {
       const before = await clashesAtExit();
       const outcome = await outcomeOf(pair.world, "client", `repeat ${FLOWS} ${burst}`);
       expect({ outcome, clashes: (await clashesAtExit()) - before }).toEqual({ outcome: "answered", clashes: 0 });
+    }
+
+    test.each(BURSTS)("loses no packet: %s", (burst) => expectWhole(burst));
+
+    test("loses no packet after the tunnel's interfaces were created anew", async () => {
+      const atExit = hasInnerNamespace ? pair.world.behindVeth : pair.world.inside;
+      await atExit("b", "ip", "link", "delete", "tempest0");
+      await untilReachable(pair.world, "client", "10.71.3.2");
+      // Traffic may pass before the reconciler has finished. A plan is acknowledged only after its pass.
+      await connect(pair);
+      await expectWhole("echo-burst 10.71.3.2");
     });
   });
 
