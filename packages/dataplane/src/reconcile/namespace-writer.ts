@@ -97,6 +97,8 @@ export class NamespaceWriter {
       ...changes.creations,
     ]);
     await onLinksChanged?.();
+    // Tune new interfaces before they get their addresses and routes.
+    if (hasLines || this.#observed !== this.#lastTuned) this.#tuneTunnels(desired);
     // Restore foreign sysctls while the old table still protects them, and write new values only once the new table
     // does.
     await this.#setSysctls(desired.sysctls.filter(({ path, isForeign }) => !isForeign || path in this.#store.journal));
@@ -107,7 +109,6 @@ export class NamespaceWriter {
     await this.#runIp(changes.additions);
     await this.runTc(changes.limits);
     await this.#runIp(changes.removals);
-    if (hasLines || this.#observed !== this.#lastTuned) this.#tuneTunnels(desired);
     // Read the state again, because the kernel does not report all changes, for example to aliases and neighbours.
     if (hasLines) this.forget();
     // All changes so far were this writer's own. Ask for another pass if something is missing although no program

@@ -69,8 +69,6 @@ describeUnlessMissing(await missingForWorld(), "a flow that starts with a burst"
       const atExit = hasInnerNamespace ? pair.world.behindVeth : pair.world.inside;
       await atExit("b", "ip", "link", "delete", "tempest0");
       await untilReachable(pair.world, "client", "10.71.3.2");
-      // Traffic may pass before the reconciler has finished. A plan is acknowledged only after its pass.
-      await connect(pair);
       await expectWhole("echo-burst 10.71.3.2");
     });
   });
