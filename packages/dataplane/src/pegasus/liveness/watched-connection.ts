@@ -215,7 +215,9 @@ export class WatchedConnection<Socket> {
   }
 
   #conclude(presence: Presence, { hasUndeliveredData }: EndpointSample): void {
-    this.#awaited = "nothing";
+    // The kernel retries undelivered data by itself, so look for the answer in every round. If this waited for the
+    // host's turn, the muted sender could miss a retransmission, which doubles its pause.
+    this.#awaited = presence !== "present" && hasUndeliveredData ? "data" : "nothing";
     this.#setPresence(presence);
     this.#tolerateSilence(presence !== "present" && !hasUndeliveredData);
   }

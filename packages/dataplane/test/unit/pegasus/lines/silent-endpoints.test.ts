@@ -237,3 +237,26 @@ describe("a server with 300 idle connections", () => {
     expect(connections.filter(({ client }) => client.isReset)).toHaveLength(300);
   });
 });
+
+test.each([
+  ["server", "client"],
+  ["client", "server"],
+] as const)("a %s may send again within a round after a late retransmission has reached its %s", (from, to) => {
+  for (const others of [0, 5, 50]) {
+    const { time, connect } = simulateSites();
+    const machines = { client: machine(1), server: machine(2) };
+    const transfer = connect(machines.client, machines.server);
+    for (let count = 0; count < others; count += 1) connect(machines.client, machines.server);
+    time.run(5000);
+    machines[to].isUp = false;
+    transfer[to].retransmitEveryMs = 26_000;
+    transfer[from].receiveByte();
+    time.run(15_000);
+    machines[to].isUp = true;
+    time.run(10_000);
+    expect(transfer[from].mute).toBe("everything");
+    time.run(2200);
+    expect(transfer[to].deliveredBytes).toBe(1);
+    expect(transfer[from].mute, `beside ${others} idle connections`).toBe("nothing");
+  }
+});

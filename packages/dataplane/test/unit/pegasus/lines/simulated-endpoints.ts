@@ -40,6 +40,7 @@ export class SimulatedSocket {
   #bytesInFlight = 0;
   /** Whether the application has stopped reading, so that data waits in the socket. */
   isPaused = false;
+  retransmitEveryMs = 1000;
   probes = 0;
   deliveredBytes = 0;
   isReset = false;
@@ -110,7 +111,7 @@ export class SimulatedSocket {
   #transmit(): void {
     if (this.isReset || this.#bytesInFlight === 0) return;
     if (this.isPaused || !this.#reachMachine()) {
-      this.#time.after(1000, () => this.#transmit());
+      this.#time.after(this.retransmitEveryMs, () => this.#transmit());
       return;
     }
     this.deliveredBytes += this.#bytesInFlight;
