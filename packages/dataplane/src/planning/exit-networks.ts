@@ -19,7 +19,7 @@ const MAX_REMEMBERED = 4096;
 
 /** Merges the host's current networks with the remembered networks, and drops networks that no leg uses. Pure. */
 export function exitNetworksFrom(table: RouteTable, host: HostInfo): Cidr[] {
-  const { routes, links, exitNetworks } = host;
+  const { routes, links } = host;
   const usable = routes.filter(({ network, links }) => network.prefix > 0 && links.length > 0);
   const forAll = usable.filter(({ selectors }) => selectors === undefined);
   const present = [...connectedNetworksOf(links), ...forAll].map(({ network }) => network);
@@ -27,7 +27,7 @@ export function exitNetworksFrom(table: RouteTable, host: HostInfo): Cidr[] {
   const reached = new Prefixes(present);
   const isInner = ({ network }: HostRoute): boolean => reached.longestAround(network) !== undefined;
   const inner = new Set(usable.filter(isInner).map(({ network }) => formatCidr(network)));
-  const others = [...usable.map(({ network }) => formatCidr(network)), ...exitNetworks];
+  const others = [...usable.map(({ network }) => formatCidr(network)), ...stillRemembered(table, host, present)];
   const all = [...present, ...others.flatMap((text) => (inner.has(text) ? [] : (parseCidr(text) ?? [])))];
   const known = distinct(all.filter(({ prefix }) => prefix > 0));
   const ofExits = table
@@ -43,6 +43,27 @@ export function exitNetworksFrom(table: RouteTable, host: HostInfo): Cidr[] {
     .sort((a, b) => a.family - b.family || Number(a.network - b.network) || a.prefix - b.prefix);
 }
 
+/**
+ * Leaves out the remembered networks that lie in a current LAN, or in a current route that the plan names as this
+ * site's. Their packets stay in the site, as after a host route is deleted or a subnet is widened.
+ */
+function stillRemembered(table: RouteTable, host: HostInfo, present: readonly Cidr[]): string[] {
+  const ofExits = table.legsBy("exit").flatMap((leg) => realDestinations(leg, table));
+  const named = new Prefixes(
+    [...table.networks.map(({ real }) => real), ...ofExits].filter(({ prefix }) => prefix > 0),
+  );
+  const site = new Prefixes([...lansOf(host), ...present.filter((one) => named.longestAround(one) !== undefined)]);
+  return host.exitNetworks
+    .flatMap((text) => parseCidr(text) ?? [])
+    .filter((network) => site.longestAround(network) === undefined)
+    .map(formatCidr);
+}
+
+function lansOf(host: HostInfo): Cidr[] {
+  const uplinks = uplinksOf(host);
+  return connectedNetworksOf(host.links).flatMap(({ link, network }) => (uplinks.has(link.name) ? [] : network));
+}
+
 /** The networks that entries send replies to. If a service does not name its clients, they may be in any LAN. */
 function clientsOfEntries(table: RouteTable, host: HostInfo): Cidr[] {
   const entries = table.legsBy("entry");
@@ -52,13 +73,7 @@ function clientsOfEntries(table: RouteTable, host: HostInfo): Cidr[] {
   ]);
   const named = sources.flatMap((source) => (source === undefined || source.prefix === 0 ? [] : source));
   if (named.length === sources.length) return named;
-  const uplinks = uplinksOf(host);
-  const lans = connectedNetworksOf(host.links).filter(({ link }) => !uplinks.has(link.name));
-  return [
-    ...named,
-    ...lans.map(({ network }) => network),
-    ...host.exitNetworks.flatMap((text) => parseCidr(text) ?? []),
-  ];
+  return [...named, ...lansOf(host), ...host.exitNetworks.flatMap((text) => parseCidr(text) ?? [])];
 }
 
 /** The host's own networks, if its devices may send to them. */

@@ -35,6 +35,8 @@ export class Interfaces {
   async complete(gateway: Gateway, hasTwoUplinks: boolean): Promise<void> {
     const { first, second, lan } = this.#byGateway[gateway];
     await shell(this.#sites, gateway, "ip route delete default", ...configuration(first), ...configuration(lan));
+    // No network manager restores this route. Once an event has removed it, the LAN's own route must take over.
+    await shell(this.#sites, gateway, `ip route add ${LANS[gateway]}.10 dev ${lan.name}`);
     if (hasTwoUplinks) await shell(this.#sites, gateway, ...this.#creation(gateway, second), ...configuration(second));
   }
 

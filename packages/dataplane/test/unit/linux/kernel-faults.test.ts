@@ -236,6 +236,36 @@ test.each([
   );
 });
 
+describe("a route that is gone", () => {
+  /** Whether an exit to `destination` still guards the network `gone`. */
+  function isGuarded(destination: string, gone: string, lan: string, uplink: string, more?: [string, string]) {
+    const of = plan([service(ROUTED, "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: destination }] })]);
+    const links = [link("lan0", [lan]), link("wan0", [uplink])];
+    const routes = [...routesOf(links), route("0.0.0.0/0", "wan0"), ...(more === undefined ? [] : [route(...more)])];
+    const host = hostInfoFor(of, { links, routes, exitNetworks: [gone] });
+    return desiredState(of, host, CONFIG).exitNetworks.includes(gone);
+  }
+  const UPLINK = "203.0.113.2/24";
+  const OTHER_LAN = "192.168.1.1/24";
+
+  test.each<[string, ...Parameters<typeof isGuarded>]>([
+    ["a host route in a LAN", "10.8.0.0/24", "10.8.0.9/32", "10.8.0.1/24", UPLINK],
+    ["a host route in the uplink's served subnet", "10.8.0.0/24", "10.8.0.9/32", OTHER_LAN, "10.8.0.1/24"],
+    ["a LAN that was widened", "10.8.0.0/24", "10.8.0.0/24", "10.8.0.1/23", UPLINK],
+    ["a route that was merged", "10.8.0.0/16", "10.8.1.0/24", OTHER_LAN, UPLINK, ["10.8.0.0/20", "lan0"]],
+  ])("is forgotten if the site still contains it: %s", (_, ...site) => {
+    expect(isGuarded(...site)).toBe(false);
+  });
+
+  test.each<[string, ...Parameters<typeof isGuarded>]>([
+    ["the uplink's subnet", "10.8.0.0/24", "10.8.0.0/24", OTHER_LAN, "10.99.0.2/8"],
+    ["a summary route", "10.8.0.0/16", "10.8.0.0/24", OTHER_LAN, UPLINK, ["10.0.0.0/8", "wan0"]],
+    ["a VPN's half of the default route", "0.0.0.0/0", "10.8.0.0/24", OTHER_LAN, UPLINK, ["0.0.0.0/1", "tun0"]],
+  ])("stays guarded if its packets would leave the site by %s", (_, ...site) => {
+    expect(isGuarded(...site)).toBe(true);
+  });
+});
+
 test("a lost LAN's packets may take its former interface, unless a wider route leads there too", () => {
   const of = plan([service(ROUTED, "exit", { routes: [{ route_id: 1, priority: 0, dest_cidr: "10.71.1.0/24" }] })]);
   const { exitNetworks, expectedRoutes } = desiredState(of, hostInfoFor(of, GATEWAY), CONFIG);
