@@ -88,6 +88,26 @@ describeUnlessMissing(await missingForWorld(), "devices with stock wg-quick", ()
     expect(await succeeds("client", `ping -c 1 -W 1 ${BEHIND_NEW_HOST}`)).toBe(false);
   });
 
+  test("a split tunnel gets the same ICMP errors from another site as a client in the LAN", async () => {
+    const cases = [
+      ["ping -c 1 -w 6 192.168.2.99", "Destination Host Unreachable"],
+      [`ping -c 1 -w 2 -M do -s 1200 ${ADDRESSES.server}`, /mtu ?= ?1000/],
+      [`traceroute -n -q 1 -f 30 -U -p 9 ${ADDRESSES.server}`, "!X"],
+      [`ping -c 1 -w 2 -t 1 ${ADDRESSES.server}`, /From 192\.168\.1\.1 .*Time to live exceeded/],
+    ] as const;
+    await arctic("access allow --name errors --from laptop,site-a --to site-b --ports icmp");
+    await must("site-b", `ip route add ${ADDRESSES.server} dev lan0 mtu lock 1000`);
+    for (const machine of ["client", "laptop"] as const) {
+      await expect.poll(() => pings(machine, "server"), PATIENT).toBe(true);
+      for (const [line, error] of cases) {
+        const output = async () => (await sites.run(machine, line)).output;
+        await expect.poll(output, { ...PATIENT, message: `${machine}: ${line}` }).toMatch(error);
+      }
+    }
+    await must("site-b", `ip route delete ${ADDRESSES.server}`);
+    await arctic("access delete errors --yes");
+  });
+
   test("doctor names a firewall that closes the port", async () => {
     const chain = "chain input { type filter hook input priority 0; udp dport 51830 drop; }";
     await must("site-a", `nft 'table inet site { ${chain}; }'`);

@@ -2,6 +2,7 @@
 
     serve ADDRESS                   listens on port 7000 and 7001. UDP port 7069 answers from another port, as TFTP does.
     ask tcp|udp ADDRESS PORT        prints the answer, the name of the error, or "silence"
+    ask udp ADDRESS PORT SIZE       the same, with SIZE bytes in the message and in its answer
     hold tcp|udp ADDRESS PORT       prints "open", asks until that fails, and prints "ended"
 """
 import errno, socket, sys, threading, time
@@ -30,9 +31,9 @@ def serve_tcp(server):
 
 def serve_udp(server, port):
     while True:
-        _, client = server.recvfrom(100)
+        message, client = server.recvfrom(2000)
         sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM) if port == OTHER_PORT else server
-        sender.sendto(client[0].encode(), client)
+        sender.sendto(client[0].encode().ljust(len(message)), client)
 
 
 def serve(address):
@@ -45,7 +46,7 @@ def serve(address):
     print("listening", flush=True)
 
 
-def client_of(protocol, address, port):
+def client_of(protocol, address, port, size=1):
     """Returns a function that sends one message and returns the answer."""
     client = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, KINDS[protocol])
     client.settimeout(3)
@@ -53,7 +54,7 @@ def client_of(protocol, address, port):
         client.connect((address, port))
 
     def ask():
-        client.sendto(b"?", (address, port))
+        client.sendto(b"?" * size, (address, port))
         answer, server = client.recvfrom(100)
         return answer.decode() + (f" from {server[0]}" if port == OTHER_PORT else "")
 
@@ -64,7 +65,7 @@ def main(command, *words):
     if command == "serve":
         return serve(*words)
     try:
-        ask = client_of(words[0], words[1], int(words[2]))
+        ask = client_of(words[0], words[1], *map(int, words[2:]))
         answer = ask()
         print(answer if command == "ask" else "open", flush=True)
         while command == "hold" and ask():

@@ -90,6 +90,36 @@ describeUnlessMissing(await missingForWorld(), "a device and its gateway's own s
     await expectAnswer("laptop", "tcp 10.71.3.10 7001", LAPTOP);
   });
 
+  test.each(["10.71.3", "10.203.3"])("the gateway's ICMP errors about %s.0/24 reach a split tunnel", async (prefix) => {
+    const expectError = (options: string, error: RegExp) =>
+      expect
+        .poll(() => site.shell("laptop", `ping -c 1 -w 6 ${options} 2>&1 || :`), { timeout: 30_000 })
+        .toMatch(error);
+    await site.apply({ cidr: LAN, as: MAPPED, ports: ["icmp"] });
+    await site.shell("gateway", "ip route replace 10.71.3.98 dev lan0 mtu lock 1000");
+    await expectAnswer("laptop", `udp ${prefix}.10 7000`, "EHOSTUNREACH");
+    await expectAnswer("laptop", `udp ${prefix}.1 7000`, "EHOSTUNREACH");
+    await expectError(`${prefix}.99`, /Destination Host Unreachable/);
+    await expectError(`-M do -s 1200 ${prefix}.98`, /mtu ?= ?1000/);
+    await expectError(`-t 1 ${prefix}.10`, /From 10\.71\.3\.1 .*Time to live exceeded/);
+  });
+
+  test.each([false, true])("a device learns the path MTU from its replies, too (mapped: %s)", async (seesMapped) => {
+    const server = seesMapped ? "10.203.3.10" : "10.71.3.10";
+    await site.apply({ cidr: LAN, as: MAPPED, seesMapped });
+    await site.shell("gateway", "ip route replace 10.71.3.10 dev lan0 mtu lock 1000");
+    await expectAnswer("server", `udp ${LAPTOP} 7000 1200`, server);
+    await site.shell("gateway", "ip route delete 10.71.3.10");
+  });
+
+  test("a server stays reachable after its host route is deleted", async () => {
+    for (const change of ["add", "delete"]) {
+      await site.shell("gateway", `ip route ${change} 10.71.3.10 dev lan0`);
+      await site.apply({ cidr: LAN });
+      await expectSource("laptop", "10.71.3.10", LAPTOP);
+    }
+  });
+
   test("IPv6 is refused at once, to the internet, the LAN and the gateway", async () => {
     await site.apply({ cidr: LAN });
     for (const address of ["2001:db8::10", "fd71:3::10", "fd71:3::1"]) {
