@@ -53,7 +53,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "examples/monitoring/*.test.ts",
   "examples/{react,registry}/*.test.ts",
   "test/browser/{devices,input,own-changes,tabs,team-tabs,traffic}.test.ts",
-  "test/browser/{company,link-history,names,people}.test.ts",
+  "test/browser/{company,late-responses,link-history,names,people}.test.ts",
   "packages/agent/test/integration/{clock-skew,faults,kills,restore}.test.ts",
   "packages/agent/test/integration/trust/{authority,change-sets,conflicts,gateways,peer-removal,stolen-key}.test.ts",
   "packages/agent/test/integration/api/history.test.ts",

@@ -87,7 +87,15 @@ function showError(error: unknown): void {
   update({ errorText, ...(isSignedOut ? { session: "signed_out" } : {}) });
 }
 
-const NOTHING_STALE = { all: false, overview: false, records: false, peers: false, servers: false, license: false };
+const NOTHING_STALE = {
+  all: false,
+  overview: false,
+  records: false,
+  peers: false,
+  access: false,
+  servers: false,
+  license: false,
+};
 /** The data that has to be read again. One refresh covers many events. */
 let stale = { ...NOTHING_STALE, all: true };
 const staleServices = new Set<string>();
@@ -96,39 +104,29 @@ const REFRESH_AFTER_MS = 200;
 /** If more services than this have changed, the whole list is reloaded. */
 const FULL_RELOAD_ABOVE = 10;
 
+/**
+ * Marks what has to be read again. The event's own values are not stored, because an older response may still be on its
+ * way and would replace them.
+ */
 function applyEvent(event: ClusterEvent): void {
-  const { peers, services } = currentState();
   switch (event.type) {
     case "opened":
       // Events are not replayed, so the lists are read after the stream has opened.
       stale.all = true;
       break;
     case "peer_state":
-      setPeers(
-        peers.map((peer) =>
-          peer.id === event.peer_id ? { ...peer, state: event.state, is_down: event.is_down } : peer,
-        ),
-      );
-      if (!peers.some(({ id }) => id === event.peer_id)) stale.peers = true;
+      stale.peers = true;
       break;
-    case "service_state": {
-      const { local_role, state, reason } = event;
-      const seen = services.find(({ id }) => id === event.service_id);
-      if (seen === undefined) staleServices.add(event.service_id);
-      else {
-        const { reason: _, ...rest } = seen;
-        const next = { ...rest, local_role, state, ...(reason === undefined ? {} : { reason }) };
-        update({ services: services.map((service) => (service === seen ? next : service)) });
-      }
+    case "service_state":
+      staleServices.add(event.service_id);
       break;
-    }
     case "record":
     case "record_dropped": {
       const { kind, id } = event.type === "record" ? event.record : event;
       const isGone = event.type === "record_dropped" || "deleted" in event.record;
       stale.records = true;
       if (kind === "policy") stale.servers = true;
-      if (kind !== "service") stale.peers = true;
+      if (kind !== "service") stale = { ...stale, peers: true, access: true };
       // Remove the service after the reads in progress, whose responses may still contain it.
       else if (isGone) void readInTurn(async () => setService(id, undefined));
       else staleServices.add(id);
@@ -190,13 +188,14 @@ async function readEverything(): Promise<void> {
 }
 
 async function readChanges(
-  { records, peers, servers, license }: typeof stale,
+  { records, peers, access, servers, license }: typeof stale,
   services: readonly string[],
 ): Promise<void> {
   if (records) update({ revision: currentState().revision + 1 });
   const configuration = readInTurn(() =>
     Promise.all([
-      ...(peers ? [readPeers(), readAccess(currentState().session)] : []),
+      ...(peers ? [readPeers()] : []),
+      ...(access ? [readAccess(currentState().session)] : []),
       ...(servers ? [readServers(currentState().session)] : []),
       ...(services.length > FULL_RELOAD_ABOVE ? [readServices()] : services.map(readService)),
     ]),
@@ -212,15 +211,9 @@ async function readOverview(): Promise<void> {
   update({ overview: await request<Overview>("GET", "/v1/overview") });
 }
 
+/** Also drops the last report of a peer that is down or gone, because it would still show links and traffic. */
 async function readPeers(): Promise<void> {
-  setPeers(await readPages<Peer>("/v1/peers", "peers"));
-}
-
-/**
- * Stores the peers. Drops the last report of a peer that is down or gone, because it would still show links and
- * traffic.
- */
-function setPeers(all: readonly Peer[]): void {
+  const all = await readPages<Peer>("/v1/peers", "peers");
   const peers = all.filter(({ state }) => state !== "left" && state !== "revoked").sort(byName);
   const up = new Set<string>(peers.flatMap(({ id, is_down }) => (is_down === true ? [] : [id])));
   update({ peers, reportByPeer: new Map([...currentState().reportByPeer].filter(([id]) => up.has(id))) });
@@ -262,7 +255,16 @@ async function readService(id: string): Promise<void> {
   setService(id, service);
 }
 
-/** Updates or removes a service in the state immediately, for example after it was saved. */
+/**
+ * Stores the response to a write, which this agent may not know yet if it has relayed the write. Later reads wait for
+ * that response, so that it cannot replace theirs.
+ */
+export async function showSavedService(saving: Promise<Service>): Promise<Service> {
+  await Promise.all([saving, readInTurn(() => saving.then((saved) => setService(saved.id, saved)))]);
+  return saving;
+}
+
+/** Updates or removes a service in the state immediately. */
 export function setService(id: string, service: Service | undefined): void {
   const others = currentState().services.filter((other) => other.id !== id);
   update({ services: service === undefined ? others : [...others, service].sort(byName) });

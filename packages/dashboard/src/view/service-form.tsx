@@ -3,7 +3,7 @@ import { isUnknownField } from "@arctic/agent/client/portable";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
 import { Card, Field } from "../parts/parts.tsx";
-import { setService } from "../state/live.ts";
+import { showSavedService } from "../state/live.ts";
 import { nameOf } from "../state/names.ts";
 import type { State } from "../state/store.ts";
 
@@ -47,17 +47,17 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
     setSaving(true);
     setRefusal(undefined);
     try {
-      const saved =
+      const reply =
         service === undefined
-          ? await request<Service>("POST", "/v1/services", {
+          ? request<Service>("POST", "/v1/services", {
               body: { ...bodyFrom(named), source_peer_id: draft.source },
               headers: { "if-none-match": "*" },
             })
-          : await request<Service>("PUT", `/v1/services/${service.id}`, {
+          : request<Service>("PUT", `/v1/services/${service.id}`, {
               body: bodyFrom(named, service),
               headers: { "if-match": etag },
             });
-      setService(saved.id, saved);
+      const saved = await showSavedService(reply);
       location.hash = `#/services/${saved.id}`;
     } catch (error) {
       setSaving(false);
