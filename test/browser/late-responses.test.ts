@@ -3,6 +3,7 @@
  * end up with what the API reports. In each test, a peer goes down while a response is on its way.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ServiceId } from "@arctic/core";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { Browser, Page } from "playwright-core";
@@ -16,7 +17,7 @@ describeInBrowser("the dashboard, if an event overtakes a response", () => {
   let office: Office;
   let browser: Browser;
   let page: Page;
-  let serviceId: string;
+  let serviceId: ServiceId;
 
   const target = () => office.cluster.at(1);
   const readTarget = () => office.client.getPeer(target().made.peer_id);
