@@ -23,7 +23,7 @@ import {
   missingClaims,
 } from "./claims.ts";
 import { errorCodeFrom, ProviderFailure, withoutSecrets } from "./failure.ts";
-import { requestProvider } from "./request.ts";
+import { type BodyListener, requestProvider } from "./request.ts";
 
 /** The random values that tie a callback to the sign-in that began it. */
 export interface Attempt {
@@ -81,6 +81,8 @@ export class OpenIdClient {
   readonly #hasUserinfo: boolean;
   readonly #secret: string | undefined;
   readonly #clock: Clock;
+  /** The running renewals, by the refresh token that each has sent. */
+  readonly #listenerByToken = new Map<string, BodyListener>();
 
   static async create(
     metadata: ServerMetadata,
@@ -99,7 +101,7 @@ export class OpenIdClient {
     clock: Clock,
   ) {
     const { supportsPKCE: _, ...server } = metadata as ServerMetadata & { supportsPKCE?: unknown };
-    // `checkTimes` and `#keys` check a token after the library has returned, so that a failed check loses no refresh token.
+    // `checkTimes` checks a token's dates instead, with the agent's clock and a cause of its own.
     const client = { [openid.clockTolerance]: Number.MAX_SAFE_INTEGER };
     this.#configuration = new openid.Configuration(
       server,
@@ -107,7 +109,10 @@ export class OpenIdClient {
       client,
       authenticationFor(openid, metadata, secret),
     );
-    this.#configuration[openid.customFetch] = requestProvider;
+    this.#configuration[openid.customFetch] = (address, outgoing) => {
+      const token = outgoing.body instanceof URLSearchParams ? outgoing.body.get("refresh_token") : null;
+      return requestProvider(address, outgoing, token === null ? undefined : this.#listenerByToken.get(token));
+    };
     this.#configuration.timeout = TIMEOUT_S;
     if (metadata.issuer.startsWith("http:")) openid.allowInsecureRequests(this.#configuration);
     // Tokens come only from the provider, so an unknown key may cause a new request at once.
@@ -154,11 +159,27 @@ export class OpenIdClient {
     onRotated: (next: string) => void,
   ): Promise<Identity | undefined> {
     return this.#translated(refreshToken, async () => {
-      const tokens = await this.#library.refreshTokenGrant(this.#configuration, refreshToken);
-      if (tokens.refresh_token !== undefined && tokens.refresh_token !== refreshToken) onRotated(tokens.refresh_token);
+      const tokens = await this.#refresh(refreshToken, onRotated);
       const claims = await this.#claimsOf(delegation, tokens);
       return claims.sub === undefined ? undefined : identityFrom(delegation, claims);
     });
+  }
+
+  /**
+   * Takes the next refresh token from the raw reply. The library returns no part of a reply that fails one of its checks,
+   * but the provider has already spent the old token.
+   */
+  async #refresh(refreshToken: string, onRotated: (next: string) => void): Promise<Tokens> {
+    let next = refreshToken;
+    this.#listenerByToken.set(refreshToken, (body) => {
+      next = refreshTokenIn(body) ?? refreshToken;
+    });
+    try {
+      return await this.#library.refreshTokenGrant(this.#configuration, refreshToken);
+    } finally {
+      this.#listenerByToken.delete(refreshToken);
+      if (next !== refreshToken) onRotated(next);
+    }
   }
 
   /** Returns the claims of the ID token. The userinfo endpoint supplies the claims that the token lacks. */
@@ -202,6 +223,18 @@ function authenticationFor(openid: Library, metadata: ServerMetadata, secret: st
   return metadata.token_endpoint_auth_methods_supported?.includes("client_secret_post")
     ? openid.ClientSecretPost(secret)
     : openid.ClientSecretBasic(secret);
+}
+
+/** RFC 6749 section 5.1. */
+function refreshTokenIn(body: Buffer): string | undefined {
+  try {
+    // Like `Response.json`, the decoder drops a byte order mark.
+    const token: unknown = JSON.parse(new TextDecoder().decode(body)).refresh_token;
+    return typeof token === "string" && token !== "" ? token : undefined;
+  } catch {
+    // The library reports the malformed reply.
+    return undefined;
+  }
 }
 
 /** RFC 6749 section 5.2. */

@@ -11,14 +11,19 @@ interface Outgoing {
   readonly signal?: AbortSignal | undefined;
 }
 
+export type BodyListener = (body: Buffer) => void;
+
 const MAX_REPLY_BYTES = 1024 * 1024;
 
-/** Like `fetch`, but follows no redirects. Rejects with ProviderFailure if the provider is unreachable or overloaded. */
-export async function requestProvider(address: string, outgoing: Outgoing): Promise<Response> {
+/**
+ * Like `fetch`, but follows no redirects. Rejects with ProviderFailure if the provider is unreachable or overloaded.
+ * @param onBody gets the body of a reply with status 200
+ */
+export async function requestProvider(address: string, outgoing: Outgoing, onBody?: BodyListener): Promise<Response> {
   const url = new URL(address);
   if (!isProtected(url)) throw new ProviderFailure({ cause: "insecure" });
   try {
-    return await responseFrom(await send(url, outgoing));
+    return await responseFrom(await send(url, outgoing), onBody);
   } catch (error) {
     if (error instanceof ProviderFailure) throw error;
     if (error instanceof ProxyFailure)
@@ -43,7 +48,7 @@ function send(url: URL, { method, headers, body, signal }: Outgoing): Promise<In
   });
 }
 
-async function responseFrom(reply: IncomingMessage): Promise<Response> {
+async function responseFrom(reply: IncomingMessage, onBody: BodyListener | undefined): Promise<Response> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of reply as AsyncIterable<Buffer>) {
@@ -53,7 +58,9 @@ async function responseFrom(reply: IncomingMessage): Promise<Response> {
   }
   const { statusCode: status = 500, headers } = reply;
   if (status >= 500 || status === 429) throw new ProviderFailure({ cause: "unreachable", error: `HTTP ${status}` });
+  const body = Buffer.concat(chunks);
+  if (status === 200) onBody?.(body);
   // Without `WWW-Authenticate`, openid-client reports the error code in the body.
   const kept = { "content-type": headers["content-type"] ?? "" };
-  return new Response(size === 0 ? null : Buffer.concat(chunks), { status, headers: kept });
+  return new Response(size === 0 ? null : body, { status, headers: kept });
 }

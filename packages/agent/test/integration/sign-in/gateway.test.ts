@@ -180,7 +180,10 @@ describe("a sign-in", () => {
   const shifted = (seconds: number): Partial<Behaviour> => ({
     editIdToken: (claims) => ({ ...claims, iat: Number(claims.iat) + seconds, exp: Number(claims.exp) + seconds }),
   });
-  const withClaims = (change: object): Partial<Behaviour> => ({ editIdToken: (claims) => ({ ...claims, ...change }) });
+  // Alice's renewals go on meanwhile, and a token without her groups would rightly end her lease.
+  const withClaims = (change: object): Partial<Behaviour> => ({
+    editIdToken: (claims) => (claims.sub === "mallory" ? { ...claims, ...change } : claims),
+  });
 
   it.each<[string, Partial<Behaviour>, string | undefined]>([
     ["a token with a foreign key", { signsWithForeignKey: true }, "token_invalid"],
@@ -286,6 +289,17 @@ describe("the limits before a sign-in", () => {
 });
 
 describe("leases", () => {
+  it("outlast a renewal whose ID token is invalid", async () => {
+    let renewals = 0;
+    provider.behaviour.editIdToken = (claims) => {
+      if (claims.sub !== "alice") return claims;
+      renewals += 1;
+      return renewals === 1 ? { ...claims, aud: "wiki" } : claims;
+    };
+    await until("the retry is over", async () => renewals > 1 || !(await alice.me()).lease.is_active);
+    expect((await alice.me()).lease).toMatchObject({ is_active: true, is_renewed: true });
+  });
+
   it("follow the provider after a restart and a rotation of its keys", async () => {
     await enrolled("carol");
     await gateway.agent.restart(() => provider.rotateKeys());

@@ -1,0 +1,59 @@
+/** The provider accepts each refresh token once, so a gateway that loses the next token ends the person's lease. */
+import type { Delegation } from "@arctic/core/access";
+import {
+  type Behaviour,
+  CLIENT,
+  type IdentityProvider,
+  startIdentityProvider,
+} from "@arctic/testkit/sign-in/identity-provider.ts";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { systemClock } from "../../../src/host/clock.ts";
+import { Provider } from "../../../src/sign-in/provider/provider.ts";
+
+let server: IdentityProvider;
+let provider: Provider;
+let delegation: Delegation;
+let usual: Behaviour;
+
+beforeAll(async () => {
+  server = await startIdentityProvider({ redirectUris: ["https://vpn.example.com/callback"] });
+  usual = { ...server.behaviour };
+  const client = { issuer: server.issuer, client_id: CLIENT.client_id };
+  const groups: Delegation["groups"] = [{ group: "staff", claim: "groups", value: "corp-staff" }];
+  delegation = { ...client, groups } as Delegation;
+  provider = new Provider(client, () => CLIENT.secret, systemClock);
+});
+
+afterAll(() => server?.stop());
+
+/** Returns a function that renews with the person's latest token. */
+async function signedIn(login: string) {
+  let token = await server.addSignedIn(login, ["corp-staff"]);
+  return () =>
+    provider.renew(delegation, token, (next) => {
+      token = next;
+    });
+}
+
+const withClaims = (change: object): Partial<Behaviour> => ({ editIdToken: (claims) => ({ ...claims, ...change }) });
+
+it.each<[string, Partial<Behaviour>, string]>([
+  ["is for another client", withClaims({ aud: "wiki" }), "reply_invalid"],
+  ["is of another issuer", withClaims({ iss: "https://example.com" }), "reply_invalid"],
+  ["has no subject", withClaims({ sub: undefined }), "reply_invalid"],
+  ["has a malformed date", withClaims({ exp: "tomorrow" }), "reply_invalid"],
+  ["has a foreign key", { signsWithForeignKey: true }, "reply_invalid"],
+  ["has expired", withClaims({ exp: 1 }), "clock_skew"],
+  ["omits the groups", withClaims({ groups: undefined, _claim_names: { groups: "src1" } }), "groups_omitted"],
+])("concurrent renewals work again after an ID token that %s", async (_, behaviour, cause) => {
+  const people = [await signedIn("alice"), await signedIn("bob")];
+  Object.assign(server.behaviour, behaviour);
+  const failures = await Promise.all(people.map((renew) => renew().catch((error: unknown) => error)));
+  Object.assign(server.behaviour, usual);
+
+  expect(failures).toMatchObject([{ facts: { cause } }, { facts: { cause } }]);
+  expect(await Promise.all(people.map((renew) => renew()))).toMatchObject([
+    { name: "alice@example.com", groups: ["staff"] },
+    { name: "bob@example.com", groups: ["staff"] },
+  ]);
+});
