@@ -1,5 +1,4 @@
-import { parseArgs } from "node:util";
-import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { container } from "../test/lab/container.ts";
 import { emulator } from "../test/lab/emulator.ts";
 import { Host, numberOf } from "../test/lab/host.ts";
@@ -15,7 +14,7 @@ import { type Row, report } from "./support/report.ts";
  * emulated, so the benchmark compares its CPU time instead of its speed. Run `npm run package` first.
  */
 
-const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
+const { values } = parseFlags({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
 const STREAM_MB = 40;
 const ECHOES = 3_000;
 const SINK_PORT = 7002;

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { BUILT, NODE } from "./dataplane/testbeds.ts";
@@ -10,7 +10,7 @@ import { figure, limited, markdownTable, type Row, report, row, tableOf } from "
  * direction.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     mbps: { type: "string", multiple: true, default: ["10", "100", "1000"] },
     seconds: { type: "string", default: "10" },

@@ -9,10 +9,9 @@
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import type { PeerId, PeerView } from "@arctic/core";
 import type { NetworkPlan, ServiceObservation } from "@arctic/dataplane";
-import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { SAMPLE_EVERY_MS } from "../packages/agent/src/link-history/batcher.ts";
@@ -33,7 +32,7 @@ const END = Date.parse("2027-03-31T00:00:00Z");
 const RECORDED_MS = 20 * MINUTE_MS;
 const SERVICES_PER_PEER = 2;
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     peers: { type: "string", default: "500" },
     days: { type: "string", default: "30" },

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "./dataplane/load.ts";
@@ -13,7 +13,7 @@ import { figure, limited, type Row, report, shown } from "./support/report.ts";
  * before and after the load. Also compares the memory of each idle program with its budget.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     connections: { type: "string", default: "10000" },
     downloads: { type: "string", default: "200" },

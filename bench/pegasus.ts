@@ -1,4 +1,4 @@
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { residentMb } from "./dataplane/load.ts";
 import { nebulaPair } from "./dataplane/nebula.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
@@ -34,7 +34,7 @@ import { limited, type Row, report, row, shown } from "./support/report.ts";
 /** `--part NAME` runs one part and can be repeated. `--rounds N` sets the number of undisturbed rounds. */
 const PARTS = { "one-hop": oneHop, bulk, busy, connections, latency, memory } as const;
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true },
     rounds: { type: "string", default: "5" },

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { lanOf, makeNatWorld, type NatWorld, type Site, uplinkOf } from "@arctic/testkit/dataplanes/nat-world.ts";
 import { BUILT } from "./dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "./dataplane/traffic.ts";
@@ -11,7 +11,7 @@ import { type Row, report, row } from "./support/report.ts";
  * each site's uplink.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     /** The round trip of each uplink, in ms. */
     distance: { type: "string", multiple: true, default: ["2", "40"] },

@@ -1,6 +1,5 @@
 import { join } from "node:path";
-import { parseArgs } from "node:util";
-import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
@@ -24,7 +23,7 @@ import { SERVERS, wanTestbed } from "./wan/testbed.ts";
  */
 
 const PARTS = { lan, idle, wan } as const;
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true, default: Object.keys(PARTS) },
     rounds: { type: "string", default: "5" },

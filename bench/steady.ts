@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
 import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { figure, limited, markdownTable, median, type Row, report, row, tableOf } from "./support/report.ts";
@@ -10,7 +10,7 @@ import { figure, limited, markdownTable, median, type Row, report, row, tableOf 
  * UDP.
  */
 
-const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, json: { type: "boolean" } } });
+const { values } = parseFlags({ options: { minutes: { type: "string", default: "10" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
 const STREAM = fileURLToPath(new URL("../testkit/src/traffic/stream.ts", import.meta.url));
 const EVERY_MS = 5_000;

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import type { openTeam } from "@arctic/team";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import * as z from "zod";
 import { figure, median, type Row, report, row } from "./support/report.ts";
@@ -14,7 +14,7 @@ import { fill, joinInChromium } from "./support/team-join.ts";
  * Then compares a join in Chromium with a join in Node. `--chromium-only` leaves out the first part.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     records: { type: "string", multiple: true, default: ["10000", "100000"] },
     rounds: { type: "string", default: "3" },

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { ensureUnpacked } from "../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
@@ -16,7 +16,7 @@ import { limited, type Row, report, row } from "./support/report.ts";
  * which has segmentation offloads.
  */
 
-const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
+const { values } = parseFlags({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
 const SECONDS = 3;
 const PEERS = 100;

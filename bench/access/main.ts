@@ -1,12 +1,11 @@
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Row, report } from "../support/report.ts";
 import { largePlanRows } from "./large-plan.ts";
 import { meshRows } from "./mesh.ts";
 
 /** Networks and rules at scale: a mesh of real sites, and one real host with the plan of a large company. */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true },
     "mesh-sites": { type: "string", default: "20" },

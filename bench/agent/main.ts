@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { limited, median, type Row, report, row, shown, withBaseline } from "../support/report.ts";
 import { badInput } from "./bad-input.ts";
 import { AgentCluster } from "./cluster.ts";
@@ -8,7 +8,7 @@ import { merging } from "./merging.ts";
 import { asProcess } from "./process.ts";
 import { watched } from "./watched.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     agents: { type: "string", default: "100" },
     threads: { type: "string", default: String(1 + availableParallelism()) },

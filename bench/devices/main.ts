@@ -1,6 +1,5 @@
-import { parseArgs } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
-import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { placesOf } from "../../test/system/networks/sites.ts";
 import { type Row, report } from "../support/report.ts";
@@ -12,7 +11,7 @@ import { SETUP, startTestbed } from "./testbed.ts";
  * device's throughput compared with bare WireGuard.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true },
     devices: { type: "string", default: "250" },

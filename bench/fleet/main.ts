@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { createSecret } from "@arctic/host";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { median, report, row } from "../support/report.ts";
 import { call, cpuMsOf, type Member, nextEvent, spreadMs, startMember } from "./members.ts";
 import { measureSerf } from "./serf.ts";
@@ -18,7 +18,7 @@ const WINDOW = 15;
 const RIVALS = join(import.meta.dirname, "../../build/rivals");
 const HYPERCORE = "hypercore@11.39.5";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: { replacements: { type: "string", default: "1000" }, json: { type: "boolean" } },
 });
 

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
-import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { processorSeconds, residentMb } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
@@ -12,7 +11,7 @@ import { type BranchProcess, openStar, type Star } from "./testbed.ts";
  * branches vanish and return.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     sites: { type: "string", default: "200" },
     /** The duration of each measurement. */

@@ -1,5 +1,4 @@
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
 import { releaseIn } from "../office/flags.ts";
 import { type LatencyLine, latencyLines, type NamedLine, REPAIR_LINES, recordedLine } from "./lines.ts";
 
@@ -54,7 +53,7 @@ const OPTIONS = {
 } as const;
 
 export function readFlags(): Flags {
-  const { values } = parseArgs({ options: OPTIONS });
+  const { values } = parseFlags({ options: OPTIONS });
   if (values.way?.includes("release") && values.against === undefined)
     refuse("--way release needs --against CHECKOUT.");
   const forLatency = [...latencyLines(wholeNumberFlag("seed", values.seed, 0)), ...values.trace.map(recordedLine)];

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Contender, interleave } from "../dataplane/rounds.ts";
 import { bulkContender, bulkRow, connectionContender, connectionRow, SERVER } from "../dataplane/tcp-contenders.ts";
 import { arcticTestbed, BUILT, namespacesOf, withTestbeds } from "../dataplane/testbeds.ts";
@@ -15,7 +15,7 @@ type ArcticTestbed = Awaited<ReturnType<typeof arcticTestbed>>;
 const FLOWS = fileURLToPath(new URL("./flows.py", import.meta.url));
 const TARGET = 0.97;
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     rounds: { type: "string", default: "7" },
     flows: { type: "string", default: "50000" },

@@ -1,9 +1,8 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
-import { numberFlag } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { type Cluster, formCluster } from "../../test/system/networks/cluster.ts";
 import type { Place, Setup } from "../../test/system/networks/model/layout.ts";
@@ -15,7 +14,7 @@ import { limited, median, type Row, report, row, shown } from "../support/report
  * dnsmasq alone, how soon each site answers a change, the queries lost during changes, and memory.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     names: { type: "string", default: "5000" },
     rounds: { type: "string", default: "7" },

@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
 import { parseLine, type WanLine } from "../wan/lines.ts";
 import type { Limits } from "./batches.ts";
 import { BESIDES, type Choice, WAYS, type Way } from "./trials.ts";
@@ -49,7 +48,7 @@ const OPTIONS = {
 } as const;
 
 export function readFlags(): Flags {
-  const { values } = parseArgs({ options: OPTIONS });
+  const { values } = parseFlags({ options: OPTIONS });
   const lines = [...new Set(values.line ?? DEFAULT_LINES)].map(parseLine);
   if (lines.some(({ halves }) => halves)) refuse('--line: this benchmark does not support "halves".');
   const works = choiceFlag("work", values.work, [...(Object.keys(WORKS) as Work[]), "smb"]);

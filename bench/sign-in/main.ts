@@ -1,5 +1,4 @@
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Row, report } from "../support/report.ts";
 import { renewalRows } from "./renewals.ts";
 import { trafficRows } from "./traffic.ts";
@@ -9,7 +8,7 @@ import { trafficRows } from "./traffic.ts";
  * people cost in CPU time and in gossip. `--heartbeat 60` measures gossip in real time, and takes 20 minutes.
  */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true },
     people: { type: "string", default: "1000" },

@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { limited, type Row, report } from "../support/report.ts";
 import { falseAlarms, idleBytes, settledCluster, spreadRow, worstDeath, worstSpread } from "./measures.ts";
 
@@ -15,7 +15,7 @@ const PARTS: Readonly<Record<string, (peerHours: number) => Row[]>> = {
   },
 };
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     part: { type: "string", multiple: true },
     "peer-hours": { type: "string", default: "1000" },

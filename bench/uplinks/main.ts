@@ -1,5 +1,4 @@
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { startTwoUplinks } from "@arctic/testkit/hosts/two-uplinks.ts";
 import { BUILT, withTestbeds } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
@@ -9,7 +8,7 @@ import { TRIALS, type Trial, WARM_S } from "./trials.ts";
 
 /** Compares Arctic with the kernel's MPTCP on a site with two emulated uplinks. */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     /** A name in `TRIALS`. */
     part: { type: "string", multiple: true },

@@ -1,6 +1,5 @@
 import { writeFileSync } from "node:fs";
-import { parseArgs } from "node:util";
-import { choiceFlag, numberFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { report } from "../support/report.ts";
 import { attempt, sideBySide } from "../support/side-by-side.ts";
@@ -13,7 +12,7 @@ import { CALL_AFTER_S, type LineResult, measureLine, WAYS, type Way } from "./wa
 
 /** Measures downloads and calls on emulated WAN paths, and compares Arctic with CUBIC, tuned BBR and kcptun. */
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     /** `ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,halves]`, such as `100,1,300,100`. */
     line: { type: "string", multiple: true, default: DEFAULT_LINES },

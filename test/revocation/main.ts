@@ -5,12 +5,13 @@
  *     --seed N        the first seed (1)
  *     --verbose       also print the steps of histories that pass
  */
-import { parseArgs } from "node:util";
+
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { Cluster } from "./cluster.ts";
 import { playHistory } from "./history.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     histories: { type: "string", default: "100" },
     seed: { type: "string", default: "1" },

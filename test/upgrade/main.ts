@@ -1,9 +1,8 @@
 import { chmod, cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
-import { choiceFlag } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { makeBackbone } from "@arctic/testkit/hosts/backbone.ts";
 import { Checks } from "./checks.ts";
@@ -19,7 +18,7 @@ import { upgradeCluster } from "./upgrade.ts";
 
 const LAST_LINES = 20;
 
-const { values } = parseArgs({ options: { first: { type: "string", multiple: true } } });
+const { values } = parseFlags({ options: { first: { type: "string", multiple: true } } });
 const checks = new Checks();
 let failed = 0;
 

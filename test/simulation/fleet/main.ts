@@ -1,8 +1,8 @@
 /** `npm run simulate:fleet -- [--succession] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { usePlainChannel } from "../team/world.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     succession: { type: "boolean" },
     replicas: { type: "string", default: "5" },

@@ -14,8 +14,7 @@
  *     --from COMMIT|FOLDER   runs another version of Arctic
  */
 import { availableParallelism } from "node:os";
-import { parseArgs } from "node:util";
-import { numberFlag, refuse } from "@arctic/testkit/base/flags.ts";
+import { numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
 import { HOST_EVENTS } from "./host/events.ts";
 import { type HostResult, playHostEvents } from "./host/run.ts";
 import { cellText } from "./judge.ts";
@@ -29,7 +28,7 @@ import { playFailures, type Result } from "./run.ts";
 
 const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
 
-const { values, positionals: words } = parseArgs({
+const { values, positionals: words } = parseFlags({
   options: {
     all: { type: "boolean", default: false },
     logs: { type: "boolean", default: false },

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import type { Options } from "../networks/compare.ts";
 import { compareDeletions } from "../networks/deletions/compare.ts";
 import { playHistories } from "../networks/run.ts";
@@ -19,7 +19,7 @@ import { sampleOf } from "./sample.ts";
  *     --settle SECONDS         how long a difference may last after a step
  *     --hold                   after a difference, keeps the namespaces until Enter is pressed
  */
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   options: {
     count: { type: "string" },
     histories: { type: "string" },
