@@ -1,5 +1,10 @@
 import type { Flow, FlowHandler } from "../../../packages/dataplane/src/pegasus/flows/flow.ts";
-import type { EndpointReport, OpenRequest, ResetCode } from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
+import type {
+  End,
+  EndpointReport,
+  OpenRequest,
+  ResetCode,
+} from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
 
 /** Joins two flows without a link, to measure the relay engine alone on one unencrypted hop. */
 export function crossedFlows(request: OpenRequest): readonly [Flow, Flow] {
@@ -16,8 +21,6 @@ class CrossedFlow implements Flow {
   readonly request: OpenRequest;
   other: CrossedFlow | undefined;
   handler: FlowHandler | undefined;
-  /** Data that has been written but not yet forwarded, in order. */
-  readonly #pooled: { left: number; readonly giveBack: () => void }[] = [];
   #onTheWay = 0;
   #isWaiting = false;
 
@@ -35,6 +38,8 @@ class CrossedFlow implements Flow {
 
   reportEndpoint(): void {}
 
+  reportOverhead(): void {}
+
   isPathResting(): boolean {
     return false;
   }
@@ -47,16 +52,19 @@ class CrossedFlow implements Flow {
     this.other?.handler?.accepted();
   }
 
-  write(bytes: Buffer, giveBack: () => void = () => {}): boolean {
+  write(bytes: Buffer, giveBack?: () => void): boolean {
     this.#onTheWay += bytes.length;
-    this.#pooled.push({ left: bytes.length, giveBack });
-    this.other?.handler?.data(bytes);
+    this.other?.handler?.data(bytes, giveBack);
     this.#isWaiting = this.#onTheWay >= MAX_BYTES;
     return !this.#isWaiting;
   }
 
-  end(): void {
-    this.other?.handler?.ended(false);
+  announce(end: End): void {
+    this.other?.handler?.ending?.(end);
+  }
+
+  end(isBroken = false): void {
+    this.other?.handler?.ended(isBroken);
   }
 
   reset(code: ResetCode): void {
@@ -69,15 +77,6 @@ class CrossedFlow implements Flow {
 
   passed(bytes: number): void {
     this.#onTheWay -= bytes;
-    let passed = bytes;
-    for (let first = this.#pooled[0]; first !== undefined && passed > 0; first = this.#pooled[0]) {
-      const part = Math.min(first.left, passed);
-      first.left -= part;
-      passed -= part;
-      if (first.left > 0) break;
-      first.giveBack();
-      this.#pooled.shift();
-    }
     if (!this.#isWaiting || this.#onTheWay >= MAX_BYTES / 2) return;
     this.#isWaiting = false;
     this.handler?.writable();

@@ -15,6 +15,7 @@ import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./n
 import {
   connectedChain,
   connectResultRules,
+  DROP_HANDSHAKE_ACK,
   HAS_OPEN_SOCKET,
   RETURN_TO_PEGASUS,
   serviceLinkRules,
@@ -182,6 +183,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
         `oifname "${tunnelInterface}" notrack accept`,
         ...[VETH.inner, VETH.masqueraded].map(({ name }) => `oifname "${name}" meta l4proto tcp notrack`),
         ...untrackedRules(ruleset),
+        DROP_HANDSHAKE_ACK,
         ...SIGNALS_AND_MUTED_OUTPUT,
       ],
     },

@@ -1,4 +1,11 @@
-import { markText, OWN_SERVER_MARK, REFUSE_ROLE, REFUSED_MARK, TPROXY_MARK } from "../planning/mark.ts";
+import {
+  HANDSHAKE_ONLY_MARK,
+  markText,
+  OWN_SERVER_MARK,
+  REFUSE_ROLE,
+  REFUSED_MARK,
+  TPROXY_MARK,
+} from "../planning/mark.ts";
 import { connectedListener } from "../planning/names.ts";
 import type { Ruleset } from "../planning/ruleset.ts";
 import { FORGET_FAILED_SERVERS } from "./endpoint-chains.ts";
@@ -13,6 +20,15 @@ import { type Chain, FAMILIES, FAMILY, IS_SYN } from "./nft-objects.ts";
 
 const ROLE_MASK = "0x0000000f";
 export const IS_FIRST_PACKET = IS_SYN;
+
+/** The log prefix of a reset with which a client abandons its handshake. */
+export const ABANDONED_LOG_PREFIX = "abandoned";
+
+/**
+ * For the output hook of an exit. Drops the last step of a handshake that only tests the server. Pegasus resets that
+ * handshake instead, so the server's program never sees a connection.
+ */
+export const DROP_HANDSHAKE_ACK = `meta mark & 0xfffffff0 == ${markText(HANDSHAKE_ONLY_MARK)} tcp flags & (syn | rst) == 0 drop`;
 
 /** Matches a packet of a connection that Pegasus has, but not a packet for one of its listeners. */
 export const HAS_OPEN_SOCKET = "socket transparent 1 socket wildcard 0";
@@ -37,6 +53,8 @@ export function tproxyRules(port: number, { packetLogGroup: group }: Capture): s
       ? []
       : [
           `meta l4proto tcp meta mark set meta mark & 0xfffffff0 | ${markText(TPROXY_MARK)}`,
+          // The packets of an open connection do not get here, so this socket is still in its handshake.
+          `tcp flags & rst == rst socket transparent 1 log prefix "${ABANDONED_LOG_PREFIX}" group ${group} queue-threshold 1`,
           ...FORGET_FAILED_SERVERS,
           ...FAMILIES.flatMap((family) => {
             const isAttempt = `${IS_FIRST_PACKET} meta mark . ${FAMILY[family].ip} daddr . tcp dport != @answered${family}`;

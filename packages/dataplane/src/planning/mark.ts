@@ -35,6 +35,9 @@ export const MAPPED_DEVICE_MARK = serviceMark(MAX_SERVICE_INDEX, 0, 0);
 /** The connection mark of a transparent connection to a program of the exit, if the exit has no inner namespace. */
 export const OWN_SERVER_MARK = serviceMark(MAX_SERVICE_INDEX - 1, 0, TPROXY_MARK);
 
+/** Added to the mark of an exit's socket that must not complete its handshake. It has no role, and names no peer. */
+export const HANDSHAKE_ONLY_MARK = serviceMark(MAX_SERVICE_INDEX - 2, 0, 0);
+
 /** A placeholder mark for several services, until the client's address selects one of them. It names no peer. */
 export const sharedMark = (number: number): number => serviceMark(number, 0, ENTRY_ROLE);
 

@@ -60,6 +60,12 @@ function endOf(socket: net.Socket): Promise<string> {
   });
 }
 
+/** A flow that ignores its splice. */
+function silentFlow(): Flow {
+  const methods = ["attach", "announce", "end", "reset", "consume", "reportOverhead"];
+  return { request: {}, ...Object.fromEntries(methods.map((name) => [name, () => {}])) } as unknown as Flow;
+}
+
 describe("a splice", () => {
   let world: SpliceWorld;
   const servers: net.Server[] = [];
@@ -194,8 +200,9 @@ describe("a splice", () => {
     const server = (await next()).pause();
     server.end();
     const sent = await send(client.resume(), 7, 200_000);
-    await until(() => world.exit.finished.length === 1, "the exit has closed its socket");
+    await until(() => world.entry.finished.length === 1 && world.exit.toSocket === 200_000, "the kernel has all bytes");
     expect(await receive(server)).toEqual({ digest: sent, bytes: 200_000 });
+    await until(() => world.exit.finished.length === 1, "the exit has closed its socket");
   });
 
   test("resets a client that keeps writing after the server has answered and gone", async () => {
@@ -296,7 +303,7 @@ describe("a splice", () => {
     expect(mbps).toBeLessThan(42);
   });
 
-  test("resets a connection whose end was still to be sent, and frees its descriptor", async () => {
+  test("resets the connection of a flow that was reset, and frees its descriptor", async () => {
     const accepted = Promise.withResolvers<number>();
     const { port, listener } = listenBare(accepted.resolve);
     const client = net.connect(port, "127.0.0.1");
@@ -304,11 +311,10 @@ describe("a splice", () => {
     const fd = await accepted.promise;
     listener.close();
     const descriptor = readlinkSync(`/proc/self/fd/${fd}`);
-    const flow = { attach: () => {}, end: () => {}, reset: () => {}, consume: () => {} } as unknown as Flow;
+    const flow = silentFlow();
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
     const handler = new Splice({ end: { type: "accepted", fd }, flow, limit: new Limiter(), watcher });
     const end = endOf(client);
-    handler.ended(false);
     handler.reset("cancelled");
     expect(await end).toBe("ECONNRESET");
     const isOpen = () => existsSync(`/proc/self/fd/${fd}`) && readlinkSync(`/proc/self/fd/${fd}`) === descriptor;
@@ -325,14 +331,13 @@ describe("a splice", () => {
     await once(server, "close");
     const seen: (string | boolean)[] = [];
     const flow = {
-      attach: () => {},
-      consume: () => {},
+      ...silentFlow(),
       write: (bytes: Buffer) => seen.push(bytes.toString()) > 0,
       end: (isBroken: boolean) => seen.push(isBroken),
     } as unknown as Flow;
     const watcher = { connected: () => {}, fromSocket: () => {}, toSocket: () => {}, finished: () => {} };
     new Splice({ end: { type: "accepted", fd }, flow, limit: new Limiter(), watcher }).data(Buffer.alloc(MEGABYTE));
-    expect(seen).toEqual(["early answer", true]);
+    await expect.poll(() => seen).toEqual(["early answer", true]);
   });
 
   test("reads on past urgent data", async () => {

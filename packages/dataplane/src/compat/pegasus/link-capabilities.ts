@@ -1,10 +1,10 @@
 /**
  * What a peer's Pegasus can do, by the version of the link protocol that ALPN has negotiated. Release 0.2 speaks version
- * 2, 0.3 version 3, 0.4 version 4, and 0.5 version 5. See docs/compatibility.md.
+ * 2, 0.3 version 3, 0.4 version 4, and 0.5 and 0.6 version 5. See docs/compatibility.md.
  */
 
 /** The supported versions, newest first. */
-export const LINK_VERSIONS = [5, 4, 3, 2] as const;
+export const LINK_VERSIONS = [6, 5, 4, 3, 2] as const;
 export type LinkVersion = (typeof LINK_VERSIONS)[number];
 
 export interface LinkCapabilities {
@@ -22,6 +22,10 @@ export interface LinkCapabilities {
   readonly hasLivenessFrames: boolean;
   /** Since version 5: the exit accepts any allowed TCP connection from the tunnel. */
   readonly acceptsTunnelledTcp: boolean;
+  /** Since version 6: the frame ENDING. */
+  readonly announcesEnds: boolean;
+  /** Since version 6: the exit can test a server without completing the handshake. */
+  readonly testsHandshakes: boolean;
 }
 
 export function capabilitiesOf(version: LinkVersion): LinkCapabilities {
@@ -33,5 +37,7 @@ export function capabilitiesOf(version: LinkVersion): LinkCapabilities {
     hasMessageChannels: version >= 4,
     hasLivenessFrames: version >= 5,
     acceptsTunnelledTcp: version >= 5,
+    announcesEnds: version >= 6,
+    testsHandshakes: version >= 6,
   };
 }

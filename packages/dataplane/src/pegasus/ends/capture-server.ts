@@ -38,6 +38,11 @@ export class CaptureServers {
       if (!this.#serversByPort.has(port)) this.#serversByPort.set(port, await this.open(port, LOOPBACK, this.#take));
   }
 
+  /** Accepts the connections that wait at the ports of {@link listenOn}. */
+  acceptNow(): void {
+    for (const servers of this.#serversByPort.values()) for (const server of servers) server.acceptNow();
+  }
+
   /** Closes the ports of {@link listenOn} permanently. */
   stop(): void {
     this.#isStopped = true;

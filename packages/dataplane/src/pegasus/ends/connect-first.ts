@@ -2,20 +2,31 @@ import { joinsNetworks } from "../../contract/legs.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
-import type { Flow, FlowHandler } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { resetSocket } from "../splice/lan-socket.ts";
+import { AbandonedHandshakes } from "./abandoned-handshakes.ts";
 import { isLoopedPacket } from "./loop-detector.ts";
+import { PendingFlow } from "./pending-flow.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
 /**
  * Accepts a connection only after the exit has connected to its destination. The kernel drops the client's SYN, and
  * this class receives a copy. When an exit has connected, the class reinjects the SYN, and the kernel accepts the
  * connection. If no exit can connect, the client gets the same answer as the exit: a reset, an ICMP error or no answer.
+ *
+ * The server's program must not see a client that never completes its handshake. So if a client may not complete it, the
+ * exit only tests the server's handshake, and connects again once the client has been accepted.
  */
+
+/** Why an exit has no link. */
+export interface NoLink {
+  readonly reason: string;
+  /** Whether the path may just be down for a moment. If not, the failure is known, and clients are refused. */
+  readonly mayReturnSoon: boolean;
+}
 
 export interface ConnectFirstOptions {
   readonly shares: FairShares;
@@ -23,8 +34,10 @@ export interface ConnectFirstOptions {
   /** The services for a connection, in the order to try them. Empty if the connection must be refused. */
   servicesFor(packet: FirstPacket, capturePort: number): readonly PegasusService[];
   requestFor(service: PegasusService, packet: FirstPacket, capturePort: number): OpenRequest;
-  /** Calls `take` once, as soon as there is a link to the service's exit, or with `undefined` if there is none in time. */
-  findMux(service: PegasusService, take: (mux: Mux | undefined) => void): void;
+  /** Calls `take` once, as soon as there is a link to the service's exit, or with the reason if there is none in time. */
+  findMux(service: PegasusService, take: (found: Mux | NoLink) => void): void;
+  /** Opens a flow for the client's socket, after the exit has only tested the server. */
+  open(fd: number, service: PegasusService, request: OpenRequest): void;
   /** Splices the client's socket and a flow whose exit has connected. */
   splice(fd: number, service: PegasusService, pending: PendingFlow): void;
   /** Reports that the exit has connected. The SYN is reinjected with this mark. */
@@ -38,9 +51,14 @@ export interface ConnectFirstOptions {
 export class ConnectFirst {
   readonly #options: ConnectFirstOptions;
   readonly #pendingByClient = new Map<string, PendingConnection>();
+  readonly #abandoned = new AbandonedHandshakes();
 
   constructor(options: ConnectFirstOptions) {
     this.#options = options;
+  }
+
+  get hasPending(): boolean {
+    return this.#pendingByClient.size > 0;
   }
 
   /** Moves this service's pending connections to their next exit. */
@@ -77,10 +95,20 @@ export class ConnectFirst {
       this.#pendingByClient.delete(key);
       count(-1);
     };
-    const pending = new PendingConnection({ packet, mark, capturePort: Number(prefix), onOver }, this.#options);
+    const capturePort = Number(prefix);
+    const pending = new PendingConnection(
+      { packet, mark, capturePort, abandoned: this.#abandoned, onOver },
+      this.#options,
+    );
     this.#pendingByClient.set(key, pending);
     count(1);
     pending.connectVia(service, others);
+  }
+
+  /** Handles the reset with which a client ends its handshake. */
+  receiveReset({ bytes }: LoggedPacket): void {
+    const packet = readFirstPacket(bytes);
+    if (packet !== undefined) this.#pendingByClient.get(keyOf(packet))?.reset(packet.header.sequence);
   }
 
   /** Handles a connection that the kernel has accepted for a reinjected SYN. */
@@ -96,6 +124,7 @@ interface Client {
   /** The mark that lets the kernel accept the packet. */
   readonly mark: number;
   readonly capturePort: number;
+  readonly abandoned: AbandonedHandshakes;
   readonly onOver: () => void;
 }
 
@@ -140,19 +169,28 @@ class PendingConnection {
     const ifCurrent = (act: () => void) => {
       if (this.#exit === exit) act();
     };
-    this.#options.findMux(service, (mux) =>
+    this.#options.findMux(service, (found) =>
       ifCurrent(() => {
-        if (mux === undefined) {
-          this.#fail("link_lost");
+        if ("reason" in found) {
+          this.#fail("link_lost", found.mayReturnSoon);
           return;
         }
+        const isTest = found.capabilities?.testsHandshakes === true && this.#mayBeAbandoned;
         exit.pending = new PendingFlow(
-          mux.open(request),
+          found.open(isTest ? { ...request, isHandshakeOnly: true } : request),
           () => ifCurrent(() => this.#answer(service)),
-          (code) => ifCurrent(() => this.#fail(code)),
+          // The exit resets a test after its success, too.
+          (code) => {
+            if (!isTest || !this.#isAnswered) ifCurrent(() => this.#fail(code));
+          },
         );
       }),
     );
+  }
+
+  /** Handles the client's reset. Like TCP, it ignores a reset with a wrong sequence number (RFC 5961). */
+  reset(sequence: number): void {
+    if (this.#isAnswered && sequence === (this.#client.packet.header.sequence + 1) >>> 0) this.abandon("cancelled");
   }
 
   /** Abandons the current exit and tries the next exit, if there is another. */
@@ -187,7 +225,10 @@ class PendingConnection {
     this.#end();
     if (exit === undefined) return;
     exit.pending?.flow.reset("cancelled");
-    if (this.#isAnswered) return;
+    if (this.#isAnswered) {
+      this.#client.abandoned.note(this.#client.packet, performance.now());
+      return;
+    }
     const reason = code === "connect_timeout" && exit.pending === undefined ? "link_lost" : code;
     this.#options.failed(exit.service, exit.request, reason, performance.now() - exit.startedAt);
   }
@@ -196,7 +237,12 @@ class PendingConnection {
     const exit = this.#exit;
     this.#end();
     if (exit?.pending === undefined) resetSocket(fd);
+    else if (exit.pending.flow.request.isHandshakeOnly) this.#options.open(fd, exit.service, exit.request);
     else this.#options.splice(fd, exit.service, exit.pending);
+  }
+
+  get #mayBeAbandoned(): boolean {
+    return this.ageMs > TIMERS.clientDoubtMs || this.#client.abandoned.has(this.#client.packet, performance.now());
   }
 
   #answer(service: PegasusService): void {
@@ -212,7 +258,8 @@ class PendingConnection {
     this.#timer = setTimeout(() => this.abandon("connect_timeout"), ms);
   }
 
-  #fail(code: ResetCode): void {
+  /** @param isOutage whether the path is down. The client then gets no answer, and tries again with its next SYN. */
+  #fail(code: ResetCode, isOutage = false): void {
     const exit = this.#exit;
     if (exit === undefined) return;
     this.#options.failed(exit.service, exit.request, code, performance.now() - exit.startedAt);
@@ -227,7 +274,7 @@ class PendingConnection {
     // Send no answer. The client retransmits its SYN, and the kernel diverts the retransmission.
     else if (code === "overloaded") this.#options.shares.refusedByExit(packet.source.address);
     // If the destination has not answered, the client gets no answer either.
-    else if (code !== "connect_timeout") sendPacket(packet, REFUSED_MARK);
+    else if (code !== "connect_timeout" && !isOutage) sendPacket(packet, REFUSED_MARK);
   }
 
   #end(): void {
@@ -249,47 +296,3 @@ const isFinal = (code: ResetCode, service: PegasusService): boolean =>
 
 const keyOf = ({ source, destination }: Opening): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");
-
-/**
- * A flow whose client does not have a connection yet. It buffers the server's first bytes until a splice takes over.
- */
-class PendingFlow implements FlowHandler {
-  readonly flow: Flow<OpenRequest>;
-  readonly #onAccepted: () => void;
-  readonly #onReset: (code: ResetCode) => void;
-  readonly #pieces: Buffer[] = [];
-  #end: { readonly isBroken: boolean } | undefined;
-
-  /** Call it in the turn of the event loop that created the flow. */
-  constructor(flow: Flow<OpenRequest>, onAccepted: () => void, onReset: (code: ResetCode) => void) {
-    this.flow = flow;
-    this.#onAccepted = onAccepted;
-    this.#onReset = onReset;
-    flow.attach(this);
-  }
-
-  accepted(): void {
-    this.#onAccepted();
-  }
-
-  data(bytes: Buffer): void {
-    this.#pieces.push(bytes);
-  }
-
-  ended(isBroken: boolean): void {
-    this.#end = { isBroken };
-  }
-
-  reset(code: ResetCode): void {
-    this.#onReset(code);
-  }
-
-  writable(): void {}
-
-  /** Replays the buffered events to the splice's handler, which must already be attached to the flow. */
-  replayTo(handler: FlowHandler): void {
-    handler.accepted();
-    for (const piece of this.#pieces) handler.data(piece);
-    if (this.#end !== undefined) handler.ended(this.#end.isBroken);
-  }
-}

@@ -1,6 +1,7 @@
 import type { IpAddress } from "../../addresses/cidr.ts";
 import { EXCESS_LOG_PREFIX } from "../../contract/excess.ts";
 import { type LoggedPacket, type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
+import { ABANDONED_LOG_PREFIX } from "../../nftables/pegasus-chains.ts";
 import { connectedListener } from "../../planning/names.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
@@ -17,9 +18,11 @@ import { watchAcceptQueue } from "../shares/accept-queue.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { resetSocket } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
+import type { Listener } from "../splice/listener.ts";
+import { reportEnds } from "../splice/poller.ts";
 import { Splice } from "../splice/splice.ts";
 import { CaptureServers } from "./capture-server.ts";
-import { ConnectFirst } from "./connect-first.ts";
+import { ConnectFirst, type NoLink } from "./connect-first.ts";
 import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
 import { signalProxyOnly } from "./excess-signals.ts";
 import { Failover } from "./failover.ts";
@@ -63,6 +66,8 @@ interface EntryFlow {
 export class Entry {
   readonly #options: EntryOptions;
   readonly #servers: CaptureServers;
+  /** The listeners for the connections whose exit has connected first. */
+  #connectedListeners: readonly Listener[] = [];
   readonly #flows = new Set<EntryFlow>();
   #routes: EntryRoutes;
   readonly #failover: Failover;
@@ -102,6 +107,7 @@ export class Entry {
       },
       requestFor: (service, packet, port) => this.#requestFor(service, packet, port),
       findMux: (service, take) => this.#findMux(service, take),
+      open: (fd, service, request) => this.#open(fd, service, request),
       splice: (fd, service, pending) => pending.replayTo(this.#splice(fd, service, pending.flow)),
       looped: (service, { destination }) => metrics.reportLoop(service, formatEndpoint(destination)),
       connected: (service, { destination }, mark) => this.#evidence.connectedFirst(service, destination, mark),
@@ -118,12 +124,20 @@ export class Entry {
   async start(): Promise<void> {
     const { packetLog: log, capturePort } = this.#options;
     if (log === undefined) return;
-    await this.#servers.open(capturePort, Object.values(connectedListener(log.group)), (fd, opening) =>
-      this.#connectFirst.take(fd, opening),
+    this.#connectedListeners = await this.#servers.open(
+      capturePort,
+      Object.values(connectedListener(log.group)),
+      (fd, opening) => this.#connectFirst.take(fd, opening),
     );
     receivePackets(log.fd, (packet) => {
       if (packet.prefix === EXCESS_LOG_PREFIX) this.#takeExcessSample(packet);
-      else this.#connectFirst.receive(packet);
+      else if (packet.prefix === ABANDONED_LOG_PREFIX) this.#connectFirst.receiveReset(packet);
+      else {
+        // The client's previous connection may still wait to be accepted.
+        this.#servers.acceptNow();
+        this.#acceptConnected();
+        this.#connectFirst.receive(packet);
+      }
     });
   }
 
@@ -189,7 +203,12 @@ export class Entry {
     return () => MAX_FLOWS - (this.#options.linksOf(peerId)?.mux?.flowCount ?? 0);
   }
 
+  #acceptConnected(): void {
+    if (this.#connectFirst.hasPending) for (const listener of this.#connectedListeners) listener.acceptNow();
+  }
+
   #take(fd: number, opening: Opening, port: number): void {
+    this.#acceptConnected();
     const { source, destination } = opening;
     const services = this.#routes.servicesFor(opening, port);
     const { metrics } = this.#options;
@@ -206,28 +225,38 @@ export class Entry {
       resetSocket(fd);
       return;
     }
-    const waiting: EntryFlow = {
-      service,
-      request: this.#requestFor(service, opening, port),
-      client,
-      isConnected: false,
-      reset: () => {
-        if (!this.#flows.delete(waiting)) return;
-        metrics.countConnect(service, "not_carried");
-        resetSocket(fd);
-      },
+    this.#open(fd, service, this.#requestFor(service, opening, port));
+  }
+
+  /** Opens the flow of an accepted connection. Like any open connection, it outlasts an outage of the path. */
+  #open(fd: number, service: PegasusService, request: OpenRequest): void {
+    const { metrics, shares } = this.#options;
+    const client = this.#routes.clientOf(service, request);
+    const stopWaiting = (): void => {
+      this.#flows.delete(waiting);
+      shares.count(client, "descriptors", -1);
+    };
+    const reset = (): void => {
+      if (!this.#flows.has(waiting)) return;
+      stopWaiting();
+      metrics.countConnect(service, "not_carried");
+      resetSocket(fd);
+    };
+    const waiting: EntryFlow = { service, request, client, isConnected: false, reset };
+    const take = (found: Mux | NoLink): void => {
+      if (!this.#flows.has(waiting)) return;
+      if (!("reason" in found)) {
+        stopWaiting();
+        this.#splice(fd, service, found.open(request));
+      } else if (found.mayReturnSoon) this.#findMux(service, take);
+      else {
+        metrics.refuse(service, found.reason);
+        reset();
+      }
     };
     this.#flows.add(waiting);
-    this.#findMux(service, (mux, reason) => {
-      if (!this.#flows.has(waiting)) return;
-      if (mux === undefined) {
-        metrics.refuse(service, reason);
-        waiting.reset("link_lost");
-        return;
-      }
-      this.#flows.delete(waiting);
-      this.#splice(fd, service, mux.open(waiting.request));
-    });
+    shares.count(client, "descriptors", 1);
+    this.#findMux(service, take);
   }
 
   #requestFor(service: PegasusService, opening: Opening, port: number): OpenRequest {
@@ -239,17 +268,23 @@ export class Entry {
 
   /**
    * Calls `take` exactly once: immediately if a link is up, or when a link comes up, or after a few seconds with the
-   * reason why there is no link.
+   * reason why there is no link. The ends of earlier connections are announced first, so that they precede a new flow.
    */
-  #findMux(service: PegasusService, take: (mux: Mux | undefined, reason: string) => void): void {
-    const links = this.#options.linksOf(service.peerId);
-    this.#options.onClientWaits?.(service.peerId);
-    if (links === undefined) take(undefined, `${service.peerId} is not in the plan or does not run Pegasus`);
-    else if (links.mux !== undefined) take(links.mux, "");
-    else
-      links.whenUp(TIMERS.clientLinkWaitMs, (mux) =>
-        take(mux, `no link to ${service.peerId}: ${links.lastError ?? "it left"}`),
+  #findMux({ peerId }: PegasusService, take: (found: Mux | NoLink) => void): void {
+    const links = this.#options.linksOf(peerId);
+    this.#options.onClientWaits?.(peerId);
+    if (links === undefined) {
+      take({ reason: `${peerId} is not in the plan or does not run Pegasus`, mayReturnSoon: false });
+      return;
+    }
+    const answer = (mux: Mux | undefined): void => {
+      reportEnds();
+      take(
+        mux ?? { reason: `no link to ${peerId}: ${links.lastError ?? "it left"}`, mayReturnSoon: links.mayReturnSoon },
       );
+    };
+    if (links.mux === undefined) links.whenUp(TIMERS.clientLinkWaitMs, answer);
+    else answer(links.mux);
   }
 
   #splice(fd: number, service: PegasusService, open: Flow<OpenRequest>): Splice {

@@ -1,20 +1,22 @@
 import type { Carried } from "../../contract/decide.ts";
 import { takeInnerSocket } from "../../linux/inner-sockets.ts";
-import { MASQUERADE_MARK } from "../../planning/mark.ts";
+import { HANDSHAKE_ONLY_MARK, MASQUERADE_MARK } from "../../planning/mark.ts";
 import { NO_PLAN, type PegasusPlan, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
-import { bindTransparent, describeEndpoint } from "../link/socket.ts";
+import { bindTransparent, describeEndpoint, setMark } from "../link/socket.ts";
+import { systemClock } from "../link/system-network.ts";
 import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { HalfOpenResets } from "../liveness/half-open-resets.ts";
 import type { FlowMetrics } from "../metrics/flow-metrics.ts";
 import type { FairShares } from "../shares/fair-shares.ts";
+import { ConnectionOrder } from "../splice/connection-order.ts";
 import type { DialSource } from "../splice/dial.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import { Splice, type SpliceEnd } from "../splice/splice.ts";
+import { Splice, type SpliceEnd, type SpliceWatcher } from "../splice/splice.ts";
 import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import { FTP_PORT, mappingFtp } from "./ftp.ts";
 import type { HostAddresses } from "./host-addresses.ts";
@@ -45,6 +47,7 @@ export class Exit {
   readonly #flows = new Set<ExitFlow>();
   /** The number of open flows, by the fingerprint of the peer that opened them. */
   readonly #countByPeer = new Map<string, number>();
+  readonly #order = new ConnectionOrder(systemClock.after);
   #filter: FlowFilter;
   #site: PegasusPlan["site"];
   #isStopping = false;
@@ -125,20 +128,23 @@ export class Exit {
       return;
     }
     let open: ExitFlow | undefined;
+    const events: Pick<SpliceWatcher, "connected" | "finished"> = {
+      connected: () => {},
+      finished: (reason) => {
+        const failure = reason === undefined ? undefined : CONNECT_FAILURES.get(reason);
+        if (failure !== undefined)
+          this.#options.metrics.refuse(service, `${describeEndpoint(request.destination)} ${failure}`);
+        if (open !== undefined && this.#flows.delete(open)) this.#count(open, -1);
+      },
+    };
+    const { metrics } = this.#options;
     const splice = new Splice({
       end: dialFor({ ...request, destination: server }, this.#options.hasInnerNamespace),
       flow: server.port === FTP_PORT ? mappingFtp(flow, server.address, request.destination.address) : flow,
       limit: this.#options.limitOf(service),
       endpoint: { watch: this.#options.endpoints, host: server.address.value },
-      watcher: this.#options.metrics.countFlow(service, {
-        connected: () => {},
-        finished: (reason) => {
-          const failure = reason === undefined ? undefined : CONNECT_FAILURES.get(reason);
-          if (failure !== undefined)
-            this.#options.metrics.refuse(service, `${describeEndpoint(request.destination)} ${failure}`);
-          if (open !== undefined && this.#flows.delete(open)) this.#count(open, -1);
-        },
-      }),
+      order: this.#order,
+      watcher: request.isHandshakeOnly ? metrics.countHandshake(service, events) : metrics.countFlow(service, events),
     });
     open = { request, linkFingerprint, site: this.#site, splice };
     this.#flows.add(open);
@@ -170,10 +176,10 @@ function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
   const { source, destination, transparent, dscp, hopLimit } = request;
   const { family } = destination.address;
   const mark = markOf(request);
-  const sources: readonly DialSource[] =
-    transparent || hasInnerNamespace
-      ? [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take))
-      : [(take) => takeInnerSocket(family, take)];
+  const isFromClient = transparent || hasInnerNamespace;
+  const sources: readonly DialSource[] = isFromClient
+    ? [source, { ...source, port: 0 }].map((from) => (take) => bindTransparent(from, mark, take))
+    : [(take) => takeInnerSocket(family, take)];
   // The host counts a hop when it forwards the packets of the inner namespace.
   const header = { dscp, hopLimit: hopLimit === undefined || hasInnerNamespace ? hopLimit : hopLimit - 1 };
   return {
@@ -181,6 +187,9 @@ function dialFor(request: OpenRequest, hasInnerNamespace: boolean): SpliceEnd {
     server: destination,
     timeoutMs: TIMERS.serverConnectMs,
     sources,
-    prepare: (fd) => setIpHeader(fd, family, header),
+    prepare: (fd) => {
+      setIpHeader(fd, family, header);
+      if (request.isHandshakeOnly) setMark(fd, HANDSHAKE_ONLY_MARK + (isFromClient ? mark : 0));
+    },
   };
 }

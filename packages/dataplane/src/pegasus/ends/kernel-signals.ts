@@ -5,7 +5,7 @@ import type { Endpoint } from "../flows/frame.ts";
 import { acceptedEndpoints } from "../link/socket.ts";
 import type { HalfOpenConnection } from "../liveness/half-open-resets.ts";
 import type { EndpointKernel } from "../liveness/watched-connection.ts";
-import { probeNow, sampleEndpoint, tolerateSilence } from "../splice/lan-socket.ts";
+import { keepAlive, probeNow, sampleEndpoint, tolerateSilence } from "../splice/lan-socket.ts";
 import { emptySegment, sendPacket } from "./syn-packet.ts";
 
 /** Carries out the decisions of pegasus/liveness. nftables/endpoint-chains.ts has the rules that receive the signals. */
@@ -13,6 +13,7 @@ import { emptySegment, sendPacket } from "./syn-packet.ts";
 export const ENDPOINT_KERNEL: EndpointKernel<number> = {
   sample: sampleEndpoint,
   probe: probeNow,
+  keepAlive,
   tolerateSilence,
   mute: (fd, mute) => {
     // The signal uses the addresses as they appear in incoming packets.

@@ -29,7 +29,8 @@ const CHECKSUM_AT = 16;
 export function readFirstPacket(packet: Buffer): FirstPacket | undefined {
   const opening = readOpening(packet);
   if (opening === undefined) return undefined;
-  const bytes = Buffer.from(packet);
+  // The packet may wait for minutes, so it must not keep a slab of Node's pool alive.
+  const bytes = Buffer.alloc(packet.length, packet);
   const tcp = bytes.subarray(tcpOffsetOf(bytes));
   // Compute the checksum, because a packet from a virtual interface may not have a checksum yet.
   tcp.writeUInt16BE(0, CHECKSUM_AT);

@@ -1,6 +1,7 @@
-import { buffers, keep, type PooledBuffer } from "./buffer-pool.ts";
+import { buffers, keep, memoryOf, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import type { Clock } from "./clock.ts";
-import { encodeAck, type Frame, FrameDecoder, ProtocolError } from "./frame.ts";
+import { encodeAck, type Frame, ProtocolError } from "./frame.ts";
+import { FrameDecoder } from "./frame-decoder.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import * as TIMERS from "./timers.ts";
 
@@ -143,7 +144,7 @@ export class Channel {
     this.#isClosed = true;
     this.leave(reason);
     this.#cancelAck?.();
-    for (const { bytes } of this.#kept) this.#options.memory.addSent(-bytes.length);
+    for (const { bytes } of this.#kept) this.#options.memory.addSent(-memoryOf(bytes));
     this.#kept = [];
     this.#next = 0;
   }
@@ -201,7 +202,7 @@ export class Channel {
         ? buffers.join(pieces, length)
         : buffers.join([encodeSegmentHeader(number, this.#written, length), ...pieces], SEGMENT_HEADER_BYTES + length);
     this.#written += length;
-    this.#options.memory.addSent(bytes.length);
+    this.#options.memory.addSent(memoryOf(bytes));
     this.#kept.push({ bytes, giveBack, end: this.#written });
     this.#send();
   }
@@ -236,7 +237,7 @@ export class Channel {
       if (end > done) break;
       // The socket may still read the bytes of the last write.
       if (!this.#isSending || count !== this.#next - 1) giveBack();
-      this.#options.memory.addSent(-bytes.length);
+      this.#options.memory.addSent(-memoryOf(bytes));
       count += 1;
     }
     if (count === 0) return;

@@ -4,7 +4,7 @@ import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./wi
 /**
  * Divides a worker's memory between its sessions. One half is for receiving: the credit of the sessions' pools, and the
  * bytes that wait for slow readers. The other half is for sending: bytes that wait for a link, or for their
- * acknowledgement.
+ * acknowledgement. Bytes count with the memory that they keep alive, which exceeds their length.
  */
 
 export const MAX_BUDGET_BYTES = 512 * 1024 * 1024;

@@ -1,10 +1,14 @@
+import { resetAfterFin } from "../../compat/pegasus/late-reset.ts";
+import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { Clock } from "./clock.ts";
 import { CreditPool } from "./credit-pool.ts";
-import { type Flow, type FlowMux, MuxFlow } from "./flow.ts";
+import type { Flow } from "./flow.ts";
 import {
+  type End,
   encodeAbort,
   encodeAccept,
   encodeCredit,
+  encodeEnding,
   encodeEndpoint,
   encodeGoaway,
   encodeHold,
@@ -16,8 +20,10 @@ import {
   type Frame,
   type OpenRequest,
   ProtocolError,
+  type ResetCode,
 } from "./frame.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
+import { type FlowMux, MuxFlow } from "./mux-flow.ts";
 import { type MuxChannel, Scheduler } from "./scheduler.ts";
 import { INITIAL_WINDOW_BYTES } from "./window.ts";
 
@@ -28,7 +34,7 @@ import { INITIAL_WINDOW_BYTES } from "./window.ts";
  * It ignores late frames of forgotten flows. A frame of a flow that was never opened is a {@link ProtocolError}.
  */
 
-export interface MuxOptions extends Pick<Clock, "defer" | "nowMs"> {
+export interface MuxOptions extends Clock {
   /** Round-trip time of the path to the other side; 0 if it is not known yet. */
   readonly roundTripMs: () => number;
   /** Shared by all sessions of the worker. */
@@ -73,7 +79,7 @@ export class Mux {
   #highestId = 0;
   #queuedBytes = 0;
   #bufferedBytes = 0;
-  #hasLivenessFrames = false;
+  #capabilities: LinkCapabilities | undefined;
   #isClosed = false;
 
   constructor(options: MuxOptions) {
@@ -88,7 +94,7 @@ export class Mux {
     this.#scheduler = new Scheduler({ defer, onStuck, pool: this.#pool, onOver: (flow) => this.#forget(flow) });
   }
 
-  /** Bytes that wait for readers or for a link. */
+  /** The memory of the bytes that wait for readers or for a link. */
   get waitingBytes(): number {
     return this.#bufferedBytes + this.#queuedBytes;
   }
@@ -97,9 +103,14 @@ export class Mux {
     return this.#flowsById.size;
   }
 
-  /** Bytes of all flows that wait to be sent. */
+  /** The memory of the bytes that wait to be sent. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** What the other side can do. Undefined before {@link begin}. */
+  get capabilities(): LinkCapabilities | undefined {
+    return this.#capabilities;
   }
 
   add(channel: MuxChannel): void {
@@ -111,26 +122,24 @@ export class Mux {
     return this.#scheduler.takeMessageSenders();
   }
 
-  /** Makes all flows share a pool of credit, as the protocol does from version 3 on. Call it before the first flow. */
-  usePool(): void {
-    this.#pool.start();
-  }
-
-  /** Allows ENDPOINT and ABORT, which the protocol has from version 5 on. */
-  useLivenessFrames(): void {
-    this.#hasLivenessFrames = true;
+  /** Adopts the other side's version of the protocol. Call it before the first flow. */
+  begin(capabilities: LinkCapabilities): void {
+    this.#capabilities = capabilities;
+    if (capabilities.poolsCredit) this.#pool.start();
   }
 
   /**
    * The connections that the other side may still have, including connections whose RESET that side has not answered.
    */
   get connections(): OpenRequest[] {
-    return [...this.#flowsById.values()].flatMap(({ request }) => ("type" in request ? [] : [request]));
+    return [...this.#flowsById.values()].flatMap(({ request }) =>
+      "type" in request || request.isHandshakeOnly ? [] : [request],
+    );
   }
 
   /** Reports a connection that was lost with an earlier session. Does nothing if the peer's version lacks ABORT. */
   abort(request: OpenRequest): void {
-    if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeAbort(request));
+    if (this.#capabilities?.hasLivenessFrames) this.#scheduler.sendControl(encodeAbort(request));
   }
 
   /** Returns the pool's unused credit to the other side. Call it every few seconds. */
@@ -253,6 +262,9 @@ export class Mux {
       case "endpoint":
         flow.receiveReport(frame);
         return;
+      case "ending":
+        flow.receiveEnding(frame.end);
+        return;
       case "hold":
         flow.sendWindow.isHeld = true;
         return;
@@ -286,6 +298,18 @@ export class Mux {
     this.#scheduler.sendControl(encodeHold(id));
   }
 
+  #announce(flow: MuxFlow, end: End): void {
+    // Only the side that accepts flows has to keep an ordinary end ahead of later flows.
+    if (end === "fin" && this.#options.onOpen !== undefined) return;
+    if (this.#capabilities?.announcesEnds) this.#scheduler.sendControl(encodeEnding(flow.id, end));
+    else if (end === "reset") resetAfterFin(flow, this.#options.after, () => this.#resetAtBothSides(flow, "cancelled"));
+  }
+
+  #resetAtBothSides(flow: MuxFlow, code: ResetCode): void {
+    flow.receiveReset(code);
+    this.#flowMux.reset(flow, code);
+  }
+
   #forget(flow: MuxFlow): void {
     this.#flowsById.delete(flow.id);
     this.#scheduler.dequeue(flow);
@@ -304,6 +328,7 @@ export class Mux {
         memory.count(window, now);
         this.#scheduler.sendControl(encodeCredit(id, bytes));
       },
+      announce: (flow, end) => this.#announce(flow, end),
       reset: (flow, code) => {
         this.#scheduler.dequeue(flow);
         // The protocol has no code for `link_lost`.
@@ -312,7 +337,7 @@ export class Mux {
         else this.#scheduler.sendControl(encodeReset(flow.id, code));
       },
       report: (flow, report) => {
-        if (this.#hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
+        if (this.#capabilities?.hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
       },
       checkPath: (nowMs, withinMs) => this.#options.checkPath?.(nowMs, withinMs) ?? true,
       isResting: () => this.#options.isResting?.() === true,
@@ -339,8 +364,6 @@ export class Mux {
     let largest: MuxFlow | undefined;
     for (const flow of this.#flowsById.values())
       if (!flow.isReset && flow.bufferedBytes > (largest?.bufferedBytes ?? 0)) largest = flow;
-    if (largest === undefined) return;
-    largest.receiveReset("overloaded");
-    this.#flowMux.reset(largest, "overloaded");
+    if (largest !== undefined) this.#resetAtBothSides(largest, "overloaded");
   }
 }

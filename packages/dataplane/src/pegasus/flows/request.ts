@@ -26,6 +26,8 @@ export interface OpenRequest {
   /** The DSCP and the hop limit of the client's SYN. Version 2 of the protocol carries neither. */
   readonly dscp?: number | undefined;
   readonly hopLimit?: number | undefined;
+  /** The exit only tests whether the server accepts, and resets the handshake before the server's program can see it. */
+  readonly isHandshakeOnly?: true;
 }
 
 /** A flow between two hosts that carries no client's connection. Fingerprints are SHA-256 in lower-case hex. */
@@ -45,6 +47,8 @@ export type FlowRequest = OpenRequest | PeerRequest;
 
 const FLAG_TRANSPARENT = 1;
 const FLAG_BY_INTERFACE = 2;
+const FLAG_HANDSHAKE_ONLY = 4;
+const FLAGS = FLAG_TRANSPARENT | FLAG_BY_INTERFACE | FLAG_HANDSHAKE_ONLY;
 export const SERVICE_ID = /^svc_[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 const PEER_REQUESTS = ["relay_listen", "relay_connect", "packets"] as const;
 const FINGERPRINT_BYTES = 32;
@@ -59,7 +63,10 @@ export function encodeRequest(request: FlowRequest, at: number): Buffer {
   const { source, destination } = request;
   const endpointBytes = addressLength(source.address.family) + 2;
   const frame = Buffer.allocUnsafe(at + 2 + 2 * endpointBytes + request.serviceId.length);
-  frame[at] = (request.transparent ? FLAG_TRANSPARENT : 0) | (request.byInterface ? FLAG_BY_INTERFACE : 0);
+  frame[at] =
+    (request.transparent ? FLAG_TRANSPARENT : 0) |
+    (request.byInterface ? FLAG_BY_INTERFACE : 0) |
+    (request.isHandshakeOnly ? FLAG_HANDSHAKE_ONLY : 0);
   frame[at + 1] = source.address.family;
   writeEndpoint(frame, at + 2, source);
   writeEndpoint(frame, at + 2 + endpointBytes, destination);
@@ -78,12 +85,12 @@ function encodePeerRequest(request: PeerRequest, at: number): Buffer {
 export function decodeRequest(payload: Buffer, dscp = 0, hopLimit = 0): FlowRequest {
   const flags = payload.readUInt8(0);
   if (flags === 0 && payload[1] === 0) return decodePeerRequest(payload);
-  if ((flags & ~(FLAG_TRANSPARENT | FLAG_BY_INTERFACE)) !== 0) throw new ProtocolError("an OPEN has unknown flags");
+  if ((flags & ~FLAGS) !== 0) throw new ProtocolError("an OPEN has unknown flags");
   const addressBytes = addressLength(payload[1]);
   const endpointBytes = addressBytes + 2;
   const serviceId = payload.subarray(2 + 2 * endpointBytes).toString("latin1");
   if (!SERVICE_ID.test(serviceId)) throw new ProtocolError("an OPEN specifies no service");
-  return {
+  const request = {
     serviceId,
     source: decodeEndpoint(payload.subarray(2, 2 + endpointBytes)),
     destination: decodeEndpoint(payload.subarray(2 + endpointBytes, 2 + 2 * endpointBytes)),
@@ -92,6 +99,7 @@ export function decodeRequest(payload: Buffer, dscp = 0, hopLimit = 0): FlowRequ
     dscp: dscp === 0 ? undefined : dscp & 0x3f,
     hopLimit: hopLimit === 0 ? undefined : hopLimit,
   };
+  return (flags & FLAG_HANDSHAKE_ONLY) === 0 ? request : { ...request, isHandshakeOnly: true };
 }
 
 function decodePeerRequest(payload: Buffer): PeerRequest {

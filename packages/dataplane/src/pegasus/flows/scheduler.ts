@@ -1,7 +1,9 @@
+import { keep, type PooledBuffer } from "../buffers/buffer-pool.ts";
+import { ByteQueue } from "../buffers/byte-queue.ts";
 import type { Clock, Deferral } from "./clock.ts";
 import type { CreditPool } from "./credit-pool.ts";
-import type { MuxFlow } from "./flow.ts";
 import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "./frame.ts";
+import type { MuxFlow } from "./mux-flow.ts";
 
 /**
  * Decides what each channel of a session sends next. The first channel carries control frames and small flows, so that
@@ -52,8 +54,9 @@ export class Scheduler {
   readonly #messageSenders = new Set<number>();
   /** Channels with a scheduled write. */
   readonly #deferred = new Set<MuxChannel>();
-  /** Control frames that wait to be sent, and whether the receiver waits for any of them. */
-  #control: Buffer[] = [];
+  /** Control frames that wait to be sent, their number, and whether the receiver waits for any of them. */
+  readonly #control = new ByteQueue();
+  #controlFrames = 0;
   #isControlUrgent = false;
   #isDelayedWriteDue = false;
   #isClosed = false;
@@ -157,18 +160,21 @@ export class Scheduler {
 
   #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
     if (this.#isClosed) return false;
-    this.#control.push(frame);
+    this.#control.push({ bytes: frame, giveBack: keep });
+    this.#controlFrames += 1;
     if (priority === "urgent") this.#isControlUrgent = true;
-    if (this.#control.length <= MAX_CONTROL_FRAMES) return true;
+    if (this.#controlFrames <= MAX_CONTROL_FRAMES) return true;
     this.#options.onStuck();
     return false;
   }
 
-  #takeControl(): Buffer[] {
-    const frames = this.#control;
-    this.#control = [];
+  /** Returns the number of bytes taken. */
+  #takeControl(take: (piece: PooledBuffer) => void): number {
+    const { length } = this.#control;
+    this.#control.shift(length, take);
+    this.#controlFrames = 0;
     this.#isControlUrgent = false;
-    return frames;
+    return length;
   }
 
   #schedule(channel: MuxChannel | undefined, until: Deferral = "turn"): void {
@@ -196,12 +202,15 @@ export class Scheduler {
    */
   #pump(channel: MuxChannel): void {
     if (this.#isClosed || !channel.isReady) return;
-    const pieces = channel === this.#first ? this.#takeControl() : [];
-    let bytes = 0;
-    for (const piece of pieces) bytes += piece.length;
-    const controlBytes = bytes;
-    const served = new Set<MuxFlow>();
+    const pieces: Buffer[] = [];
     const borrowed: (() => void)[] = [];
+    const take = (piece: PooledBuffer): void => {
+      pieces.push(piece.bytes);
+      borrowed.push(piece.giveBack);
+    };
+    const controlBytes = channel === this.#first ? this.#takeControl(take) : 0;
+    let bytes = controlBytes;
+    const served = new Set<MuxFlow>();
     const flows = this.#queueOf(channel);
     const most = channel.writeBytes;
     // The loop also visits flows that are added meanwhile, so a flow with more data gets its next turn after the
@@ -211,7 +220,7 @@ export class Scheduler {
       const credit = this.#options.pool.available(channel.role === "bulk");
       if (credit === 0 && !flow.isFinDue) continue;
       this.dequeue(flow);
-      bytes += this.#takeTurn(flow, Math.min(credit, most - bytes), pieces, borrowed);
+      bytes += this.#takeTurn(flow, Math.min(credit, most - bytes), pieces, take);
       served.add(flow);
     }
     if (bytes === 0) return;
@@ -231,17 +240,14 @@ export class Scheduler {
     return this.#queueByChannel.get(channel) ?? this.#bulkFlows;
   }
 
-  #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], borrowed: (() => void)[]): number {
+  #takeTurn(flow: MuxFlow, most: number, pieces: Buffer[], take: (piece: PooledBuffer) => void): number {
     const bytes = Math.min(flow.sendableBytes, SENT_DATA_BYTES, most);
     let framed = 0;
     if (bytes > 0) {
       const header = encodeDataHeader(flow.id, flow.sentBytes, bytes);
       pieces.push(header);
       this.#options.pool.spend(bytes);
-      flow.takeQueued(bytes, (piece) => {
-        pieces.push(piece.bytes);
-        borrowed.push(piece.giveBack);
-      });
+      flow.takeQueued(bytes, take);
       framed = header.length + bytes;
     }
     if (flow.isFinDue) {

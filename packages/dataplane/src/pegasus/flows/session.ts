@@ -44,7 +44,6 @@ export class Session {
   readonly #laneByNumber = new Map<number, Lane>();
   #lanes: readonly Lane[] = [];
   readonly #first: Lane;
-  #capabilities: LinkCapabilities | undefined;
   /** The time from which silent links are closed. Undefined if the session has never had a second uplink. */
   #watchedFrom: number | undefined;
   #cancelEnd: (() => void) | undefined;
@@ -63,6 +62,7 @@ export class Session {
     this.mux = new Mux({
       ...options,
       defer: options.clock.defer,
+      after: options.clock.after,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
       checkPath: (nowMs, withinMs) => this.#checkPath(nowMs, withinMs),
@@ -105,7 +105,7 @@ export class Session {
 
   /** What the other side can do. Undefined before the first link. */
   get capabilities(): LinkCapabilities | undefined {
-    return this.#capabilities;
+    return this.mux.capabilities;
   }
 
   /** Closes the channel's link, if it has one. Returns how many bytes have arrived: the next link continues there. */
@@ -120,7 +120,7 @@ export class Session {
    * @throws ProtocolError if `received` is outside the possible range.
    */
   join(at: number, link: PeerLink, received: number): Receiver {
-    const { hasSegments, usesSeveralUplinks } = this.#capabilities ?? this.#begin(link.capabilities);
+    const { hasSegments, usesSeveralUplinks } = this.capabilities ?? this.#begin(link.capabilities);
     const lane = this.#lane(at);
     this.leave(at);
     this.#guarded(() => lane.join(link, received));
@@ -176,20 +176,15 @@ export class Session {
 
   /** Adopts the capabilities of the first link for the whole session, and returns them. */
   #begin(capabilities: LinkCapabilities): LinkCapabilities {
-    this.#capabilities = capabilities;
     if (capabilities.hasSegments) for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
-    if (capabilities.hasLivenessFrames) this.mux.useLivenessFrames();
-    if (capabilities.poolsCredit) this.#poolCredit();
+    this.mux.begin(capabilities);
+    if (capabilities.poolsCredit) this.#returnCredit();
     return capabilities;
   }
 
-  #poolCredit(): void {
-    this.mux.usePool();
-    const returnCredit = (): void => {
-      this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, returnCredit);
-      this.mux.returnUnusedCredit();
-    };
-    returnCredit();
+  #returnCredit(): void {
+    this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, () => this.#returnCredit());
+    this.mux.returnUnusedCredit();
   }
 
   #beginWatching(): void {
@@ -262,7 +257,7 @@ export class Session {
     const wanted = Math.floor(this.mux.takeMessageSenders() / SENDERS_PER_CHANNEL);
     const had = this.#lanes.filter(({ role }) => role === "messages").length;
     const channels = Math.min(wanted, MAX_CHANNELS - FIRST_MESSAGE_CHANNEL);
-    if (onCrowded === undefined || this.#capabilities?.hasMessageChannels !== true || channels <= Math.max(1, had))
+    if (onCrowded === undefined || this.capabilities?.hasMessageChannels !== true || channels <= Math.max(1, had))
       return;
     if (this.#first.baseRoundTripMs >= SHORT_PATH_MS && this.#first.link?.hasLostPackets === true)
       clock.after(0, () => this.#isClosed || onCrowded(channels));
@@ -310,7 +305,7 @@ export class Session {
       },
       onWaiting: () => this.#watchSoon(),
     });
-    if (this.#capabilities?.hasSegments === true) lane.channel.number = at;
+    if (this.capabilities?.hasSegments === true) lane.channel.number = at;
     if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(TIMERS.lineWatchMs);
     this.#laneByNumber.set(at, lane);
     this.#lanes = [...this.#lanes, lane];

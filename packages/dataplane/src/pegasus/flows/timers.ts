@@ -122,8 +122,10 @@ export const restingExitPingEveryMs = 110_000;
 export const exitPingMs = 1000;
 
 // Connections of clients and servers.
-/** If no link is up after this time, the client is reset. */
+/** If no link is up after this time, a new connection tries the next exit, or is refused if the failure is known. */
 export const clientLinkWaitMs = 5000;
+/** A client that has waited this long for a link may have given up. */
+export const clientDoubtMs = 1000;
 /** If a new client has heard nothing from the exit for this time plus three round trips, the path gets a PING. */
 export const clientPatienceMs = 500;
 /** The pause before accepting again if the worker had no free descriptor. */
@@ -138,13 +140,15 @@ export const clientAnswerMs = 5000;
 export const synRepeatMs = 3500;
 /** Shares are reviewed this often, because the kernel forgets after a few seconds that a client exceeds its share. */
 export const reviewSharesEveryMs = 1000;
-/** How long a reset waits for the other side to receive the last bytes. */
-export const lastBytesMs = 5000;
-export const lastBytesPollMs = 5;
-/**
- * A program that is still sending gets this long to read the last bytes, because its next write fails after the reset.
- */
+/** The longest interval at which an ending connection checks whether its last bytes are acknowledged. */
+export const deliveryPollLongestMs = 250;
+/** A client that is still sending gets this long to read the last bytes, because its next write fails after the reset. */
 export const lastBytesReadMs = 100;
+/** How long a new connection waits for an earlier end that its server delays, and for an end that the path delays. */
+export const orderWaitMs = 500;
+export const orderWaitLongestMs = 10_000;
+/** How long the entry remembers that a client has abandoned a handshake with a server. */
+export const abandonedHandshakeMemoryMs = 24 * 60 * 60_000;
 export const hostAddressesCacheMs = 1000;
 export const loopMemoryMs = 10_000;
 

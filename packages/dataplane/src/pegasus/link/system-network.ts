@@ -69,10 +69,10 @@ export function handshake(
     clearTimeout(timer);
     (socket ?? stream).destroy();
   };
-  const fail = (error: string): void => {
+  const fail = (error: string, details?: Omit<DialError, "error">): void => {
     if (isDone) return;
     cancel();
-    done({ error: `${where}: ${error}` });
+    done({ error: `${where}: ${error}`, ...details });
   };
   const begin = (): void => {
     const ALPNProtocols = [...PROTOCOLS[kind]];
@@ -93,7 +93,11 @@ export function handshake(
   };
   // Start TLS only after TCP has connected, so that a dial to an absent peer allocates no TLS state.
   if (stream instanceof Socket && stream.connecting)
-    stream.once("connect", begin).on("error", (error) => fail(error.message));
+    stream
+      .once("connect", begin)
+      .on("error", ({ message, code, address }: NodeJS.ErrnoException & { address?: string }) =>
+        fail(message, code === "ECONNREFUSED" && address !== undefined ? { refusedAt: [address] } : {}),
+      );
   else begin();
   return cancel;
 }

@@ -35,6 +35,8 @@ export interface EndpointKernel<Socket> {
   sample(socket: Socket): EndpointSample | undefined;
   /** Sends a keepalive now, unless the socket has undelivered data. */
   probe(socket: Socket): void;
+  /** While this is off, the kernel sends no keepalives, neither its own nor those of {@link probe}. */
+  keepAlive(socket: Socket, isOn: boolean): void;
   /** While this is on, the kernel does not abort the connection because of unanswered probes. */
   tolerateSilence(socket: Socket, isOn: boolean): void;
   /** A mute ends by itself after {@link MUTE_MS}. */
@@ -68,6 +70,7 @@ export class WatchedConnection<Socket> {
   #hasAnsweredProbe = false;
   #toleratesSilence = false;
   #hasEnded = false;
+  #isLeftAlone = false;
   /** The traffic since the last round. The handshake counts as a read. */
   #hasRead = true;
   #hasWritten = false;
@@ -141,6 +144,7 @@ export class WatchedConnection<Socket> {
     // Skip the check while muted, because a muted endpoint cannot answer. If it were reported as silent, both gateways
     // would stay muted.
     if (this.#awaited !== "nothing" && !hasRead && this.#mute === "nothing") this.#checkAnswer(now);
+    this.#leaveAloneIfEnded();
     this.#followKeepalives(now);
     this.#updateMute(now);
     return this.#presence !== before && !isFollowUp;
@@ -151,11 +155,8 @@ export class WatchedConnection<Socket> {
   }
 
   probeNeed(now: number): ProbeNeed {
-    if (this.#awaited !== "nothing" || this.#mute !== "nothing") return "none";
+    if (this.#awaited !== "nothing" || this.#mute !== "nothing" || this.#isLeftAlone) return "none";
     const { sendsKeepalives, asksForChecks } = this.#flow.farEndpoint();
-    // Do not probe after a FIN. A program that has closed its socket would answer with a reset, although its last data
-    // may still wait for the reader.
-    if (this.#hasEnded && !sendsKeepalives && this.#presence === "present") return "none";
     if (this.#isProbeRequested) return "requested";
     const uncheckedMs = now - this.#checkedAt;
     if (uncheckedMs >= TIMERS.endpointProbeLongestMs) return "overdue";
@@ -188,6 +189,18 @@ export class WatchedConnection<Socket> {
     if (this.#hasWritten || this.#awaited !== "nothing") this.#awaited = "data";
     this.#hasRead = false;
     this.#hasWritten = false;
+  }
+
+  /**
+   * Stops the probes after the endpoint's FIN, unless the far endpoint sends keepalives. A program that has closed its
+   * socket answers with a reset, and some TCP stacks would then discard the data that the far endpoint has not read.
+   */
+  #leaveAloneIfEnded(): void {
+    const isAwaited = this.#awaited !== "nothing" || this.#presence !== "present";
+    const isLeftAlone = this.#hasEnded && !isAwaited && !this.#flow.farEndpoint().sendsKeepalives;
+    if (isLeftAlone === this.#isLeftAlone) return;
+    this.#isLeftAlone = isLeftAlone;
+    this.#kernel.keepAlive(this.#socket, !isLeftAlone);
   }
 
   #checkAnswer(now: number): void {

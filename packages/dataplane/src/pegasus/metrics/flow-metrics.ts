@@ -33,6 +33,19 @@ export class FlowMetrics {
     return new CountedFlow(this.#countsOf(service), next);
   }
 
+  /** Like {@link countFlow}, for a test of the handshake. It counts only a failure, because a flow follows a success. */
+  countHandshake(service: ServiceEnd, next: FlowEvents): SpliceWatcher {
+    return {
+      connected: () => next.connected(),
+      fromSocket: () => {},
+      toSocket: () => {},
+      finished: (reason) => {
+        if (reason !== "cancelled") this.countConnect(service, outcomeOf(reason));
+        next.finished(reason);
+      },
+    };
+  }
+
   /** Counts a connection or flow that could not be assigned to a service. */
   refuseUnmatched(reason: string): void {
     this.#unmatchedFlows += 1;

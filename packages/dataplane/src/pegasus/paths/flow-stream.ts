@@ -7,6 +7,8 @@ export class FlowStream extends Duplex {
   readonly #flow: Flow;
   /** Received bytes that the reader has not asked for yet. The sender gets no credit for them. */
   #unreadBytes = 0;
+  /** Lets the writer continue once the flow has room again. */
+  #resumeWriter: (() => void) | undefined;
 
   /** @param accepted called when the other side has accepted the flow. */
   constructor(flow: Flow, accepted: () => void) {
@@ -20,7 +22,11 @@ export class FlowStream extends Duplex {
       },
       ended: () => void this.push(null),
       reset: (code: ResetCode) => void this.destroy(new Error(`the relay reset the connection: ${code}`)),
-      writable: () => {},
+      writable: () => {
+        const resume = this.#resumeWriter;
+        this.#resumeWriter = undefined;
+        resume?.();
+      },
     });
   }
 
@@ -28,9 +34,15 @@ export class FlowStream extends Duplex {
     this.#consume();
   }
 
-  /** Passes `written` as the flow's `giveBack`, because the caller reuses the chunk's memory after `written`. */
+  /** Calls `written` when the flow has room and no longer needs the chunk, whose memory the caller then reuses. */
   override _write(chunk: Buffer, _encoding: BufferEncoding, written: () => void): void {
-    this.#flow.write(chunk, written);
+    let awaited = 2;
+    const countDown = (): void => {
+      awaited -= 1;
+      if (awaited === 0) written();
+    };
+    if (this.#flow.write(chunk, countDown)) countDown();
+    else this.#resumeWriter = countDown;
   }
 
   override _final(done: () => void): void {

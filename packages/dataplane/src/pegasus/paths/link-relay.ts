@@ -25,6 +25,8 @@ interface RelayHalf {
   partner: RelayHalf | undefined;
   /** Whether the owner has sent everything. */
   hasEnded: boolean;
+  /** The owner's bytes that have met a full queue at the partner. The owner gets no credit for them yet. */
+  heldBackBytes: number;
 }
 
 /** A peer needs one waiting flow for each of its workers. */
@@ -57,7 +59,7 @@ export class LinkRelay {
       flow.reset("not_admitted");
       return;
     }
-    const fresh: RelayHalf = { flow, owner, target, partner: undefined, hasEnded: false };
+    const fresh: RelayHalf = { flow, owner, target, partner: undefined, hasEnded: false, heldBackBytes: 0 };
     this.#flows.add(fresh);
     flow.attach(this.#handlerOf(fresh));
     const match = [...this.#flows].find((other) => isMatch(fresh, other));
@@ -93,11 +95,14 @@ export class LinkRelay {
   #handlerOf(leg: RelayHalf): FlowHandler {
     return {
       accepted: () => {},
-      data: (bytes) => {
+      data: (bytes, giveBack) => {
         const { partner } = leg;
-        // The sender gets credit for more only when these bytes have left.
-        if (partner !== undefined) partner.flow.write(bytes, () => leg.flow.consume(bytes.length));
-        else this.#end(leg, "not_admitted");
+        if (partner === undefined) {
+          this.#end(leg, "not_admitted");
+          return;
+        }
+        leg.heldBackBytes += bytes.length;
+        if (partner.flow.write(bytes, giveBack)) grantCredit(leg);
       },
       ended: () => {
         const { partner } = leg;
@@ -109,7 +114,9 @@ export class LinkRelay {
         this.#flows.delete(partner);
       },
       reset: (code) => this.#end(leg, code === "link_lost" ? "connect_unreachable" : code),
-      writable: () => {},
+      writable: () => {
+        if (leg.partner !== undefined) grantCredit(leg.partner);
+      },
     };
   }
 
@@ -128,6 +135,12 @@ export class LinkRelay {
     for (const leg of this.#flows) if (leg.owner === owner && leg.partner === undefined) count += 1;
     return count;
   }
+}
+
+function grantCredit(leg: RelayHalf): void {
+  const bytes = leg.heldBackBytes;
+  leg.heldBackBytes = 0;
+  leg.flow.consume(bytes);
 }
 
 function isMatch(a: RelayHalf, b: RelayHalf): boolean {

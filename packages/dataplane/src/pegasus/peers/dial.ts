@@ -61,6 +61,12 @@ function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { r
   });
 }
 
+function joined(errors: readonly DialError[]): DialError {
+  const error = errors.map((one) => one.error).join("; ");
+  const refusedAt = errors.flatMap((one) => one.refusedAt ?? []);
+  return refusedAt.length === 0 ? { error } : { error, refusedAt };
+}
+
 /**
  * Starts the attempts one after another, without waiting for answers, as in Happy Eyeballs (RFC 8305). Calls `done`
  * once: with the first success, or with all errors when every attempt has failed. Returns a function that cancels
@@ -71,7 +77,7 @@ function raceAttempts(
   attempts: readonly Attempt[],
   done: (result: AuthenticatedSocket | DialError) => void,
 ): () => void {
-  const errors: string[] = [];
+  const errors: DialError[] = [];
   const cancels = new Set<() => void>();
   let next = 0;
   let cancelNext: (() => void) | undefined;
@@ -93,8 +99,8 @@ function raceAttempts(
         done(result);
         return;
       }
-      errors.push(result.error);
-      if (errors.length === attempts.length) done({ error: errors.join("; ") });
+      errors.push(result);
+      if (errors.length === attempts.length) done(joined(errors));
       else if (cancels.size === 0) beginNext();
     });
     cancels.add(cancel);

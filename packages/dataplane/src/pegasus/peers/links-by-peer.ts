@@ -152,7 +152,15 @@ export class LinksByPeer {
   #leave(links: PeerLinks): void {
     this.#currentByPeer.delete(links.peer.peerId);
     this.#leaving.add(links);
-    links.closeWhenIdle(() => this.#leaving.delete(links));
+    this.#closeWhenIdle(links);
+  }
+
+  #closeWhenIdle(links: PeerLinks): void {
+    this.#options.network.clock.after(TIMERS.closingLinksPollMs, () => {
+      if (!this.#leaving.has(links)) return;
+      if (links.hasFlows) this.#closeWhenIdle(links);
+      else this.#close(links, "its flows have ended");
+    });
   }
 
   #close(links: PeerLinks, reason: string): void {

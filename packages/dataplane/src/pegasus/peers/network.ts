@@ -37,6 +37,8 @@ export interface Target {
 
 export interface DialError {
   readonly error: string;
+  /** The addresses at which a host has refused the connection. */
+  readonly refusedAt?: readonly string[];
 }
 
 export function isDialError(result: object): result is DialError {

@@ -22,6 +22,7 @@ import {
 } from "./link-slot.ts";
 import { MuxWaiters } from "./mux-waiters.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
+import { Outage } from "./outage.ts";
 import type { PeerLinksOptions } from "./peer-links-options.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
@@ -34,8 +35,6 @@ import { Renewal } from "./renewal.ts";
 
 /** The maximum number of consecutive dials that may reach the wrong worker of the peer. */
 const MAX_MISDIALS = 64;
-/** An error may list every address and relay, so it is cut to this length. */
-const MAX_ERROR_LENGTH = 1_000;
 
 export class PeerLinks {
   readonly #options: PeerLinksOptions;
@@ -64,9 +63,8 @@ export class PeerLinks {
   #isRelayed = false;
   readonly #renewal: Renewal;
   #misdials = 0;
-  #lastError: string | undefined;
+  readonly #outage = new Outage();
   #isClosed = false;
-  #cancelIdleCheck: (() => void) | undefined;
 
   constructor(peer: PegasusPeer, options: PeerLinksOptions, uplinks?: readonly PegasusUplink[]) {
     this.#peer = peer;
@@ -98,7 +96,12 @@ export class PeerLinks {
 
   /** The last error; undefined while a link is up. */
   get lastError(): string | undefined {
-    return this.openCount > 0 ? undefined : this.#lastError?.slice(0, MAX_ERROR_LENGTH);
+    return this.openCount > 0 ? undefined : this.#outage.reason;
+  }
+
+  /** Whether a new connection should wait, although it has found no link. */
+  get mayReturnSoon(): boolean {
+    return !this.#isClosed && this.#outage.mayEndSoon(this.#clock.nowMs());
   }
 
   /** The relay that carries a link; undefined if all are direct or down. */
@@ -180,19 +183,12 @@ export class PeerLinks {
     if (isUrgent) this.#wake(0, TIMERS.redialWakeMs);
   }
 
-  /** Closes the links after the last flow of the session, and then calls `closed`. Dials no further session. */
-  closeWhenIdle(closed: () => void): void {
-    this.#cancelIdleCheck = this.#clock.after(TIMERS.closingLinksPollMs, () => {
-      if (this.#session.mux.flowCount + this.#waiting.size > 0) this.closeWhenIdle(closed);
-      else {
-        this.close("its flows have ended");
-        closed();
-      }
-    });
+  /** Whether a flow uses the session, or waits for it. */
+  get hasFlows(): boolean {
+    return this.#session.mux.flowCount + this.#waiting.size > 0;
   }
 
   close(reason: string): void {
-    this.#cancelIdleCheck?.();
     this.#isClosed = true;
     this.#renewal.stop();
     this.#reserve?.close();
@@ -227,7 +223,6 @@ export class PeerLinks {
   /** Replaces a session that has ended. Its flows are lost. */
   #replaceSession(reason: string): void {
     if (this.#isClosed) return;
-    this.#lastError = reason;
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
     this.#session = this.#newSession();
     this.#sleep(0, reason);
@@ -254,7 +249,7 @@ export class PeerLinks {
       ? { network, uplinks, viaRelays: viaRelays?.(peer) ?? [], isRelayFirst: this.#isRelayed }
       : { network, uplinks: [this.#uplinkBySlot[at] ?? ROUTED] };
     const cancel = dialPeer(peer, dial, (result) => {
-      if (isDialError(result)) this.#sleep(at, result.error);
+      if (isDialError(result)) this.#sleep(at, result.error, result.refusedAt);
       else this.#sendPreface(at, result);
     });
     this.#slots[at] = { state: "dialling", cancel };
@@ -354,6 +349,7 @@ export class PeerLinks {
   #joined(): void {
     this.#hasJoined = true;
     this.#misdials = 0;
+    this.#outage.end();
     this.useUplinks(this.#uplinks);
     this.#renewal.start();
     if (this.mux === undefined) return;
@@ -367,11 +363,14 @@ export class PeerLinks {
       if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);
   }
 
-  #sleep(at: number, error: string): void {
+  #sleep(at: number, error: string, refusedAt: readonly string[] = []): void {
     if (this.#isClosed) return;
-    this.#lastError = error;
+    // If only reverse links have worked, the peer's private addresses may belong to other hosts here.
+    const isRefused =
+      this.#address === undefined ? !this.#hasJoined && refusedAt.length > 0 : refusedAt.includes(this.#address);
     if (this.#slots[at]?.state === "up" && this.openCount === 1) this.#options.onDown?.();
     this.#slots[at] = { state: "unused" };
+    if (this.openCount === 0) this.#outage.note(error, isRefused, this.#clock.nowMs());
     if (this.#uplinkBySlot[at] === undefined) return;
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;

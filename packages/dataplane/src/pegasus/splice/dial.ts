@@ -23,9 +23,9 @@ export interface DialHandler {
   /**
    * Takes over the descriptor and its watch.
    * @param events the descriptor's present events.
-   * @param wasReset whether the server has already reset the connection. The socket no longer reports that error.
+   * @param error present if the server has already reset the connection. The socket no longer reports that error.
    */
-  dialled(fd: number, events: number, wasReset: boolean): void;
+  dialled(fd: number, events: number, error: string | undefined): void;
   dialFailed(code: ResetCode): void;
 }
 
@@ -67,7 +67,7 @@ export class ServerDial implements Polled {
     }
     this.#fd = undefined;
     this.#end();
-    this.#handler.dialled(fd, events, error !== undefined);
+    this.#handler.dialled(fd, events, error);
   }
 
   #start(): void {

@@ -1,5 +1,6 @@
 import { errorName, libc, SOL_SOCKET } from "../../linux/libc.ts";
 import type { EndpointSample } from "../liveness/watched-connection.ts";
+import type { Delivery } from "./ending.ts";
 import { closeDescriptor } from "./poller.ts";
 
 /**
@@ -31,7 +32,11 @@ export function prepareLanSocket(fd: number): void {
   setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_ALIVE.idleS);
   setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_ALIVE.probeEveryS);
   setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEP_ALIVE.probes);
-  setOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  keepAlive(fd, true);
+}
+
+export function keepAlive(fd: number, isOn: boolean): void {
+  setOption(fd, SOL_SOCKET, SO_KEEPALIVE, Number(isOn));
 }
 
 /** Gives the connection's packets the client's traffic class (RFC 2474) and what is left of its hop limit. */
@@ -70,14 +75,16 @@ export function takeSocketError(fd: number): string | undefined {
   return errno === 0 ? undefined : errorName(errno);
 }
 
-/** Whether the other side of a connection still has to acknowledge bytes that were written. */
-export function hasUnacknowledged(fd: number): boolean {
-  return readInfo(fd) && info.readUInt32LE(UNACKED_AT) + info.readUInt32LE(NOTSENT_AT) > 0;
-}
-
-/** Whether the connection has sent data, or was established, in the last `ms`. */
-export function hasSentWithin(fd: number, ms: number): boolean {
-  return readInfo(fd) && info.readUInt32LE(LAST_SENT_MS_AT) < ms;
+/** Undefined if the socket is closed. */
+export function sampleDelivery(fd: number): Delivery | undefined {
+  if (!readInfo(fd)) return undefined;
+  return {
+    hasUnsent: info.readUInt32LE(NOTSENT_AT) > 0,
+    hasUnacknowledged: info.readUInt32LE(UNACKED_AT) > 0,
+    acknowledgedBytes: info.readUIntLE(BYTES_ACKED_AT, 6),
+    sentAgoMs:
+      info.readUInt32LE(DATA_SEGMENTS_OUT_AT) === 0 ? Number.POSITIVE_INFINITY : info.readUInt32LE(LAST_SENT_MS_AT),
+  };
 }
 
 /** The shortest round trip that the connection has seen. Undefined if the socket is closed. */
@@ -117,16 +124,18 @@ export function tolerateSilence(fd: number, isOn: boolean): void {
 }
 
 /** The beginning of struct tcp_info. Round trips are in microseconds. */
-const info = Buffer.alloc(152);
+const info = Buffer.alloc(160);
 const PROBES_AT = 3;
 const UNACKED_AT = 24;
 const LAST_SENT_MS_AT = 44;
 const LAST_DATA_MS_AT = 52;
 const LAST_ACK_MS_AT = 56;
 const RTT_AT = 68;
+const BYTES_ACKED_AT = 120;
 const SEGMENTS_IN_AT = 140;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
+const DATA_SEGMENTS_OUT_AT = 156;
 
 function readInfo(fd: number): boolean {
   optionLength.writeUInt32LE(info.length);

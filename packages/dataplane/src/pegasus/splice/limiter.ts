@@ -1,5 +1,5 @@
 import { LIMITER_TIMING } from "../../base/timing/pegasus.ts";
-import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
+import { buffers, type PooledBuffer } from "../buffers/buffer-pool.ts";
 
 /**
  * Limits the rate of one service in one direction. Its flows take turns to use one token bucket. Small messages get
@@ -125,25 +125,17 @@ export class Limiter {
   }
 }
 
-/** Queues the bytes of one direction of a flow, and the end after them, until the limiter releases them. */
+/** Queues the bytes of one direction of a flow until the limiter releases them. */
 export class Pacer implements Paced {
   readonly #limiter: Limiter;
   readonly #passOn: (piece: PooledBuffer) => void;
-  readonly #passEnd: () => void;
   #pieces: PooledBuffer[] = [];
   #waitingBytes = 0;
-  #state: "open" | "ending" | "ended" = "open";
 
-  /** `passOn` receives the released bytes in order. `passEnd` is called after the last of them. */
-  constructor(limiter: Limiter, passOn: (piece: PooledBuffer) => void, passEnd: () => void) {
+  /** `passOn` receives the released bytes in order. */
+  constructor(limiter: Limiter, passOn: (piece: PooledBuffer) => void) {
     this.#limiter = limiter;
     this.#passOn = passOn;
-    this.#passEnd = passEnd;
-  }
-
-  /** Whether the end was passed on. */
-  get hasEnded(): boolean {
-    return this.#state === "ended";
   }
 
   get waitingBytes(): number {
@@ -160,15 +152,8 @@ export class Pacer implements Paced {
     this.#limiter.request(this);
   }
 
-  end(): void {
-    if (this.#state !== "open") return;
-    this.#state = "ending";
-    this.#endIfEmpty();
-  }
-
   /** Drops the waiting bytes. */
   cancel(): void {
-    this.#state = "ended";
     for (const { giveBack } of this.#pieces) giveBack();
     this.#pieces = [];
     this.#waitingBytes = 0;
@@ -186,15 +171,9 @@ export class Pacer implements Paced {
       else this.#pieces[0] = { bytes: piece.bytes.subarray(bytes.length), giveBack: piece.giveBack };
       left -= bytes.length;
       this.#waitingBytes -= bytes.length;
-      this.#passOn({ bytes, giveBack: isWhole ? piece.giveBack : keep });
+      // Copy a slice, because the flow may give the piece's last slice back before it has sent the earlier slices.
+      this.#passOn(isWhole ? piece : buffers.copy(bytes));
     }
-    this.#endIfEmpty();
-  }
-
-  #endIfEmpty(): void {
-    if (this.#state !== "ending" || this.#waitingBytes > 0) return;
-    this.#state = "ended";
-    this.#passEnd();
   }
 }
 

@@ -25,7 +25,11 @@ export class Listener implements Polled {
   }
 
   ready(): void {
-    if (this.#isRetryDue) return;
+    if (!this.#isRetryDue) this.acceptNow();
+  }
+
+  /** Accepts a batch of the waiting connections. */
+  acceptNow(): void {
     for (let accepted = 0; accepted < ACCEPTS_PER_TURN; accepted += 1) {
       if (this.#fd === undefined) return;
       const fd = libc().accept4(this.#fd, null, null, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -48,6 +52,7 @@ export class Listener implements Polled {
   }
 
   #retry(later: (task: () => void) => unknown): void {
+    if (this.#isRetryDue) return;
     this.#isRetryDue = true;
     later(() => {
       this.#isRetryDue = false;

@@ -1,18 +1,25 @@
 import { libc, SocketError } from "../../linux/libc.ts";
-import { keep, type PooledBuffer } from "../flows/buffer-pool.ts";
+import { keep, type PooledBuffer } from "../buffers/buffer-pool.ts";
+import { ByteQueue } from "../buffers/byte-queue.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
-import { type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
+import { type End, type ResetCode, SENT_DATA_BYTES } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { systemClock } from "../link/system-network.ts";
 import type { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import type { WatchedConnection } from "../liveness/watched-connection.ts";
+import type { ConnectionOrder } from "./connection-order.ts";
 import { type DialHandler, type DialTarget, ServerDial } from "./dial.ts";
-import { closeSocket, hasSentWithin, hasUnacknowledged, prepareLanSocket, resetSocket } from "./lan-socket.ts";
+import { type Delivery, Ending, type EndingConnection, type Outcome } from "./ending.ts";
+import { closeSocket, prepareLanSocket, resetSocket, sampleDelivery } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
-import { readPiece, writePieces } from "./socket-io.ts";
+import { endOf, readPiece, writePieces } from "./socket-io.ts";
 
-/** Copies bytes between a flow and the bare descriptor of a TCP socket. An idle splice holds no buffer. */
+/**
+ * Copies bytes between a flow and the bare descriptor of a TCP socket. An idle splice holds no buffer. ending.ts decides
+ * how the two end.
+ */
 
 export interface SpliceJob {
   readonly end: SpliceEnd;
@@ -22,6 +29,8 @@ export interface SpliceJob {
   readonly limit: Limiter;
   /** Checks whether the client or server with this address still answers. */
   readonly endpoint?: { readonly watch: EndpointWatch<number>; readonly host: bigint };
+  /** Keeps the dial behind the ends of the client's earlier connections, and later dials behind this connection's end. */
+  readonly order?: ConnectionOrder;
 }
 
 export type SpliceEnd =
@@ -53,58 +62,53 @@ const NO_DESCRIPTOR = -1;
 /** The splices that have work at the end of this turn of the event loop. */
 let due: Splice[] = [];
 
-export class Splice implements FlowHandler, DialHandler, Polled {
+export class Splice implements FlowHandler, DialHandler, Polled, EndingConnection {
   readonly #flow: Flow;
   readonly #watcher: SpliceWatcher;
   readonly #limit: Limiter;
   readonly #endpoint: SpliceJob["endpoint"];
-  /** Present while the splice connects. */
-  #dial: ServerDial | undefined;
-  /** Valid only in the state `splicing`. Once a descriptor is closed, its number belongs to the next connection. */
+  readonly #order: SpliceJob["order"];
+  readonly #ending: Ending;
+  /** Cancels the wait for the dial's turn, or the dial. */
+  #cancelDial: (() => void) | undefined;
+  #leaveOrder: (() => void) | undefined;
+  /** Present from the connection until the finish. Once a descriptor is closed, its number belongs to the next connection. */
   #fd = NO_DESCRIPTOR;
-  /** `broken`: the connection was reset. Its earlier data is still delivered, and data for it is dropped. */
-  #state: "connecting" | "splicing" | "broken" | "finished" = "connecting";
+  #isFinished = false;
   readonly #fromSocket: Pacer;
   /** The bytes that the kernel has not accepted yet. */
-  #unwritten: PooledBuffer[] = [];
-  #unwrittenBytes = 0;
-  #hasWritten = false;
+  readonly #unwritten = new ByteQueue();
   #isDue = false;
   /** The kernel accepts no more bytes until it reports the socket as writable. */
   #isSocketFull = false;
   /** Whether the socket may have something to read, and whether a short read fails to prove that it has nothing more. */
   #isReadable = false;
   #mustReadToEnd = false;
-  #hasSocketEnded = false;
-  #hasSentFin = false;
   /** The flow accepts no more bytes until it calls `writable`. */
   #isFlowFull = false;
-  #hasFlowEnded = false;
   /** Undefined until the socket is connected. */
   #receiveBuffer: ReceiveBuffer | undefined;
   #watched: WatchedConnection<number> | undefined;
   #isPaused = false;
 
-  constructor({ end, flow, watcher, limit, endpoint }: SpliceJob) {
+  constructor({ end, flow, watcher, limit, endpoint, order }: SpliceJob) {
     this.#flow = flow;
     this.#watcher = watcher;
     this.#limit = limit;
     this.#endpoint = endpoint;
-    this.#fromSocket = new Pacer(
-      limit,
-      (piece) => this.#passToFlow(piece),
-      () => this.#passEnd(),
-    );
-    if (end.type === "dial") this.#dial = new ServerDial(end, this);
+    this.#order = order;
+    this.#ending = new Ending(this, systemClock.after, end.type === "accepted" ? TIMERS.lastBytesReadMs : 0);
+    this.#fromSocket = new Pacer(limit, (piece) => this.#passToFlow(piece));
+    if (end.type === "dial") this.#dialInTurn(end);
     else this.#start(end.fd);
     flow.attach(this);
   }
 
-  /** Resets both the TCP connection and the flow. */
+  /** Resets both the TCP connection and the flow at once, and drops the bytes that wait. */
   resetBoth(code: ResetCode): void {
-    if (this.#state === "finished") return;
+    if (this.#isFinished) return;
     this.#flow.reset(code);
-    this.#finish(code);
+    this.reset(code);
   }
 
   accepted(): void {
@@ -113,29 +117,35 @@ export class Splice implements FlowHandler, DialHandler, Polled {
 
   /** Collects the data of one turn of the event loop, so that it leaves in few packets. */
   data(bytes: Buffer, giveBack = keep): void {
-    if (this.#state === "finished") return;
-    if (this.#state === "broken") {
+    if (!this.#ending.isWriting) {
+      giveBack();
       this.#flow.consume(bytes.length);
       return;
     }
     this.#unwritten.push({ bytes, giveBack });
-    this.#unwrittenBytes += bytes.length;
-    if (this.#unwrittenBytes >= GATHER_BYTES) this.#write();
-    else this.#continueSoon();
-  }
-
-  ended(isBroken: boolean): void {
-    if (isBroken) {
-      this.#resetWhenRead(performance.now() + TIMERS.lastBytesMs);
-      return;
-    }
-    this.#hasFlowEnded = true;
-    this.#finishIfBroken();
+    if (this.#unwritten.length >= GATHER_BYTES) this.#write();
     this.#continueSoon();
   }
 
+  ending(end: End): void {
+    const { request } = this.#flow;
+    if (this.#isFinished) return;
+    if (!("type" in request)) this.#leaveOrder = this.#order?.closed(request, this.#ending);
+    if (end === "fin") return;
+    this.#ending.farReset();
+    // Keep reading, because an endpoint that is blocked in a write would not read the last bytes.
+    this.#fromSocket.cancel();
+    this.writable();
+  }
+
+  ended(isBroken: boolean): void {
+    this.#write();
+    this.#ending.flowEnded(isBroken ? "reset" : "fin");
+  }
+
   reset(code: ResetCode): void {
-    this.#finish(code);
+    this.#ending.abort();
+    this.#release(code);
   }
 
   reported(): void {
@@ -147,14 +157,16 @@ export class Splice implements FlowHandler, DialHandler, Polled {
     this.#resumeIfClear();
   }
 
-  dialled(fd: number, events: number, wasReset: boolean): void {
-    this.#dial = undefined;
+  dialled(fd: number, events: number, error: string | undefined): void {
+    const { request } = this.#flow;
+    this.#cancelDial = undefined;
     prepareLanSocket(fd);
     this.#start(fd);
     this.#flow.accept();
     this.#watcher.connected();
-    if (wasReset) this.#break();
-    else this.ready(events);
+    if (!("type" in request) && request.isHandshakeOnly) this.resetBoth("cancelled");
+    else if (error !== undefined) this.#ending.failed(endOf(error));
+    this.ready(events);
   }
 
   dialFailed(code: ResetCode): void {
@@ -165,12 +177,63 @@ export class Splice implements FlowHandler, DialHandler, Polled {
     if ((events & (EVENTS.writable | EVENTS.broken)) !== 0) this.#isSocketFull = false;
     if ((events & ~EVENTS.writable) !== 0) this.#isReadable = true;
     if ((events & (EVENTS.urgent | EVENTS.ended | EVENTS.broken)) !== 0) this.#mustReadToEnd = true;
+    // Leave the error in the socket. The last read then shows whether a FIN came first.
+    if ((events & EVENTS.failed) !== 0) this.#ending.failed("fin");
     this.#continue();
+  }
+
+  endArrived(): void {
+    this.#ending.endArrived();
+  }
+
+  isWritten(): boolean {
+    return this.#fd !== NO_DESCRIPTOR && this.#unwritten.length === 0;
+  }
+
+  delivery(): Delivery | undefined {
+    return sampleDelivery(this.#fd);
+  }
+
+  announce(end: End): void {
+    this.#flow.announce(end);
+  }
+
+  passEnd(end: End): void {
+    this.#flow.end(end === "reset");
+  }
+
+  sendFin(): void {
+    this.#watched?.beforeWrite();
+    if (libc().shutdown(this.#fd, SHUT_WR) !== 0) this.#ending.failed("fin");
+  }
+
+  stopWriting(): void {
+    this.#stopWatching();
+    this.#dropUnwritten();
+    // The kernel still has what arrived before the reset, such as an early answer to an upload.
+    this.#isReadable = true;
+    this.#mustReadToEnd = true;
+    this.#continueSoon();
+  }
+
+  finish(outcome: Outcome): void {
+    if (outcome === "reset") this.#flow.reset("cancelled");
+    if (outcome === "closed") this.#watched?.beforeWrite();
+    this.#release(outcome === "closed" ? undefined : "cancelled");
+  }
+
+  #dialInTurn(target: DialTarget): void {
+    const { request } = this.#flow;
+    const dial = (): void => {
+      const started = new ServerDial(target, this);
+      this.#cancelDial = () => started.cancel();
+    };
+    if (this.#order === undefined || "type" in request) dial();
+    else this.#cancelDial = this.#order.open(request, dial) ?? this.#cancelDial;
   }
 
   #start(fd: number): void {
     this.#fd = fd;
-    this.#state = "splicing";
     this.#watched = this.#endpoint?.watch.add(fd, this.#flow, this.#endpoint.host);
     this.#receiveBuffer = new ReceiveBuffer(fd, this.#limit.bitsPerSecond);
     try {
@@ -198,21 +261,20 @@ export class Splice implements FlowHandler, DialHandler, Polled {
 
   #continue(): void {
     this.#write();
+    this.#reportOverhead();
     this.#read();
-    this.#endIfWritten();
+    this.#ending.advance();
   }
 
   /** Reads once, so that a fast sender does not starve the other connections. */
   #read(): void {
-    if (this.#state !== "splicing" || !this.#isReadable || this.#isPaused || this.#hasSocketEnded) return;
+    if (!this.#isReadable || this.#isPaused || !this.#ending.isReading) return;
     const most = this.#flow.readBytes ?? READ_BYTES;
     const piece = readPiece(this.#fd, most);
-    if (piece === "failed") this.#break();
-    else if (piece === "nothing") this.#isReadable = false;
-    else if (piece === "ended") {
-      this.#hasSocketEnded = true;
+    if (piece === "nothing") this.#isReadable = false;
+    else if (typeof piece === "string") {
       this.#watched?.afterEnd();
-      this.#fromSocket.end();
+      this.#ending.readToEnd(piece);
     } else {
       this.#isReadable = piece.bytes.length === most || this.#mustReadToEnd;
       this.#watched?.afterRead();
@@ -225,6 +287,11 @@ export class Splice implements FlowHandler, DialHandler, Polled {
   }
 
   #take(piece: PooledBuffer): void {
+    if (this.#ending.phase === "far_reset") {
+      piece.giveBack();
+      this.#ending.dropped(piece.bytes.length);
+      return;
+    }
     this.#watcher.fromSocket(piece.bytes.length);
     this.#fromSocket.push(piece);
   }
@@ -235,7 +302,7 @@ export class Splice implements FlowHandler, DialHandler, Polled {
   }
 
   #resumeIfClear(): void {
-    if (this.#state !== "splicing" || !this.#isPaused || this.#isFlowFull || this.#fromSocket.waitingBytes > 0) return;
+    if (this.#isFinished || !this.#isPaused || this.#isFlowFull || this.#fromSocket.waitingBytes > 0) return;
     this.#watched?.beforeResume();
     this.#receiveBuffer?.beforeResume(this.#flow.readBytes ?? READ_BYTES);
     this.#isPaused = false;
@@ -244,89 +311,29 @@ export class Splice implements FlowHandler, DialHandler, Polled {
 
   /** Gives the kernel as many bytes as it accepts. */
   #write(): void {
-    if (this.#state !== "splicing" || this.#isSocketFull || this.#unwrittenBytes === 0) return;
+    if (this.#fd === NO_DESCRIPTOR || this.#isSocketFull || this.#unwritten.length === 0) return;
     this.#watched?.beforeWrite();
-    const sentBytes = writePieces(this.#fd, this.#unwritten);
-    if (sentBytes === "failed") {
-      this.#break();
+    const sentBytes = writePieces(this.#fd, this.#unwritten.pieces);
+    if (typeof sentBytes === "string") {
+      this.#ending.failed(sentBytes);
       return;
     }
-    this.#isSocketFull = sentBytes < this.#unwrittenBytes;
+    this.#isSocketFull = sentBytes < this.#unwritten.length;
     if (sentBytes === 0) return;
-    this.#dropWritten(sentBytes);
-    this.#hasWritten = true;
+    this.#unwritten.shift(sentBytes);
     this.#watcher.toSocket(sentBytes);
     this.#flow.consume(sentBytes);
   }
 
-  #dropWritten(sentBytes: number): void {
-    const pieces = this.#unwritten;
-    let left = sentBytes;
-    let wholePieces = 0;
-    for (const { bytes, giveBack } of pieces) {
-      if (left < bytes.length) {
-        pieces[wholePieces] = { bytes: bytes.subarray(left), giveBack };
-        break;
-      }
-      giveBack();
-      left -= bytes.length;
-      wholePieces += 1;
-    }
-    pieces.splice(0, wholePieces);
-    this.#unwrittenBytes -= sentBytes;
+  #reportOverhead(): void {
+    this.#flow.reportOverhead(this.#unwritten.heldBytes - this.#unwritten.length);
   }
 
-  /** Passes the flow's end on to the socket after the last byte, and finishes when both directions have ended. */
-  #endIfWritten(): void {
-    if (this.#state !== "splicing" || !this.#hasFlowEnded || this.#unwrittenBytes > 0) return;
-    if (!this.#hasSentFin) this.#watched?.beforeWrite();
-    if (this.#hasSocketEnded) this.#finish(undefined);
-    else if (!this.#hasSentFin) {
-      this.#hasSentFin = true;
-      if (libc().shutdown(this.#fd, SHUT_WR) !== 0) this.#break();
-    }
-  }
-
-  /** Handles a connection that was reset. The kernel still has what arrived earlier, such as an early answer to an upload. */
-  #break(): void {
-    if (this.#state !== "splicing") return;
-    const fd = this.#fd;
-    this.#state = "broken";
-    this.#stopWatching();
-    for (let piece = readPiece(fd, READ_BYTES); typeof piece !== "string"; piece = readPiece(fd, READ_BYTES))
-      this.#take(piece);
-    resetSocket(fd);
-    this.#flow.consume(this.#unwrittenBytes);
-    this.#unwritten = [];
-    this.#unwrittenBytes = 0;
-    // FIN was already sent. Delay the reset, so that the other side can read the last bytes.
-    if (this.#fromSocket.hasEnded) setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesMs).unref();
-    this.#fromSocket.end();
-    this.#finishIfBroken();
-  }
-
-  /** Finishes a broken connection when its last bytes are passed on and the other side has ended. */
-  #finishIfBroken(): void {
-    if (this.#state === "broken" && this.#hasFlowEnded && this.#fromSocket.waitingBytes === 0)
-      this.#finish("cancelled");
-  }
-
-  #passEnd(): void {
-    this.#flow.end(this.#state === "broken");
-    this.#finishIfBroken();
-  }
-
-  /** Resets the connection as soon as the other side has received all earlier data. */
-  #resetWhenRead(untilMs: number): void {
-    this.#write();
-    if (this.#state === "finished") return;
-    const isOpen = this.#state === "splicing";
-    const isWaiting = this.#unwrittenBytes > 0 || (isOpen && hasUnacknowledged(this.#fd));
-    if (isWaiting && performance.now() < untilMs)
-      setTimeout(() => this.#resetWhenRead(untilMs), TIMERS.lastBytesPollMs);
-    else if (isOpen && this.#hasWritten && hasSentWithin(this.#fd, TIMERS.lastBytesReadMs))
-      setTimeout(() => this.resetBoth("cancelled"), TIMERS.lastBytesReadMs);
-    else this.resetBoth("cancelled");
+  #dropUnwritten(): void {
+    const { length } = this.#unwritten;
+    this.#unwritten.clear();
+    this.#reportOverhead();
+    if (length > 0) this.#flow.consume(length);
   }
 
   #stopWatching(): void {
@@ -334,16 +341,18 @@ export class Splice implements FlowHandler, DialHandler, Polled {
     this.#watched = undefined;
   }
 
-  #finish(reason: ResetCode | undefined): void {
-    if (this.#state === "finished") return;
-    const isOpen = this.#state === "splicing";
-    this.#state = "finished";
+  /** @param reason undefined if both directions have ended in good order. */
+  #release(reason: ResetCode | undefined): void {
+    if (this.#isFinished) return;
+    this.#isFinished = true;
+    const fd = this.#fd;
+    this.#fd = NO_DESCRIPTOR;
     this.#stopWatching();
-    this.#unwritten = [];
+    this.#dropUnwritten();
     this.#fromSocket.cancel();
-    this.#dial?.cancel();
-    if (isOpen && reason === undefined) closeSocket(this.#fd);
-    else if (isOpen) resetSocket(this.#fd);
+    this.#cancelDial?.();
+    if (fd !== NO_DESCRIPTOR) (reason === undefined ? closeSocket : resetSocket)(fd);
+    this.#leaveOrder?.();
     this.#watcher.finished(reason);
   }
 }

@@ -188,7 +188,7 @@ export class DataPath {
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + TIMERS.retiredIdleMs)) {
       await sleep(TIMERS.retiredPollMs);
-      if (this.flowCount > 0) idleSince = performance.now();
+      if (this.#isBusy) idleSince = performance.now();
     }
     await this.stop(0);
   }
@@ -200,7 +200,7 @@ export class DataPath {
     this.#exit.stopAccepting();
     this.#network?.stopListening();
     const until = performance.now() + drainMs;
-    while (this.flowCount > 0 && performance.now() < until) {
+    while (this.#isBusy && performance.now() < until) {
       await sleep(TIMERS.drainPollMs);
     }
     this.#entry.resetAll("cancelled");
@@ -216,6 +216,11 @@ export class DataPath {
 
   get flowCount(): number {
     return this.#entry.flowCount + this.#exit.flowCount;
+  }
+
+  /** A flow's last bytes may still wait for a link after its socket has closed. */
+  get #isBusy(): boolean {
+    return this.flowCount > 0 || this.#memory.waitingBytes > 0;
   }
 
   #reviewShares(): void {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { buffers } from "../../../src/pegasus/flows/buffer-pool.ts";
+import { buffers } from "../../../src/pegasus/buffers/buffer-pool.ts";
 import { type ByteSink, Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";

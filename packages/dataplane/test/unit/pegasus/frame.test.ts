@@ -6,6 +6,7 @@ import {
   encodeAck,
   encodeCredit,
   encodeDataHeader,
+  encodeEnding,
   encodeEndpoint,
   encodeFin,
   encodeGoaway,
@@ -17,12 +18,12 @@ import {
   encodeReset,
   encodeReturn,
   type Frame,
-  FrameDecoder,
   HEADER_BYTES,
   MAX_DATA_BYTES,
   type OpenRequest,
   ProtocolError,
 } from "../../../src/pegasus/flows/frame.ts";
+import { FrameDecoder } from "../../../src/pegasus/flows/frame-decoder.ts";
 
 const endpoint = (text: string, port: number) => {
   const address = parseAddress(text);
@@ -58,6 +59,8 @@ const encode = (frame: Frame): Buffer => {
       return encodeAbort(frame.request);
     case "endpoint":
       return encodeEndpoint(frame.flowId, frame);
+    case "ending":
+      return encodeEnding(frame.flowId, frame.end);
     case "hold":
       return encodeHold(frame.flowId);
     case "accept":
@@ -100,7 +103,10 @@ describe("frames", () => {
         flowId: 2,
         request: { ...request("fd71:1::2", "fd71:3::2"), transparent: false, byInterface: true },
       },
+      { type: "open", flowId: 3, request: { ...request("10.71.1.2", "10.71.3.2"), isHandshakeOnly: true } },
       { type: "accept", flowId: 2 },
+      { type: "ending", flowId: 2, end: "fin" },
+      { type: "ending", flowId: 2, end: "reset" },
       { type: "endpoint", flowId: 2, presence: "silent", sendsKeepalives: false },
       { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true },
       { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true, asksForChecks: true },
@@ -156,7 +162,7 @@ describe("the decoder refuses", () => {
     ["an ENDPOINT with an unknown state", Buffer.concat([rawHeader(15, 2, 1), Buffer.from([3, 0])])],
     ["an ABORT with a flow id", rawHeader(16, 44, 1)],
     ["an ABORT of a host's own request", Buffer.concat([rawHeader(16, 3, 0), Buffer.alloc(3)])],
-    ["an OPEN with unknown flags", changed(10, 4)],
+    ["an OPEN with unknown flags", changed(10, 8)],
     ["an OPEN with an unknown address family", changed(11, 5)],
     ["an OPEN with the wrong address family", changed(11, 6)],
     ["an OPEN whose id is not that of a service", changed(26, 0x78)],

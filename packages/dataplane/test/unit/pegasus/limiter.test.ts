@@ -133,34 +133,25 @@ describe("a limit", () => {
 });
 
 describe("a paced flow", () => {
-  test("passes on its bytes in order, and then its end", () => {
+  test("passes on its bytes in order", () => {
     const { clock, advance } = fakeClock(() => 0);
     const limiter = new Limiter(clock);
     limiter.setRate(1e6);
     const passed: Buffer[] = [];
-    let endedAfter = -1;
-    const pacer = new Pacer(
-      limiter,
-      ({ bytes, giveBack }) => {
-        // Copy the bytes, because their buffer returns to the pool.
-        passed.push(Buffer.from(bytes));
-        giveBack();
-      },
-      () => {
-        endedAfter = Buffer.concat(passed).length;
-      },
-    );
+    const pacer = new Pacer(limiter, ({ bytes, giveBack }) => {
+      // Copy the bytes, because their buffer returns to the pool.
+      passed.push(Buffer.from(bytes));
+      giveBack();
+    });
     const bytes = Buffer.from(Array.from({ length: 100_000 }, (_, at) => at % 251));
     let given = 0;
     const giveBack = (): void => {
       given += 1;
     };
     for (let at = 0; at < bytes.length; at += 7000) pacer.push({ bytes: bytes.subarray(at, at + 7000), giveBack });
-    pacer.end();
-    expect(endedAfter).toBe(-1);
+    expect(pacer.waitingBytes).toBeGreaterThan(0);
     advance(2000);
     expect(Buffer.concat(passed).equals(bytes)).toBe(true);
-    expect(endedAfter).toBe(bytes.length);
     expect(given).toBe(Math.ceil(bytes.length / 7000));
   });
 
@@ -168,11 +159,7 @@ describe("a paced flow", () => {
     const { clock, advance } = fakeClock(() => 0);
     const limiter = new Limiter(clock);
     limiter.setRate(1e6);
-    const pacer = new Pacer(
-      limiter,
-      () => {},
-      () => {},
-    );
+    const pacer = new Pacer(limiter, () => {});
     let given = 0;
     const giveBack = (): void => {
       given += 1;

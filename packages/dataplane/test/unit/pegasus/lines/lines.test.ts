@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
-import { FrameDecoder, ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
+import { ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
 import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../../src/pegasus/flows/session.ts";

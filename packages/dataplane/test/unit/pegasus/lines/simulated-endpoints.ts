@@ -42,6 +42,7 @@ export class SimulatedSocket {
   isPaused = false;
   retransmitEveryMs = 1000;
   probes = 0;
+  keepsAlive = true;
   deliveredBytes = 0;
   isReset = false;
 
@@ -58,6 +59,9 @@ export class SimulatedSocket {
       socket.probes += 1;
       socket.#unansweredProbes += 1;
       if (!socket.machine.ignoresKeepalives) socket.#time.after(1, () => socket.#reachMachine());
+    },
+    keepAlive: (socket, isOn) => {
+      socket.keepsAlive = isOn;
     },
     tolerateSilence: () => {},
     mute: (socket, mute) => {
@@ -106,6 +110,12 @@ export class SimulatedSocket {
     this.#watched.afterRead();
     this.#flow.write(Buffer.of(1));
     return isAcknowledged;
+  }
+
+  /** The application sends its FIN. */
+  receiveFin(): void {
+    this.#hear();
+    this.#watched.afterEnd();
   }
 
   #transmit(): void {

@@ -1,4 +1,5 @@
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import { LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
@@ -68,7 +69,7 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
 
 export interface Options {
   readonly seed?: number;
-  readonly version?: 2 | 3 | 4 | 5;
+  readonly version?: LinkVersion;
   readonly memoryBytes?: number;
   /** The host that has the uplinks: 0 is the entry, 1 is the exit. The other host has a single address. */
   readonly owner?: number;
@@ -81,10 +82,18 @@ export interface Options {
 }
 
 const HANDSHAKE_MS = 4000;
-const FAR_ADDRESS = "192.0.2.1";
+export const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
-  const { seed = 0, version = 5, memoryBytes, owner = 0, hidden, otherPeers = 0, isMetered = false } = options;
+  const {
+    seed = 0,
+    version = LINK_VERSIONS[0],
+    memoryBytes,
+    owner = 0,
+    hidden,
+    otherPeers = 0,
+    isMetered = false,
+  } = options;
   const time = new Time();
   const random = randomFrom(seed + 0.5);
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
@@ -101,6 +110,8 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     isResting: options.isResting === true,
   });
   const dials: [number, number] = [0, 0];
+  /** The addresses at which a host refuses dials. */
+  const refusing = new Set<string>();
   const count = { bytes: 0 };
 
   const networkOf = (host: 0 | 1): Network => ({
@@ -110,6 +121,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     randomId: (bytes) => Buffer.from(Array.from({ length: bytes }, () => random(256))).toString("hex"),
     connect: ({ host: to, localAddress, kind }, done) => {
       dials[host] += 1;
+      if (refusing.has(to)) return time.after(1, () => done({ error: `${to}: refused`, refusedAt: [to] }));
       const fail = () => done({ error: `${to}: no answer` });
       const address = host === owner ? (localAddress ?? "10.0.0.1") : to;
       const wire = wires.find(({ addresses }) => addresses.includes(address));
@@ -260,6 +272,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     exit,
     memories,
     dials,
+    refusing,
     aborted,
     open,
     connect,

@@ -3,15 +3,15 @@
  * channels.
  */
 import { describe, expect, test } from "vitest";
-import type { MuxFlow } from "../../../../src/pegasus/flows/flow.ts";
 import {
   encodeDataHeader,
   encodeReturn,
   type Frame,
-  FrameDecoder,
   type OpenRequest,
   ProtocolError,
 } from "../../../../src/pegasus/flows/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
+import type { MuxFlow } from "../../../../src/pegasus/flows/mux-flow.ts";
 import { INITIAL_WINDOW_BYTES } from "../../../../src/pegasus/flows/window.ts";
 import { createPair, filled } from "./pair.ts";
 

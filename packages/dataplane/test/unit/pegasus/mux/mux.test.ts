@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Deferral } from "../../../../src/pegasus/flows/clock.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import {
@@ -9,9 +10,9 @@ import {
   encodeOpen,
   encodePool,
   encodeReset,
-  FrameDecoder,
   ProtocolError,
 } from "../../../../src/pegasus/flows/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { MAX_FLOWS, Mux } from "../../../../src/pegasus/flows/mux.ts";
 import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../../src/pegasus/flows/scheduler.ts";
@@ -208,7 +209,7 @@ async function createEnd(role: "dialler" | "dialled", version: 2 | 4) {
     return Buffer.concat(writes.slice(before));
   };
   if (version > 2) {
-    mux.usePool();
+    mux.begin(capabilitiesOf(version));
     receiverOf(mux)(encodePool({ bytes: INITIAL_WINDOW_BYTES, startWindow: INITIAL_WINDOW_BYTES }));
     await runUntil("turn");
   }
@@ -292,7 +293,7 @@ describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
       onStuck,
       ...(onOpen === undefined ? {} : { onOpen }),
     });
-    if (version > 2) mux.usePool();
+    mux.begin(capabilitiesOf(version));
     return mux;
   };
 

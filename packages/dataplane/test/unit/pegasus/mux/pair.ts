@@ -1,6 +1,8 @@
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import { capabilitiesOf, LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Flow, FlowHandler } from "../../../../src/pegasus/flows/flow.ts";
-import { FrameDecoder, type OpenRequest } from "../../../../src/pegasus/flows/frame.ts";
+import type { OpenRequest } from "../../../../src/pegasus/flows/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
 import { FIRST_MESSAGE_CHANNEL, roleOf } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Mux } from "../../../../src/pegasus/flows/mux.ts";
@@ -42,11 +44,11 @@ export function record(flow: Flow, consume: boolean) {
   return { flow, told, read, received: () => Buffer.concat(bytes) };
 }
 
-export const PATH = { nowMs: () => 0, roundTripMs: () => 100 };
+export const PATH = { nowMs: () => 0, roundTripMs: () => 100, after: () => () => {} };
 
 export interface PairOptions {
   /** The link protocol version. Defaults to the current version. */
-  readonly version?: 2 | 4;
+  readonly version?: LinkVersion;
   readonly consume?: boolean;
   /** The first channel, and the others for bulk data. */
   readonly channels?: number;
@@ -57,7 +59,13 @@ export interface PairOptions {
 
 /** Two muxes, and channels that carry one write at a time when `run` is called. */
 export function createPair(options: PairOptions = {}) {
-  const { version = 4, consume = true, channels = 1, messageChannels = 0, memoryBytes = 256 * 1024 * 1024 } = options;
+  const {
+    version = LINK_VERSIONS[0],
+    consume = true,
+    channels = 1,
+    messageChannels = 0,
+    memoryBytes = 256 * 1024 * 1024,
+  } = options;
   const tasks: (() => void)[] = [];
   const writes: { to: "dialler" | "dialled"; channel: number; bytes: Buffer }[] = [];
   const atExit: ReturnType<typeof record>[] = [];
@@ -102,7 +110,7 @@ export function createPair(options: PairOptions = {}) {
   const run = (nextOf: (count: number) => number = () => 0) => {
     while (tasks.length > 0) tasks.splice(nextOf(tasks.length), 1)[0]?.();
   };
-  if (version > 2) for (const mux of [dialler, dialled]) mux.usePool();
+  for (const mux of [dialler, dialled]) mux.begin(capabilitiesOf(version));
   run();
   const open = (more: Partial<OpenRequest> = {}) => {
     const entry = record(dialler.open({ ...request, ...more }), consume);

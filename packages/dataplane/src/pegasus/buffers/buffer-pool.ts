@@ -1,6 +1,7 @@
 /**
  * Reuses the buffers into which data is copied. Allocating a buffer for each read costs more than the copy, and makes
- * the garbage collector run after every few megabytes of traffic.
+ * the garbage collector run after every few megabytes of traffic. Each buffer has memory of its own: a few waiting bytes
+ * from Node's shared pool would keep a whole slab of 64 KiB alive.
  */
 
 /**
@@ -13,11 +14,15 @@ export interface PooledBuffer {
   readonly giveBack: () => void;
 }
 
-/** Smaller copies come from Node's own pool. */
-const MIN_BYTES = 4 * 1024;
+const MIN_BYTES = 256;
 const MAX_BYTES = 512 * 1024;
 /** The free buffers of one size keep at most this much memory. */
 const MAX_FREE_BYTES = 8 * 1024 * 1024;
+/** About what V8 and the C library need for the objects that describe one buffer. */
+const OBJECT_BYTES = 512;
+
+/** The memory that a buffer keeps alive, even if it shows only a part of that memory. */
+export const memoryOf = (bytes: Buffer): number => bytes.buffer.byteLength + OBJECT_BYTES;
 
 export class BufferPool {
   /**
@@ -44,8 +49,8 @@ export class BufferPool {
 
   /** Returns a buffer that is not zeroed, and may hold old data. */
   take(length: number): PooledBuffer {
-    if (length < MIN_BYTES || length > MAX_BYTES) return { bytes: Buffer.allocUnsafe(length), giveBack: keep };
-    const size = powerOfTwoFrom(length);
+    if (length > MAX_BYTES) return { bytes: Buffer.allocUnsafeSlow(length), giveBack: keep };
+    const size = powerOfTwoFrom(Math.max(MIN_BYTES, length));
     const memory = this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
     return { bytes: memory.subarray(0, length), giveBack: () => this.#giveBack(memory) };
   }
@@ -57,7 +62,7 @@ export class BufferPool {
 
   #giveBack(memory: Buffer): void {
     const free = this.#freeBySize.get(memory.length) ?? [];
-    if ((free.length + 1) * memory.length > MAX_FREE_BYTES) return;
+    if ((free.length + 1) * Math.max(memory.length, 2 * OBJECT_BYTES) > MAX_FREE_BYTES) return;
     free.push(memory);
     this.#freeBySize.set(memory.length, free);
   }

@@ -1,0 +1,113 @@
+import type { Clock } from "../flows/clock.ts";
+import type { OpenRequest } from "../flows/frame.ts";
+import * as TIMERS from "../flows/timers.ts";
+
+/**
+ * Keeps a client's new connection behind the ends of its earlier connections to the same server, as a router would.
+ * Some devices take only one connection at a time. The request for a new connection travels ahead of data, so it can
+ * reach the exit before an earlier FIN or reset. Pure.
+ *
+ * The wait is bounded. Behind routers, a SYN also overtakes a FIN that waits for a slow reader.
+ */
+
+/** A connection whose client has closed or reset it. */
+export interface ClosedConnection {
+  /** Whether the end has left for the server. If not, calls `then` once it has. */
+  isEndDelivered(then: () => void): boolean;
+  /** Whether the path between the sites delays the end, and not the server. */
+  readonly isWaitingForPath: boolean;
+}
+
+type Ends = Pick<OpenRequest, "serviceId" | "source" | "destination">;
+
+interface WaitingOpen {
+  readonly open: () => void;
+  cancelTimer: () => void;
+}
+
+/** The ends and the new connections of one client and server, in the order in which the client has sent them. */
+interface Line {
+  readonly items: Set<ClosedConnection | WaitingOpen>;
+  waitingOpens: number;
+}
+
+export class ConnectionOrder {
+  readonly #after: Clock["after"];
+  readonly #lineByKey = new Map<string, Line>();
+
+  constructor(after: Clock["after"]) {
+    this.#after = after;
+  }
+
+  /**
+   * Calls `open` when the earlier ends are delivered, which is usually at once.
+   * @returns a function that cancels the wait, unless `open` has already been called.
+   */
+  open(ends: Ends, open: () => void): (() => void) | undefined {
+    const key = this.#lineByKey.size === 0 ? "" : keyOf(ends);
+    const line = this.#lineByKey.get(key);
+    if (line === undefined) {
+      open();
+      return undefined;
+    }
+    const waiting: WaitingOpen = { open, cancelTimer: () => {} };
+    line.items.add(waiting);
+    line.waitingOpens += 1;
+    this.#advance(key, line);
+    if (!line.items.has(waiting)) return undefined;
+    this.#limitWait(key, line, waiting, TIMERS.orderWaitMs);
+    return () => this.#remove(key, line, waiting);
+  }
+
+  /** Makes later connections wait for this end. Returns a function to call when the connection is over. */
+  closed(ends: Ends, connection: ClosedConnection): () => void {
+    const key = keyOf(ends);
+    const line = this.#lineByKey.get(key) ?? { items: new Set(), waitingOpens: 0 };
+    this.#lineByKey.set(key, line);
+    line.items.add(connection);
+    return () => this.#remove(key, line, connection);
+  }
+
+  #advance(key: string, line: Line): void {
+    for (const item of line.items) {
+      if (line.waitingOpens === 0) break;
+      if (!isOpen(item) && !item.isEndDelivered(() => this.#remove(key, line, item))) break;
+      takeOut(line, item);
+      if (isOpen(item)) item.open();
+    }
+    if (line.items.size === 0) this.#lineByKey.delete(key);
+  }
+
+  #remove(key: string, line: Line, item: ClosedConnection | WaitingOpen): void {
+    if (takeOut(line, item)) this.#advance(key, line);
+  }
+
+  /** Stops waiting for the ends that the server delays, and finally for all ends. */
+  #limitWait(key: string, line: Line, waiting: WaitingOpen, ageMs: number): void {
+    waiting.cancelTimer = this.#after(TIMERS.orderWaitMs, () => {
+      for (const item of line.items) {
+        if (item === waiting) break;
+        if (isOpen(item)) continue;
+        if (ageMs < TIMERS.orderWaitLongestMs && item.isWaitingForPath) break;
+        takeOut(line, item);
+      }
+      this.#advance(key, line);
+      if (line.items.has(waiting)) this.#limitWait(key, line, waiting, ageMs + TIMERS.orderWaitMs);
+    });
+  }
+}
+
+const isOpen = (item: ClosedConnection | WaitingOpen): item is WaitingOpen => "open" in item;
+
+/** Returns whether the item was in the line. */
+function takeOut(line: Line, item: ClosedConnection | WaitingOpen): boolean {
+  if (!line.items.delete(item)) return false;
+  if (isOpen(item)) {
+    item.cancelTimer();
+    line.waitingOpens -= 1;
+  }
+  return true;
+}
+
+const keyOf = ({ serviceId, source, destination }: Ends): string =>
+  `${serviceId} ${source.address.value} ${destination.address.value} ${destination.port}`;
