@@ -1,7 +1,5 @@
 /** Injects a failure. The sites with routers and the sites with Arctic get the same treatment. */
-import type { Gateways } from "./gateways.ts";
-import { type Failure, type How, isGateway } from "./matrix.ts";
-import type { Pair } from "./pair.ts";
+import type { Gateways } from "@arctic/testkit/sites/gateways.ts";
 import {
   addressOf,
   killProcesses,
@@ -13,7 +11,9 @@ import {
   shell,
   UPLINKS,
   unplug,
-} from "./sites.ts";
+} from "@arctic/testkit/sites/sites.ts";
+import { type Failure, type How, isGateway } from "./matrix.ts";
+import type { Pair } from "./pair.ts";
 
 /** The steps of a failure, in their order. */
 export interface Steps {

@@ -3,7 +3,7 @@
  * state of the connection.
  */
 
-export type Gateway = "entry" | "exit";
+import type { Gateway } from "@arctic/testkit/sites/sites.ts";
 
 /**
  * - `process-stops`: an application is killed and stays down. On a gateway, the agent and the data plane's main

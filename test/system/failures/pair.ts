@@ -1,8 +1,8 @@
 /** One client and its server, with their applications and the applications' observations. */
 import { fileURLToPath } from "node:url";
 import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { addressOf, type Machine, type Sites } from "@arctic/testkit/sites/sites.ts";
 import type { Observation } from "./judge.ts";
-import { addressOf, type Machine, type Sites } from "./sites.ts";
 
 /** A line of output from endpoint.py. Its time comes from CLOCK_MONOTONIC, which all namespaces share. */
 interface Report extends Omit<Observation, "seconds"> {

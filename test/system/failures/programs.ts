@@ -1,9 +1,9 @@
 /** Real programs from Debian. Each runs in a sample of the failures, and the matrix compares when it reacts. */
 import { readdirSync } from "node:fs";
 import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { addressOf, type Machine, type Sites } from "@arctic/testkit/sites/sites.ts";
 import type { FailureName } from "./matrix.ts";
 import type { Pair } from "./pair.ts";
-import { addressOf, type Machine, type Sites } from "./sites.ts";
 
 export interface Program {
   readonly reaction: string;

@@ -1,13 +1,13 @@
 /** Runs failures in two copies of the sites at the same time: one joined by plain routers, and one by Arctic. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { arcticGateways, type Gateways, plainRouters } from "./gateways.ts";
+import { arcticGateways, type Gateways, plainRouters } from "@arctic/testkit/sites/gateways.ts";
+import { allOrThrow, inParallel, type NewSites } from "@arctic/testkit/sites/jobs.ts";
+import { type Sites, wireUp } from "@arctic/testkit/sites/sites.ts";
 import { type Steps, stepsOf } from "./inflict.ts";
-import { allOrThrow, inParallel, type NewSites } from "./jobs.ts";
 import { type Cell, cellsOf, isPending, SLOW_KEEPALIVE } from "./judge.ts";
 import { type Failure, groupsOf, isBrief, replacesWorkers } from "./matrix.ts";
 import { Pair } from "./pair.ts";
 import type { Program } from "./programs.ts";
-import { type Sites, wireUp } from "./sites.ts";
 import { type Verdict, verdictOf } from "./verdict.ts";
 
 export interface Options {

@@ -1,5 +1,5 @@
 /** The host events of the matrix: what happens to which interface of which gateway. Pure. */
-import type { Gateway } from "../matrix.ts";
+import type { Gateway } from "@arctic/testkit/sites/sites.ts";
 
 /**
  * - `uplink`: the gateway's only uplink.

@@ -1,7 +1,7 @@
 /** The interfaces of the gateways, and the commands with which a network manager changes them. */
-import type { Gateways } from "../gateways.ts";
-import type { Gateway } from "../matrix.ts";
-import { cableCommands, LANS, macOf, type Sites, shell, UPLINKS } from "../sites.ts";
+import type { Gateways } from "@arctic/testkit/sites/gateways.ts";
+import type { Gateway } from "@arctic/testkit/sites/sites.ts";
+import { cableCommands, LANS, macOf, type Sites, shell, UPLINKS } from "@arctic/testkit/sites/sites.ts";
 import type { HostEvent } from "./events.ts";
 import { MACHINES, MAPPED_LANS, MASQUERADED_LAN, ROUTED_LANS, SECOND_UPLINKS, SERVICE } from "./layout.ts";
 

@@ -1,9 +1,18 @@
 /** Builds the sites for host events, and joins their networks and devices by plain routers or by Arctic. */
 import { readFile } from "node:fs/promises";
 import type { Child } from "@arctic/testkit/hosts/world.ts";
-import { type Cluster, type Gateways, plainRouters } from "../gateways.ts";
-import type { Gateway } from "../matrix.ts";
-import { addressOf, GATEWAYS, LANS, macOf, type Place, type Sites, shell, wireUp } from "../sites.ts";
+import { type Cluster, type Gateways, plainRouters } from "@arctic/testkit/sites/gateways.ts";
+import type { Gateway } from "@arctic/testkit/sites/sites.ts";
+import {
+  addressOf,
+  GATEWAYS,
+  LANS,
+  macOf,
+  type Place,
+  type Sites,
+  shell,
+  wireUp,
+} from "@arctic/testkit/sites/sites.ts";
 import { Interfaces } from "./interfaces.ts";
 import {
   DEVICES,

@@ -8,8 +8,8 @@
  *
  * The client and the server have an address in each network of their site.
  */
-import type { Gateway } from "../matrix.ts";
-import { type Device, LANS, type Machine } from "../sites.ts";
+import type { Gateway } from "@arctic/testkit/sites/sites.ts";
+import { type Device, LANS, type Machine } from "@arctic/testkit/sites/sites.ts";
 
 export const MACHINES = { entry: "client0", exit: "server0" } as const;
 export const DEVICES = {

@@ -3,10 +3,10 @@
  * Arctic. The flows stay open from one event to the next.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { arcticGateways, type Cluster, type Settings } from "../gateways.ts";
-import { allOrThrow, inParallel, type NewSites } from "../jobs.ts";
+import { arcticGateways, type Cluster, type Settings } from "@arctic/testkit/sites/gateways.ts";
+import { allOrThrow, inParallel, type NewSites } from "@arctic/testkit/sites/jobs.ts";
+import type { Sites } from "@arctic/testkit/sites/sites.ts";
 import { type Cell, cellsOf } from "../judge.ts";
-import type { Sites } from "../sites.ts";
 import type { Verdict } from "../verdict.ts";
 import { type HostEvent, seriesOf } from "./events.ts";
 import type { Interfaces } from "./interfaces.ts";

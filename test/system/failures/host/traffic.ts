@@ -1,8 +1,8 @@
 /** Runs traffic.py on the server, the client and the devices of one copy of the sites. */
 import { fileURLToPath } from "node:url";
 import type { Child } from "@arctic/testkit/hosts/world.ts";
+import type { Sites } from "@arctic/testkit/sites/sites.ts";
 import type { Observation } from "../judge.ts";
-import type { Sites } from "../sites.ts";
 import { MACHINES, type Path, PORT, RULE_PORTS, subnetsAt } from "./layout.ts";
 
 export interface Traffic {

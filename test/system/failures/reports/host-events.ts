@@ -2,13 +2,13 @@
  * Judges the reports of both gateways about the host events. The comparison with routers keeps each event short, because
  * TCP's backoff would blur the times of a long event. So each event is played once more, until all reports show it.
  */
-import { arcticGateways, type Settings } from "../gateways.ts";
+import { arcticGateways, type Settings } from "@arctic/testkit/sites/gateways.ts";
+import { inParallel } from "@arctic/testkit/sites/jobs.ts";
+import { GATEWAYS, type Sites, UPLINKS } from "@arctic/testkit/sites/sites.ts";
 import { type HostEvent, seriesOf } from "../host/events.ts";
 import { buildSites, joinByArctic } from "../host/joins.ts";
 import { DEVICES } from "../host/layout.ts";
 import type { Witness } from "../host/run.ts";
-import { inParallel } from "../jobs.ts";
-import { GATEWAYS, type Sites, UPLINKS } from "../sites.ts";
 import type { Cause, Incident } from "./judge.ts";
 import { Observer, type OnResult, webhookUrlAt } from "./observer.ts";
 

@@ -1,5 +1,5 @@
 /** Runs jobs side by side, each in sites of its own, and removes the sites afterwards or on a signal. */
-import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { withCleanup } from "../base/cleanup.ts";
 import { GATEWAYS, killProcesses, makeSites, type Sites } from "./sites.ts";
 
 /** Creates sites that exist until the job ends. */
@@ -15,8 +15,8 @@ export async function inParallel<Job>(
   const work = async (): Promise<void> => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
       const own: Sites[] = [];
-      await play(job, async (pairs, devices) => {
-        const sites = await makeSites(pairs, devices);
+      await play(job, async (pairs, others) => {
+        const sites = await makeSites(pairs, others);
         open.add(sites);
         own.push(sites);
         return sites;

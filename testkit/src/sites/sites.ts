@@ -9,14 +9,15 @@ import { execFile } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
-import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import type { Gateway } from "./matrix.ts";
+import { useCubic } from "../hosts/congestion-control.ts";
+import { makeHosts, type World } from "../hosts/world.ts";
 
+export type Gateway = "entry" | "exit";
 export type Machine = Gateway | "standby" | `client${number}` | `server${number}`;
 /** A laptop that joins a gateway with WireGuard. Only the host events have devices. */
 export type Device = `${Gateway}-device`;
-export type Place = Machine | Device | "wire";
+/** `line` is the emulator of a slow uplink. */
+export type Place = Machine | Device | "wire" | "line";
 export type Sites = World<Place>;
 
 interface Interface {
@@ -35,8 +36,8 @@ export const shell = (sites: Sites, place: Place, ...lines: string[]): Promise<s
   sites.inside(place, "sh", "-ec", lines.join("\n"));
 
 /** Creates the namespaces for this many pairs of a client and a server. */
-export function makeSites(pairs: number, devices: readonly Device[] = []): Promise<Sites> {
-  return makeHosts(["wire", ...machinesOf(pairs), ...devices]);
+export function makeSites(pairs: number, others: readonly Place[] = []): Promise<Sites> {
+  return makeHosts(["wire", ...machinesOf(pairs), ...others]);
 }
 
 export async function wireUp(sites: Sites, pairs: number): Promise<void> {

@@ -1,15 +1,8 @@
 /** The two ways to join the sites: plain routers, and a real cluster. */
 
-import { programArguments, withNodeOptions } from "@arctic/testkit/base/programs.ts";
-import {
-  AGENT_PORT,
-  builtFileIn,
-  Cluster as Launcher,
-  PROGRAMS,
-  type Program,
-} from "@arctic/testkit/cluster/cluster.ts";
-import type { Gateway } from "./matrix.ts";
-import { addressOf, GATEWAYS, LANS, type Sites, shell } from "./sites.ts";
+import { programArguments, withNodeOptions } from "../base/programs.ts";
+import { AGENT_PORT, builtFileIn, Cluster as Launcher, PROGRAMS, type Program } from "../cluster/cluster.ts";
+import { addressOf, GATEWAYS, type Gateway, LANS, type Sites, shell } from "./sites.ts";
 
 export interface Gateways {
   /** Starts the gateways' programs for the first time, and allows all traffic between the sites. */
