@@ -8,19 +8,21 @@ import { withTestFolder } from "./support/test-folder.mjs";
 /**
  * `npm run compare`: joins sites through plain routers and through Arctic, on many kinds of gateways, and compares the
  * results. With `failures` as the first argument, it compares how applications experience failures. With `reports`, it
- * compares Arctic's reports with seeded faults.
+ * compares Arctic's reports with seeded faults. With `sockets`, it compares how connections open and end.
  */
 await main(async () => {
   const words = process.argv.slice(2);
-  const folder = ["failures", "reports"].includes(words[0]) ? words.shift() : "gateway";
+  const folder = ["failures", "reports", "sockets"].includes(words[0]) ? words.shift() : "gateway";
   await setup({ debian: process.getuid?.() === 0 ? packagesOf(folder, words) : [] });
   delete process.env.ARCTIC_RELEASE_CHECKOUT;
-  const args = folder === "failures" && words.includes("--from") ? await withBuiltRelease(words) : words;
+  const takesRelease = ["failures", "sockets"].includes(folder) && words.includes("--from");
+  const args = takesRelease ? await withBuiltRelease(words) : words;
   return withTestFolder(() => runPinnedNode(["--conditions=arctic-source", `test/system/${folder}/main.ts`, ...args]));
 });
 
 function packagesOf(folder, words) {
   if (folder === "reports") return [...gatewayPackages, "chromium"];
+  if (folder === "sockets") return [...trafficPackages, "python3"];
   if (folder !== "failures") return gatewayPackages;
   return words.includes("--no-programs") ? [...trafficPackages, "python3"] : failurePackages;
 }

@@ -3,13 +3,16 @@ import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import type { Options } from "../networks/compare.ts";
 import { compareDeletions } from "../networks/deletions/compare.ts";
 import { playHistories } from "../networks/run.ts";
+import { generateSequences } from "../sockets/generate.ts";
+import { PATH_NAMES } from "../sockets/paths.ts";
+import { compareSequences, DEFAULTS } from "../sockets/run.ts";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
 /**
- * `npm run compare` compares Arctic with plain routers in three ways. If the arguments select some
- * comparisons, only those run.
+ * `npm run compare` compares Arctic with plain routers in three ways, and then plays a sample of
+ * `npm run compare -- sockets`. If the arguments select some comparisons, only those run.
  *
  *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
  *     --histories N            histories with networks and rules
@@ -38,6 +41,7 @@ if (namesScenarios || runsAll) await compareScenarios(numberOf("count", 60));
 if (values.histories !== undefined || runsAll) await compareHistories(numberOf("histories", 20));
 if (values.deletions || runsAll)
   for (const { name, differences } of await compareDeletions()) print(`deleting ${name}`, differences);
+if (runsAll) await compareSockets();
 console.log(`${tally.passed} passed, ${tally.failed} failed`);
 process.exitCode = tally.failed === 0 ? 0 : 1;
 
@@ -62,6 +66,12 @@ async function compareScenarios(count: number): Promise<void> {
       print(scenarioText(scenario), await compare(scenario).catch((error: Error) => [error.message]));
   };
   await Promise.all(Array.from({ length: numberOf("jobs") }, work));
+}
+
+async function compareSockets(): Promise<void> {
+  const sequences = generateSequences(numberOf("seed"), DEFAULTS.count);
+  for (const { path, summary, faults } of await compareSequences(sequences, PATH_NAMES, DEFAULTS))
+    print(`sockets on the ${path} path: ${summary}`, faults);
 }
 
 async function compareHistories(count: number): Promise<void> {

@@ -1,0 +1,82 @@
+/** Generates seeded sequences. */
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { CALLS, type Call, peerOf, type Sequence, START, type State, type Step, stateAfter } from "./sequence.ts";
+
+const WEIGHT_BY_CALL: Readonly<Record<Call, number>> = {
+  connect: 12,
+  "connect-same-port": 4,
+  "connect-closed-port": 1,
+  abandon: 1.5,
+  greet: 4,
+  "write-tiny": 5,
+  "write-medium": 2,
+  "write-large": 0.7,
+  pause: 2,
+  read: 1.5,
+  wait: 0.05,
+  shutdown: 2.5,
+  close: 3,
+  reset: 2,
+  vanish: 0.4,
+  freeze: 0.15,
+};
+
+/** Calls that need many repetitions to show a difference: a health check, and a client that polls a device. */
+const LOOPS: readonly (readonly Call[])[] = [
+  ["abandon"],
+  ["connect", "write-tiny", "close"],
+  ["connect-same-port", "write-tiny", "reset"],
+];
+const LOOP_SHARE = 0.06;
+
+/** The first sequences of a seed do not depend on `count`. */
+export function generateSequences(seed: number, count: number): Sequence[] {
+  const random = createRandom(seed);
+  return Array.from({ length: count }, () => (random.next() < LOOP_SHARE ? loop(random) : walk(random)));
+}
+
+function loop(random: Random): Sequence {
+  const calls = random.pick(LOOPS) ?? [];
+  // A health check that does not wait would not give a gateway the time to learn anything.
+  const isHurried = !calls.includes("abandon") && random.next() < 0.5;
+  const rounds = Array.from({ length: Math.floor(random.between(7, 12)) }, () => calls);
+  return rounds.flat().map((call, at) => {
+    const isAfterSettling = at === 0 || (!isHurried && call === calls.at(-1));
+    return { end: "client", call, isAtOnce: !isAfterSettling };
+  });
+}
+
+function walk(random: Random): Sequence {
+  const steps: Step[] = [];
+  const length = random.between(3, 13);
+  let state = START;
+  while (steps.length < length) {
+    const isAtOnce = random.next() < 0.45;
+    const choices = (["client", "server"] as const).flatMap((end) =>
+      CALLS.flatMap((call) => {
+        const step = { end, call, isAtOnce };
+        const next = stateAfter(state, step);
+        return next === undefined ? [] : [{ step, next, weight: weightOf(step, state) }];
+      }),
+    );
+    let rest = random.next() * choices.reduce((sum, { weight }) => sum + weight, 0);
+    const chosen = choices.find(({ weight }) => {
+      rest -= weight;
+      return rest < 0;
+    });
+    if (chosen === undefined) continue;
+    steps.push(chosen.step);
+    state = chosen.next;
+  }
+  return steps;
+}
+
+/** Prefers the calls that fill a paused reader's buffers, and that then leave the bytes there for a while. */
+function weightOf({ end, call }: Step, state: State): number {
+  const peer = state[peerOf(end)];
+  if (call === "write-large" && peer.isPaused) return 8;
+  if (call === "wait" && state[end].isPaused && !peer.isOpen) return 8;
+  // A new connection would end the calls of a server whose client has just gone.
+  if (state.server.isOpen && !state.client.isOpen && end === "client") return WEIGHT_BY_CALL[call] / 2;
+  return WEIGHT_BY_CALL[call];
+}

@@ -1,0 +1,29 @@
+/** The paths between the two sites. */
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
+
+export const PATH_NAMES = ["fast", "slow"] as const;
+export type PathName = (typeof PATH_NAMES)[number];
+
+export interface Path {
+  /** The entry's uplink. Without it, the path is as fast as the machine. */
+  readonly line?: Line;
+  /** The number of other connections that send without a pause, in both directions. */
+  readonly bulkFlows: number;
+  readonly largeBytes: number;
+  /** The least time that settling takes, in which an event that nothing waits for can show. */
+  readonly quietS: number;
+  /** How long an event may take after the last byte that has arrived. */
+  readonly patienceS: number;
+}
+
+export const PATHS: Readonly<Record<PathName, Path>> = {
+  fast: { bulkFlows: 0, largeBytes: 8_000_000, quietS: 0.05, patienceS: 2.5 },
+  slow: {
+    // The queue holds the windows of all senders. Behind routers, a lost reset would look like a difference.
+    line: { roundTripMs: 60, lossPercent: 0, downMbit: 16, upMbit: 16, queueMs: 600 },
+    bulkFlows: 2,
+    largeBytes: 500_000,
+    quietS: 0.25,
+    patienceS: 3.5,
+  },
+};
