@@ -1,6 +1,16 @@
 /** Generates seeded sequences. */
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import { CALLS, type Call, peerOf, type Sequence, START, type State, type Step, stateAfter } from "./sequence.ts";
+import {
+  CALLS,
+  type Call,
+  parseSequence,
+  peerOf,
+  type Sequence,
+  START,
+  type State,
+  type Step,
+  stateAfter,
+} from "./sequence.ts";
 
 const WEIGHT_BY_CALL: Readonly<Record<Call, number>> = {
   connect: 12,
@@ -29,6 +39,13 @@ const LOOPS: readonly (readonly Call[])[] = [
 ];
 const LOOP_SHARE = 0.06;
 
+/** A walk rarely fills the buffers by chance, so some walks start with full buffers. */
+const FULL_BUFFERS = [
+  "client connect; server pause; client write-large",
+  "client connect pause; server write-large",
+].map(parseSequence);
+const FULL_BUFFERS_SHARE = 0.08;
+
 /** The first sequences of a seed do not depend on `count`. */
 export function generateSequences(seed: number, count: number): Sequence[] {
   const random = createRandom(seed);
@@ -47,9 +64,9 @@ function loop(random: Random): Sequence {
 }
 
 function walk(random: Random): Sequence {
-  const steps: Step[] = [];
-  const length = random.between(3, 13);
-  let state = START;
+  const steps = [...((random.next() < FULL_BUFFERS_SHARE ? random.pick(FULL_BUFFERS) : undefined) ?? [])];
+  const length = steps.length + random.between(3, 12);
+  let state = steps.reduce((before, step) => stateAfter(before, step) ?? before, START);
   while (steps.length < length) {
     const isAtOnce = random.next() < 0.45;
     const choices = (["client", "server"] as const).flatMap((end) =>
@@ -74,8 +91,8 @@ function walk(random: Random): Sequence {
 /** Prefers the calls that fill a paused reader's buffers, and that then leave the bytes there for a while. */
 function weightOf({ end, call }: Step, state: State): number {
   const peer = state[peerOf(end)];
-  if (call === "write-large" && peer.isPaused) return 8;
-  if (call === "wait" && state[end].isPaused && !peer.isOpen) return 8;
+  if (call === "write-large" && peer.isPaused) return 3;
+  if (call === "wait" && state[end].isPaused && !peer.isOpen && state.last?.call !== "wait") return 20;
   // A new connection would end the calls of a server whose client has just gone.
   if (state.server.isOpen && !state.client.isOpen && end === "client") return WEIGHT_BY_CALL[call] / 2;
   return WEIGHT_BY_CALL[call];

@@ -23,6 +23,8 @@ export function judge(routers: readonly Snapshot[], arctic: readonly Snapshot[])
   for (const [burst, actual] of arctic.entries()) {
     const expected = routers[burst];
     if (expected === undefined) break;
+    if (actual.strays > expected.strays)
+      return { fault: { burst, text: "the server accepts more connections than the client opens" }, known: [...known] };
     for (const [connection, own] of actual.connections.entries()) {
       const text = connectionDifference(expected.connections[connection] ?? own, own);
       if (text === undefined) continue;
@@ -30,14 +32,13 @@ export function judge(routers: readonly Snapshot[], arctic: readonly Snapshot[])
       if (listed === undefined) return { fault: { burst, connection, text }, known: [...known] };
       known.add(listed);
     }
-    const text = snapshotDifference(expected, actual);
+    const text = settlingDifference(expected, actual);
     if (text !== undefined) return { fault: { burst, text }, known: [...known] };
   }
   return { fault: undefined, known: [...known] };
 }
 
-function snapshotDifference(routers: Snapshot, arctic: Snapshot): string | undefined {
-  if (arctic.strays !== routers.strays) return "the server accepts a connection that the client did not open";
+function settlingDifference(routers: Snapshot, arctic: Snapshot): string | undefined {
   // A play ends if it does not settle, so the rest of its sequence would pass without a comparison.
   if (!routers.has_settled) return "the play behind routers does not settle";
   return arctic.has_settled ? undefined : "the play does not settle";

@@ -17,12 +17,12 @@ export interface Path {
 }
 
 export const PATHS: Readonly<Record<PathName, Path>> = {
-  fast: { bulkFlows: 0, largeBytes: 8_000_000, quietS: 0.05, patienceS: 2.5 },
+  fast: { bulkFlows: 0, largeBytes: 6_000_000, quietS: 0.05, patienceS: 2.5 },
   slow: {
     // The queue holds the windows of all senders. Behind routers, a lost reset would look like a difference.
-    line: { roundTripMs: 60, lossPercent: 0, downMbit: 16, upMbit: 16, queueMs: 600 },
+    line: { roundTripMs: 60, lossPercent: 0, downMbit: 10, upMbit: 10, queueMs: 1000 },
     bulkFlows: 2,
-    largeBytes: 500_000,
+    largeBytes: 400_000,
     quietS: 0.25,
     patienceS: 3.5,
   },

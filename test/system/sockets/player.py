@@ -24,7 +24,7 @@ ONE_SEGMENT_BYTES = 1000
 WAIT_S = 6
 # The keepalives take 5 s, and the manual allows a gateway 15 s more.
 KEEPALIVE_PATIENCE_S = 20
-LOOK_EVERY_S = 0.02
+LOOK_EVERY_S = 0.05
 CLONE_NEWNET = 0x40000000
 
 LIBC = ctypes.CDLL(None, use_errno=True)

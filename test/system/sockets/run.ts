@@ -83,7 +83,12 @@ async function compareOnPath(
     faults.push("too many connections have bypassed the proxy");
   const notes = [
     ...[...known].map(({ text }) => `listed: ${text}`),
-    ...unconfirmed.map((finding) => indented(`not repeated: ${finding.fault.text}`, findingLines(finding, replay))),
+    ...[...Map.groupBy(unconfirmed, ({ fault }) => fault.text)].map(([text, all]) =>
+      indented(
+        `not repeated: ${text} (${all.length} of the sequences)`,
+        all.slice(0, 2).flatMap((finding) => findingLines(finding, replay)),
+      ),
+    ),
   ];
   const summary =
     `${confirmed.length} of ${sequences.length} sequences differ, ` +

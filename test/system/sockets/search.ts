@@ -55,7 +55,8 @@ export async function search(players: Players, sequences: readonly Sequence[], l
     if (isConfirmed) confirmedTexts.add(fault.text);
     findings[isConfirmed ? "confirmed" : "unconfirmed"].push(finding);
   });
-  return findings;
+  const rare = findings.unconfirmed.filter(({ fault }) => !confirmedTexts.has(fault.text));
+  return { ...findings, unconfirmed: rare };
 }
 
 /** Groups the findings by their text. Starts no round of shrinking after `limitS`. */
