@@ -29,18 +29,21 @@ def queue_length(sock, request):
 async def until_writable(sock, limit_s):
     """Returns False if the socket is neither writable nor broken within the limit."""
     loop = asyncio.get_running_loop()
-    event = asyncio.Event()
-    loop.add_writer(sock, event.set)
-    timer = loop.call_later(limit_s, event.set)
-    await event.wait()
-    timer.cancel()
-    loop.remove_writer(sock)
-    return events_of(sock) & (select.POLLOUT | select.POLLERR) != 0
+    is_writable = loop.create_future()
+
+    def finish(outcome):
+        loop.remove_writer(sock)
+        timer.cancel()
+        is_writable.set_result(outcome)
+
+    loop.add_writer(sock, finish, True)
+    timer = loop.call_later(limit_s, finish, False)
+    return await is_writable
 
 
 def events_of(sock):
     poll = select.poll()
-    poll.register(sock, select.POLLOUT | select.POLLRDHUP)
+    poll.register(sock, select.POLLRDHUP)
     return sum(events for _, events in poll.poll(0))
 
 
@@ -53,6 +56,8 @@ class End:
         self.frozen_sock = None
         # The call that has closed the socket.
         self.closed_by = None
+        # A new connection has taken the ports, so the kernel resets what is left of the old connection.
+        self.is_replaced = False
         self.is_paused = False
         self.is_shut = False
         self.is_stuck = False
@@ -190,7 +195,7 @@ class End:
             return True
         if self.has_failed or (self.is_shut and self.input != "open"):
             return False
-        if self.peer.has_aborted:
+        if self.peer.has_aborted or self.peer.is_replaced:
             return True
         return self.input == "open" and (self.received < self.peer.written or self.peer.has_sent_fin)
 

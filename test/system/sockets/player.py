@@ -17,13 +17,14 @@ from ends import BUFFER_BYTES, End, until_writable
 
 PORT = 7000
 CLOSED_PORT = 7001
+FIRST_SOURCE_PORT = 40000
 # Clients announce this segment size. A server that sees a larger size talks to a proxy.
 CLIENT_MSS = 1300
 # A FIN behind more bytes than this can be overtaken by the next SYN, because TCP holds it back.
 ONE_SEGMENT_BYTES = 1000
 WAIT_S = 6
 # The keepalives take 5 s, and the manual allows a gateway 15 s more.
-KEEPALIVE_PATIENCE_S = 20
+LONG_PATIENCE_S = 20
 LOOK_EVERY_S = 0.05
 CLONE_NEWNET = 0x40000000
 
@@ -125,21 +126,21 @@ class Play:
 
     async def connect(self, call):
         connection = Connection(len(self.connections), call)
-        ports = [40000 + len(self.connections)]
-        if call == "connect-same-port":
-            ports = [one.port for one in self.connections if one.outcome == "opens" and one.call != "abandon"][-1:] + ports
+        previous = self.connection_with_reusable_port() if call == "connect-same-port" else None
+        connection.port = FIRST_SOURCE_PORT + len(self.connections) if previous is None else previous.port
+        if previous is not None:
+            previous.client.is_replaced = True
         self.connections.append(connection)
-        for connection.port in ports:
-            sock = new_socket("client", self.request["client"], connection.port)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, CLIENT_MSS)
-            if call == "abandon":
-                # The kernel then delays the last ACK of the handshake.
-                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
-            code = sock.connect_ex((self.request["server"], CLOSED_PORT if call == "connect-closed-port" else PORT))
-            if code != errno.EADDRNOTAVAIL:
-                break
-            # The previous connection still holds the port.
-            sock.close()
+        sock = new_socket("client", self.request["client"], connection.port)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, CLIENT_MSS)
+        if call == "abandon":
+            # The kernel then delays the last ACK of the handshake.
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
+        target = (self.request["server"], CLOSED_PORT if call == "connect-closed-port" else PORT)
+        gives_up_at = time.monotonic() + LONG_PATIENCE_S
+        # A closed connection holds its port until its FIN is acknowledged.
+        while (code := sock.connect_ex(target)) == errno.EADDRNOTAVAIL and time.monotonic() < gives_up_at:
+            await asyncio.sleep(LOOK_EVERY_S)
         if code == errno.EINPROGRESS:
             # A SYN that meets the remains of a connection with the same ports is retransmitted after a second.
             is_over = await until_writable(sock, self.request["patience_s"] + 1)
@@ -150,6 +151,15 @@ class Play:
         connection.client.in_flight += self.is_greeting
         if code != 0 or call == "abandon":
             connection.client.close("reset")
+
+    def connection_with_reusable_port(self):
+        """The latest connection that has opened, unless a frozen socket or a FIN behind a backlog holds its port."""
+        opened = [one for one in self.connections if one.outcome == "opens" and one.call != "abandon"]
+        if not opened:
+            return None
+        client, server = opened[-1].client, opened[-1].server
+        is_held = client.frozen_sock or server.frozen_sock or (client.closed_by == "close" and server.is_backlogged)
+        return None if is_held else opened[-1]
 
     def accept(self):
         sock, (_, port) = self.listener.accept()
@@ -199,7 +209,7 @@ class Play:
             if (total := sum(end.received for end in self.ends())) > received:
                 received, progress_at = total, time.monotonic()
             needs_keepalives = any(end.peer.has_died for end in waiting)
-            patience_s = KEEPALIVE_PATIENCE_S if needs_keepalives else self.request["patience_s"]
+            patience_s = LONG_PATIENCE_S if needs_keepalives else self.request["patience_s"]
             if has_settled or time.monotonic() - progress_at > patience_s:
                 break
             await asyncio.sleep(LOOK_EVERY_S)
