@@ -5,7 +5,7 @@ import { generateSequences } from "../system/sockets/generate.ts";
 import { judge } from "../system/sockets/judge.ts";
 import { KNOWN_DIFFERENCES } from "../system/sockets/known.ts";
 import type { Accept, Connection, EndObservation, Snapshot } from "../system/sockets/observations.ts";
-import { search } from "../system/sockets/search.ts";
+import { confirm, search } from "../system/sockets/search.ts";
 import { CALLS, isPlayable, parseSequence, type Sequence, sequenceText } from "../system/sockets/sequence.ts";
 import { shrink } from "../system/sockets/shrink.ts";
 
@@ -130,13 +130,13 @@ describe("sequences", () => {
   });
 
   test.each([
-    [1, 0],
-    [3, 1],
-  ])("a difference in the first %i plays gives %i confirmed findings", async (differingPlays, confirmed) => {
+    [2, false],
+    [3, true],
+  ])("a difference in the first %i plays is confirmed: %s", async (differingPlays, isConfirmed) => {
     let plays = 0;
     const routers = { play: async () => play(connection()) };
     const arctic = { play: async () => play(connection([plays++ < differingPlays ? RESET : {}, {}])) };
-    const findings = await search({ routers, arctic }, [parseSequence("client connect")], 1);
-    expect([findings.confirmed.length, findings.unconfirmed.length]).toEqual([confirmed, 1 - confirmed]);
+    const { all } = await search({ routers, arctic }, [parseSequence("client connect")], 1);
+    expect(await confirm({ routers, arctic }, all)).toMatchObject([{ count: 1, isConfirmed }]);
   });
 });

@@ -3,7 +3,7 @@ import { allOrThrow, inParallel } from "@arctic/testkit/sites/jobs.ts";
 import type { Sites } from "@arctic/testkit/sites/sites.ts";
 import { PATHS, type PathName } from "./paths.ts";
 import { findingLines } from "./report.ts";
-import { groupAndShrink, search } from "./search.ts";
+import { confirm, type Group, search, shrinkGroups } from "./search.ts";
 import type { Sequence } from "./sequence.ts";
 import { type Join, startPlayer } from "./sites.ts";
 
@@ -67,33 +67,25 @@ async function compareOnPath(
   const arctic = startPlayer(sites.arctic, PATHS[path], through, checkout);
   await allOrThrow([routers, arctic]);
   const players = { routers: await routers, arctic: await arctic };
-  const { confirmed, unconfirmed, known, connections } = await search(players, sequences, jobs);
+  const { all, known, connections } = await search(players, sequences, jobs);
+  const groups = await confirm(players, all);
+  const confirmed = groups.filter(({ isConfirmed }) => isConfirmed);
   const replay = [
     `npm run compare -- sockets --path ${path}`,
     ...(through === "proxy" ? [] : [`--through ${through}`]),
     ...(checkout === undefined ? [] : [`--from ${checkout}`]),
   ].join(" ");
-  const faults = (await groupAndShrink(players, confirmed, shrinkS)).map(({ count, examples }) =>
-    indented(
-      `${examples[0]?.fault.text} (${count} of the sequences)`,
-      examples.flatMap((finding) => findingLines(finding, replay)),
-    ),
-  );
+  const textOf = ({ text, count, examples }: Group): string =>
+    [`${text} (${count} of the sequences)`, ...examples.flatMap((one) => findingLines(one, replay))].join("\n    ");
+  const faults = (await shrinkGroups(players, confirmed, shrinkS)).map(textOf);
   if (through === "proxy" && connections.proxied < LEAST_PROXIED_SHARE * connections.all)
     faults.push("too many connections have bypassed the proxy");
   const notes = [
     ...[...known].map(({ text }) => `listed: ${text}`),
-    ...[...Map.groupBy(unconfirmed, ({ fault }) => fault.text)].map(([text, all]) =>
-      indented(
-        `not repeated: ${text} (${all.length} of the sequences)`,
-        all.slice(0, 2).flatMap((finding) => findingLines(finding, replay)),
-      ),
-    ),
+    ...groups.filter(({ isConfirmed }) => !isConfirmed).map((group) => `not repeated: ${textOf(group)}`),
   ];
   const summary =
-    `${confirmed.length} of ${sequences.length} sequences differ, ` +
+    `${confirmed.reduce((sum, { count }) => sum + count, 0)} of ${sequences.length} sequences differ, ` +
     `and ${connections.proxied} of ${connections.all} connections passed the proxy`;
   return { path, summary, faults, notes };
 }
-
-const indented = (title: string, lines: readonly string[]): string => [title, ...lines].join("\n    ");

@@ -16,66 +16,74 @@ export interface Finding {
 }
 
 export interface Findings {
-  readonly confirmed: Finding[];
-  /** The differences that replays did not repeat. A busy machine causes these, and so does a rare race. */
-  readonly unconfirmed: Finding[];
-  readonly known: Set<KnownDifference>;
+  /** The shortest sequences come first. */
+  readonly all: readonly Finding[];
+  readonly known: ReadonlySet<KnownDifference>;
   /** The accepted connections of clients that had abandoned no handshake, and how many of them passed the proxy. */
-  readonly connections: { all: number; proxied: number };
+  readonly connections: { readonly all: number; readonly proxied: number };
 }
 
-/** A shrunk finding, and how many sequences had a difference with the same text. */
+/** The findings that have the same text. */
 export interface Group {
+  readonly text: string;
   readonly count: number;
+  /** Whether replays have repeated the difference. A busy machine causes differences that they do not repeat. */
+  readonly isConfirmed: boolean;
   readonly examples: readonly Finding[];
 }
 
-/** A difference counts if this many of the replays repeat it. */
-const CONFIRMATION = { replays: 5, repeats: 2 };
-/** Equal texts can have different causes, so each group shrinks its shortest sequences with different last calls. */
+/** A group is confirmed if one of its first findings repeats often enough in its replays. */
+const CONFIRMATION = { findings: 12, replays: 5, repeats: 2 };
+/** Equal texts can have different causes, so a group has several examples with different last calls. */
 const EXAMPLES_PER_GROUP = 3;
-const SHRINKING_LANES = 4;
+const REPLAYING_LANES = 3;
 
 /** @param lanes how many sequences are played at the same time. */
 export async function search(players: Players, sequences: readonly Sequence[], lanes: number): Promise<Findings> {
-  const findings: Findings = { confirmed: [], unconfirmed: [], known: new Set(), connections: { all: 0, proxied: 0 } };
-  const confirmedTexts = new Set<string>();
+  const all: Finding[] = [];
+  const known = new Set<KnownDifference>();
+  const connections = { all: 0, proxied: 0 };
   await inLanes(sequences, lanes, async (sequence) => {
-    const { fault, known, routers, arctic } = await playBoth(players, sequence);
-    for (const difference of known) findings.known.add(difference);
+    const { fault, known: listed, routers, arctic } = await playBoth(players, sequence);
+    for (const difference of listed) known.add(difference);
     for (const { is_abandoned, accept } of arctic.at(-1)?.connections ?? []) {
       if (is_abandoned) break;
-      findings.connections.all += accept === null ? 0 : 1;
-      findings.connections.proxied += accept?.is_proxied ? 1 : 0;
+      connections.all += accept === null ? 0 : 1;
+      connections.proxied += accept?.is_proxied ? 1 : 0;
     }
-    if (fault === undefined) return;
-    const finding = { sequence: stepsOf(burstsOf(sequence).slice(0, fault.burst + 1)), fault, routers, arctic };
-    // The run has failed already if the same text is confirmed, and replays of a frequent fault take long.
-    const isConfirmed = confirmedTexts.has(fault.text) || (await repeats(players, finding));
-    if (isConfirmed) confirmedTexts.add(fault.text);
-    findings[isConfirmed ? "confirmed" : "unconfirmed"].push(finding);
+    if (fault !== undefined)
+      all.push({ sequence: stepsOf(burstsOf(sequence).slice(0, fault.burst + 1)), fault, routers, arctic });
   });
-  const rare = findings.unconfirmed.filter(({ fault }) => !confirmedTexts.has(fault.text));
-  return { ...findings, unconfirmed: rare };
+  return { all: all.sort((one, other) => one.sequence.length - other.sequence.length), known, connections };
 }
 
-/** Groups the findings by their text. Starts no round of shrinking after `limitS`. */
-export async function groupAndShrink(players: Players, findings: readonly Finding[], limitS: number): Promise<Group[]> {
-  const endsAt = performance.now() + limitS * 1000;
-  const shortestFirst = findings.toSorted((one, other) => one.sequence.length - other.sequence.length);
-  const groups = [...Map.groupBy(shortestFirst, ({ fault }) => fault.text).values()].map((all) => ({
-    count: all.length,
-    examples: distinct(all, ({ sequence }) => sequence.at(-1)?.call).slice(0, EXAMPLES_PER_GROUP),
-  }));
-  const jobs = groups.flatMap(({ examples }) => examples.map((finding, rank) => ({ examples, finding, rank })));
-  jobs.sort((one, other) => one.rank - other.rank);
-  await inLanes(jobs, SHRINKING_LANES, async ({ examples, finding, rank }) => {
-    examples[rank] = await shrinkFinding(players, finding, () => performance.now() < endsAt);
+/** Groups the findings by their text, and replays them. Call it after the search, whose own load delays events. */
+export async function confirm(players: Players, findings: readonly Finding[]): Promise<Group[]> {
+  const groups: Group[] = [];
+  await inLanes([...Map.groupBy(findings, ({ fault }) => fault.text)], REPLAYING_LANES, async ([text, all]) => {
+    const varied = new Set([...distinct(all, lastCallOf), ...distinct(all, textOf)]);
+    const sample = [...varied].slice(0, CONFIRMATION.findings);
+    const isRepeated = await Promise.all(sample.map((finding) => repeats(players, finding)));
+    const repeated = sample.filter((_, at) => isRepeated[at]);
+    const examples = distinct(repeated.length > 0 ? repeated : all, lastCallOf).slice(0, EXAMPLES_PER_GROUP);
+    groups.push({ text, count: all.length, isConfirmed: repeated.length > 0, examples });
   });
-  return groups.map(({ count, examples }) => ({
-    count,
-    examples: distinct(examples, ({ sequence }) => sequenceText(sequence)),
-  }));
+  return groups;
+}
+
+/** Shrinks the examples, first the first example of each group. Starts no round after `limitS`. */
+export async function shrinkGroups(players: Players, groups: readonly Group[], limitS: number): Promise<Group[]> {
+  const endsAt = performance.now() + limitS * 1000;
+  const shrunk = new Map<Finding, Finding>();
+  const ranks = Array.from({ length: EXAMPLES_PER_GROUP }, (_, rank) => rank);
+  const findings = ranks.flatMap((rank) => groups.flatMap(({ examples }) => examples[rank] ?? []));
+  await inLanes(findings, REPLAYING_LANES, async (finding) => {
+    shrunk.set(finding, await shrinkFinding(players, finding, () => performance.now() < endsAt));
+  });
+  return groups.map((group) => {
+    const examples = group.examples.map((finding) => shrunk.get(finding) ?? finding);
+    return { ...group, examples: distinct(examples, textOf) };
+  });
 }
 
 async function shrinkFinding(players: Players, finding: Finding, mayContinue: () => boolean): Promise<Finding> {
@@ -113,3 +121,6 @@ async function inLanes<Job>(jobs: readonly Job[], lanes: number, work: (job: Job
 /** Keeps the first item for each key. */
 const distinct = <Item>(items: readonly Item[], keyOf: (item: Item) => unknown): Item[] =>
   [...Map.groupBy(items, keyOf).values()].flatMap((same) => same.slice(0, 1));
+
+const lastCallOf = ({ sequence }: Finding) => sequence.at(-1)?.call;
+const textOf = ({ sequence }: Finding): string => sequenceText(sequence);
