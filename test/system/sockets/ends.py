@@ -161,9 +161,10 @@ class End:
         """Updates the observations without reading."""
         if self.sock is None:
             return
+        # Poll first. A reset that arrives between the two calls would otherwise look like a FIN.
         events = events_of(self.sock)
-        if events & select.POLLERR:
-            self.fail(self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+        if code := self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            self.fail(code)
         elif events & select.POLLRDHUP and self.input == "open":
             self.input = "EOF"
         self.received = self.consumed + queue_length(self.sock, termios.FIONREAD)
