@@ -41,6 +41,12 @@ async def until_writable(sock, limit_s):
     return await is_writable
 
 
+def has_sent_only_syns(sock):
+    info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 140)
+    total_retrans, segs_out = struct.unpack_from("I32xI", info, 100)
+    return segs_out == 1 + total_retrans
+
+
 def events_of(sock):
     poll = select.poll()
     poll.register(sock, select.POLLRDHUP)

@@ -25,13 +25,15 @@ export function judge(routers: readonly Snapshot[], arctic: readonly Snapshot[])
     if (expected === undefined) break;
     if (actual.strays > expected.strays)
       return { fault: { burst, text: "the server accepts more connections than the client opens" }, known: [...known] };
-    for (const [connection, own] of actual.connections.entries()) {
-      const text = connectionDifference(expected.connections[connection] ?? own, own);
-      if (text === undefined) continue;
-      const listed = KNOWN_DIFFERENCES.find(({ explains }) => explains(own, actual.connections.slice(0, connection)));
-      if (listed === undefined) return { fault: { burst, connection, text }, known: [...known] };
-      known.add(listed);
-    }
+    // Check all openings first. If the server misses a connection, the player may pair the next with the wrong client.
+    for (const differenceOf of [openingDifference, streamDifference])
+      for (const [connection, own] of actual.connections.entries()) {
+        const text = differenceOf(expected.connections[connection] ?? own, own);
+        if (text === undefined) continue;
+        const listed = KNOWN_DIFFERENCES.find(({ explains }) => explains(own, actual.connections.slice(0, connection)));
+        if (listed === undefined) return { fault: { burst, connection, text }, known: [...known] };
+        known.add(listed);
+      }
     const text = settlingDifference(expected, actual);
     if (text !== undefined) return { fault: { burst, text }, known: [...known] };
   }
@@ -44,17 +46,18 @@ function settlingDifference(routers: Snapshot, arctic: Snapshot): string | undef
   return arctic.has_settled ? undefined : "the play does not settle";
 }
 
-function connectionDifference(routers: Connection, arctic: Connection): string | undefined {
+function openingDifference(routers: Connection, arctic: Connection): string | undefined {
   if (arctic.outcome !== routers.outcome) return `connect: ${arctic.outcome} instead of ${routers.outcome}`;
   if (arctic.is_abandoned) {
     if (arctic.accept === null) return undefined;
     return `the server accepts an abandoned handshake${arctic.server.input === "open" ? ", which stays open" : ""}`;
   }
-  return (
-    acceptDifference(routers, arctic) ??
-    endDifference("client", routers, arctic) ??
-    endDifference("server", routers, arctic)
-  );
+  return acceptDifference(routers, arctic);
+}
+
+function streamDifference(routers: Connection, arctic: Connection): string | undefined {
+  if (arctic.is_abandoned) return undefined;
+  return endDifference("client", routers, arctic) ?? endDifference("server", routers, arctic);
 }
 
 function acceptDifference({ accept: routers }: Connection, { accept: arctic }: Connection): string | undefined {

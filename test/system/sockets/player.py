@@ -13,7 +13,7 @@ import socket
 import sys
 import time
 
-from ends import BUFFER_BYTES, End, until_writable
+from ends import BUFFER_BYTES, End, has_sent_only_syns, until_writable
 
 PORT = 7000
 CLOSED_PORT = 7001
@@ -51,6 +51,8 @@ class Connection:
         self.port = None
         self.outcome = "pending"
         self.accept = None
+        # The player was too late to abandon the handshake: the kernel delays the last ACK for only 200 ms.
+        self.is_spoiled = False
         self.client = End(number * 2000)
         self.server = End(number * 2000 + 1000)
         self.client.peer, self.server.peer = self.server, self.client
@@ -59,7 +61,7 @@ class Connection:
         return {
             "is_abandoned": self.call == "abandon",
             "outcome": self.outcome,
-            "accept": self.accept,
+            "accept": None if self.is_spoiled else self.accept,
             "client": self.client.observation(),
             "server": self.server.observation(),
         }
@@ -149,6 +151,7 @@ class Play:
         connection.client.sock = sock
         # The greeting races with the client's next calls.
         connection.client.in_flight += self.is_greeting
+        connection.is_spoiled = call == "abandon" and not has_sent_only_syns(sock)
         if code != 0 or call == "abandon":
             connection.client.close("reset")
 
