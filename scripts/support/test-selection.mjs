@@ -22,6 +22,7 @@ const NEEDS = [
   },
   { packages: ["prometheus"], files: /examples\/monitoring\//, isSystemOnly: true },
   { packages: ["haproxy", "openssl"], files: /load-balancer|manual\/sign-in/, isSystemOnly: true },
+  { packages: ["haproxy", "mariadb-server-core"], files: /pegasus\/openings/, isSystemOnly: true, usesNetwork: true },
   { packages: ["libnm0"], files: /device-importers/, isSystemOnly: true },
   { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },
