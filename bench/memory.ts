@@ -9,7 +9,7 @@ import { BUILT } from "./dataplane/testbeds.ts";
 import { figure, limited, type Row, report, shown } from "./support/report.ts";
 
 /**
- * Measures the memory of two 512 MB hosts under many connections and stalled downloads, and that of their workers
+ * Measures the memory of two 512 MB hosts under many connections, stalled downloads and unread feeds, and that of their workers
  * before and after the load. Also compares the memory of each idle program with its budget.
  */
 
@@ -17,6 +17,7 @@ const { values } = parseFlags({
   options: {
     connections: { type: "string", default: "10000" },
     downloads: { type: "string", default: "200" },
+    feeds: { type: "string", default: "500" },
     json: { type: "boolean" },
   },
 });
@@ -33,6 +34,7 @@ const PROGRAMS = [
 ] as const;
 const SETTLE_MS = 10_000;
 const STALL_MS = 15_000;
+const FEEDS_MS = 60_000;
 const AFTER_MS = 60_000;
 const LOAD_LIMIT_MS = 600_000;
 
@@ -68,17 +70,27 @@ async function measure(pair: Pair): Promise<Row[]> {
   const idle = workersMb();
   const budgets = budgetRows(namespaceNamed(world.name("a")));
 
-  const crowd = world.start("client", "python3", CROWD, SERVER, values.connections, values.downloads);
-  await crowd.waitFor(/holding/, LOAD_LIMIT_MS);
-  await sleep(STALL_MS);
-  crowd.process.stdin?.end();
-  const failed = Number(/failed: (\d+)/.exec(await crowd.waitFor(/failed: \d+\n/, LOAD_LIMIT_MS))?.[1]);
+  /** Holds a load, and returns the number of its connections that fail afterwards. */
+  const hold = async (ms: number, ...counts: string[]): Promise<number> => {
+    const crowd = world.start("client", "python3", CROWD, SERVER, ...counts);
+    await crowd.waitFor(/holding/, LOAD_LIMIT_MS);
+    await sleep(ms);
+    crowd.process.stdin?.end();
+    return Number(/failed: (\d+)/.exec(await crowd.waitFor(/failed: \d+\n/, LOAD_LIMIT_MS))?.[1]);
+  };
+  const feeds = hold(FEEDS_MS, "0", "0", values.feeds);
+  await sleep(FEEDS_MS);
+  const [withFeedsMb = Number.NaN] = workersMb();
+  const failedFeeds = await feeds;
+  const failed = await hold(STALL_MS, values.connections, values.downloads, "0");
   await sleep(AFTER_MS);
   const after = workersMb();
 
   const load = `${figure(Number(values.connections))} connections and ${values.downloads} stalled downloads`;
   return [
     ...budgets,
+    limited(`failures among ${values.feeds} unread feeds of 16-byte updates`, "", failedFeeds, 0),
+    limited("entry worker: after a minute of these feeds", "MB", withFeedsMb, 2 * (idle[0] ?? 0)),
     limited(`failures among ${load}`, "", failed, 0),
     ...hosts.flatMap(({ role, group }, at) => [
       limited(`${role} host: peak`, "MB", group.peakMb(), HOST_MB),
