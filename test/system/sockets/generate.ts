@@ -20,7 +20,8 @@ const WEIGHT_BY_CALL: Readonly<Record<Call, number>> = {
   greet: 4,
   "write-tiny": 5,
   "write-medium": 2,
-  "write-large": 0.7,
+  "write-large": 0.5,
+  "write-huge": 0.1,
   pause: 2,
   read: 1.5,
   wait: 0.05,
@@ -43,6 +44,10 @@ const LOOP_SHARE = 0.06;
 const FULL_BUFFERS = [
   "client connect; server pause; client write-large",
   "client connect pause; server write-large",
+  "client connect; server pause; client write-huge",
+  "client connect pause; server write-huge",
+  "client connect; server pause; client write-large reset; server wait",
+  "client connect pause; server write-large close; client write-tiny; client wait",
 ].map(parseSequence);
 const FULL_BUFFERS_SHARE = 0.08;
 
@@ -92,6 +97,7 @@ function walk(random: Random): Sequence {
 function weightOf({ end, call }: Step, state: State): number {
   const peer = state[peerOf(end)];
   if (call === "write-large" && peer.isPaused) return 3;
+  if (call === "read" && state.last?.call === "wait") return 30;
   if (call === "wait" && state[end].isPaused && !peer.isOpen && state.last?.call !== "wait") return 20;
   // A new connection would end the calls of a server whose client has just gone.
   if (state.server.isOpen && !state.client.isOpen && end === "client") return WEIGHT_BY_CALL[call] / 2;

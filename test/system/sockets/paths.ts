@@ -9,7 +9,8 @@ export interface Path {
   readonly line?: Line;
   /** The number of other connections that send without a pause, in both directions. */
   readonly bulkFlows: number;
-  readonly largeBytes: number;
+  /** The size of `write-huge`. */
+  readonly hugeBytes: number;
   /** The least time that settling takes, in which an event that nothing waits for can show. */
   readonly quietS: number;
   /** How long an event may take after the last byte that has arrived. */
@@ -17,12 +18,12 @@ export interface Path {
 }
 
 export const PATHS: Readonly<Record<PathName, Path>> = {
-  fast: { bulkFlows: 0, largeBytes: 6_000_000, quietS: 0.05, patienceS: 2.5 },
+  fast: { bulkFlows: 0, hugeBytes: 6_000_000, quietS: 0.05, patienceS: 2.5 },
   slow: {
     // The queue holds the windows of all senders. Behind routers, a lost reset would look like a difference.
     line: { roundTripMs: 60, lossPercent: 0, downMbit: 10, upMbit: 10, queueMs: 1000 },
     bulkFlows: 2,
-    largeBytes: 400_000,
+    hugeBytes: 1_000_000,
     quietS: 0.25,
     patienceS: 3.5,
   },

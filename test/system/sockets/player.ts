@@ -52,10 +52,10 @@ export class Player {
 
   /** Throws if the player ends. */
   play(sequence: Sequence): Promise<Snapshot[]> {
-    const { largeBytes, quietS, patienceS } = this.#path;
+    const { hugeBytes, quietS, patienceS } = this.#path;
     return this.#request({
       bursts: burstsOf(sequence),
-      bytes_by_call: { "write-tiny": 10, "write-medium": 20_000, "write-large": largeBytes },
+      bytes_by_call: { "write-tiny": 10, "write-medium": 20_000, "write-large": 400_000, "write-huge": hugeBytes },
       quiet_s: quietS,
       patience_s: patienceS,
     });

@@ -4,7 +4,7 @@ export type End = "client" | "server";
 
 export const OPENING_CALLS = ["connect", "connect-same-port", "connect-closed-port", "abandon"] as const;
 /** From the smallest to the largest. */
-export const WRITES = ["write-tiny", "write-medium", "write-large"] as const;
+export const WRITES = ["write-tiny", "write-medium", "write-large", "write-huge"] as const;
 const CLOSING_CALLS = ["close", "reset", "vanish", "freeze"] as const;
 export const CALLS = [
   ...OPENING_CALLS,
