@@ -89,13 +89,13 @@ describe("the judge", () => {
     expect(judge(changed({ has_settled: false }), usual).fault?.text).toContain("behind routers does not settle");
   });
 
-  test("accepts only the first few abandoned handshakes, and only with their reset", () => {
+  test("accepts only the first abandoned handshake, and only with its reset", () => {
     const unseen = connection([{ is_open: false }, { is_open: false }], { is_abandoned: true, accept: null });
     const seen = (server: Partial<EndObservation>) => connection([{ is_open: false }, server], { is_abandoned: true });
     const verdictOf = (count: number) =>
       judge(play(...Array(count).fill(unseen)), play(...Array(count).fill(seen(RESET))));
-    expect(verdictOf(5)).toEqual({ fault: undefined, known: [KNOWN_DIFFERENCES[0]] });
-    expect(verdictOf(6).fault?.connection).toBe(5);
+    expect(verdictOf(1)).toEqual({ fault: undefined, known: [KNOWN_DIFFERENCES[0]] });
+    expect(verdictOf(2).fault?.connection).toBe(1);
     expect(faultOf(unseen, seen({}))).toContain("stays open");
     expect(faultOf(unseen, seen({ input: "EOF" }))).toContain("abandoned handshake");
   });

@@ -8,16 +8,13 @@ export interface KnownDifference {
   explains(connection: Connection, earlier: readonly Connection[]): boolean;
 }
 
-/** The entry diverts a client after three abandoned handshakes. Two more may start before the diversion is in force. */
-const VISIBLE_ABANDONED_HANDSHAKES = 5;
-
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
-    text: "A server's program may see the first few handshakes that a client abandons. Each is reset at once.",
+    text: "A server's program sees the first handshake that a client abandons, and its reset at once.",
     explains: ({ is_abandoned, outcome, server }, earlier) =>
       is_abandoned &&
       outcome === "opens" &&
       server.input === "ECONNRESET" &&
-      earlier.filter((one) => one.is_abandoned && one.accept !== null).length < VISIBLE_ABANDONED_HANDSHAKES,
+      !earlier.some((one) => one.is_abandoned && one.accept !== null),
   },
 ];

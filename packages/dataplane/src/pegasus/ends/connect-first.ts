@@ -5,6 +5,7 @@ import type { PegasusService } from "../contract.ts";
 import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { systemClock } from "../link/system-network.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { resetSocket } from "../splice/lan-socket.ts";
 import { AbandonedHandshakes } from "./abandoned-handshakes.ts";
@@ -36,9 +37,9 @@ export interface ConnectFirstOptions {
   requestFor(service: PegasusService, packet: FirstPacket, capturePort: number): OpenRequest;
   /** Calls `take` once, as soon as there is a link to the service's exit, or with the reason if there is none in time. */
   findMux(service: PegasusService, take: (found: Mux | NoLink) => void): void;
-  /** Opens a flow for the client's socket, after the exit has only tested the server. */
+  /** Opens a flow for the client's socket, if the attempt has no flow that can carry it. */
   open(fd: number, service: PegasusService, request: OpenRequest): void;
-  /** Splices the client's socket and a flow whose exit has connected. */
+  /** Splices the client's socket and the attempt's flow. */
   splice(fd: number, service: PegasusService, pending: PendingFlow): void;
   /** Reports that the exit has connected. The SYN is reinjected with this mark. */
   connected(service: PegasusService, packet: FirstPacket, mark: number): void;
@@ -52,6 +53,8 @@ export class ConnectFirst {
   readonly #options: ConnectFirstOptions;
   readonly #pendingByClient = new Map<string, PendingConnection>();
   readonly #abandoned = new AbandonedHandshakes();
+  /** The SYNs of the connections that were just accepted. Another copy of such a SYN may still wait in the packet log. */
+  readonly #justAccepted = new Set<number>();
 
   constructor(options: ConnectFirstOptions) {
     this.#options = options;
@@ -70,7 +73,7 @@ export class ConnectFirst {
   /** Handles a client's SYN. The log prefix of the rule is the port that captures the connection. */
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
-    if (packet === undefined) return;
+    if (packet === undefined || this.#justAccepted.has(synOf(packet))) return;
     const key = keyOf(packet);
     const known = this.#pendingByClient.get(key);
     if (known !== undefined) {
@@ -111,11 +114,17 @@ export class ConnectFirst {
     if (packet !== undefined) this.#pendingByClient.get(keyOf(packet))?.reset(packet.header.sequence);
   }
 
-  /** Handles a connection that the kernel has accepted for a reinjected SYN. */
-  take(fd: number, opening: Opening): void {
-    const pending = this.#pendingByClient.get(keyOf(opening));
-    if (pending === undefined) resetSocket(fd);
-    else pending.take(fd);
+  /**
+   * Offers a connection that the kernel has accepted. Returns whether it belongs to an attempt, which then takes it. The
+   * kernel may also accept a retransmitted SYN early, while the attempt still waits for the exit.
+   */
+  take(fd: number, opening: Opening): boolean {
+    const syn = synOf(opening);
+    this.#justAccepted.add(syn);
+    systemClock.defer(() => this.#justAccepted.delete(syn), "next_turn");
+    const pending = this.hasPending ? this.#pendingByClient.get(keyOf(opening)) : undefined;
+    pending?.take(fd);
+    return pending !== undefined;
   }
 }
 
@@ -236,9 +245,13 @@ class PendingConnection {
   take(fd: number): void {
     const exit = this.#exit;
     this.#end();
-    if (exit?.pending === undefined) resetSocket(fd);
-    else if (exit.pending.flow.request.isHandshakeOnly) this.#options.open(fd, exit.service, exit.request);
-    else this.#options.splice(fd, exit.service, exit.pending);
+    if (exit === undefined) resetSocket(fd);
+    else if (exit.pending !== undefined && !exit.pending.flow.request.isHandshakeOnly)
+      this.#options.splice(fd, exit.service, exit.pending);
+    else {
+      exit.pending?.flow.reset("cancelled");
+      this.#options.open(fd, exit.service, exit.request);
+    }
   }
 
   get #mayBeAbandoned(): boolean {
@@ -293,6 +306,8 @@ const isFinal = (code: ResetCode, service: PegasusService): boolean =>
   code === "connect_refused" ||
   code === "not_admitted" ||
   (joinsNetworks(service) && (code === "connect_timeout" || code === "connect_unreachable"));
+
+const synOf = ({ source, header }: Opening): number => (header?.sequence ?? 0) * 0x10000 + source.port;
 
 const keyOf = ({ source, destination }: Opening): string =>
   [source, destination].map(({ address, port }) => `${address.family} ${address.value} ${port}`).join(" ");

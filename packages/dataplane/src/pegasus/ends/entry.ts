@@ -127,7 +127,9 @@ export class Entry {
     this.#connectedListeners = await this.#servers.open(
       capturePort,
       Object.values(connectedListener(log.group)),
-      (fd, opening) => this.#connectFirst.take(fd, opening),
+      (fd, opening) => {
+        if (!this.#connectFirst.take(fd, opening)) resetSocket(fd);
+      },
     );
     receivePackets(log.fd, (packet) => {
       if (packet.prefix === EXCESS_LOG_PREFIX) this.#takeExcessSample(packet);
@@ -209,6 +211,7 @@ export class Entry {
 
   #take(fd: number, opening: Opening, port: number): void {
     this.#acceptConnected();
+    if (this.#connectFirst.take(fd, opening)) return;
     const { source, destination } = opening;
     const services = this.#routes.servicesFor(opening, port);
     const { metrics } = this.#options;

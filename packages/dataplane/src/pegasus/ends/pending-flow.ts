@@ -11,6 +11,7 @@ export class PendingFlow implements FlowHandler {
   readonly #onAccepted: () => void;
   readonly #onReset: (code: ResetCode) => void;
   readonly #received = new ByteQueue();
+  #isAccepted = false;
   #announced: End | undefined;
   #end: { readonly isBroken: boolean } | undefined;
 
@@ -23,6 +24,7 @@ export class PendingFlow implements FlowHandler {
   }
 
   accepted(): void {
+    this.#isAccepted = true;
     this.#onAccepted();
   }
 
@@ -46,7 +48,7 @@ export class PendingFlow implements FlowHandler {
 
   /** Replays the buffered events to the splice's handler, which must already be attached to the flow. */
   replayTo(handler: FlowHandler): void {
-    handler.accepted();
+    if (this.#isAccepted) handler.accepted();
     this.#received.shift(this.#received.length, ({ bytes, giveBack }) => handler.data(bytes, giveBack));
     if (this.#announced !== undefined) handler.ending?.(this.#announced);
     if (this.#end !== undefined) handler.ended(this.#end.isBroken);

@@ -1,7 +1,7 @@
 import { lastErrorName, libc, SocketError } from "../../linux/libc.ts";
 import type { Endpoint, ResetCode } from "../flows/frame.ts";
 import { socketAddress } from "../link/socket.ts";
-import { takeSocketError } from "./lan-socket.ts";
+import { prepareLanSocket, takeSocketError } from "./lan-socket.ts";
 import { closeDescriptor, EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 
 /** Connects to a server from the first source address that is free. A connected socket keeps no reference to the dial. */
@@ -80,6 +80,8 @@ export class ServerDial implements Polled {
 
   #connect(fd: number): void {
     this.#fd = fd;
+    // From here on, closing sends a reset. The server may accept before this process hears of it.
+    prepareLanSocket(fd);
     this.#target.prepare?.(fd);
     const address = socketAddress(this.#target.server);
     const error = libc().connect(fd, address, address.length) === 0 ? undefined : lastErrorName();

@@ -22,7 +22,7 @@ export const KEEP_ALIVE = { idleS: 60, probeEveryS: 120, probes: 127 } as const;
 const UNSENT_BYTES = 128 * 1024;
 
 /**
- * Sets the options of a connected socket, or of a listener, whose connections inherit them. From now on, closing sends
+ * Sets the options of a socket, or of a listener, whose connections inherit them. From now on, closing sends
  * a reset, so that a truncated stream does not look complete.
  */
 export function prepareLanSocket(fd: number): void {

@@ -10,7 +10,7 @@ import type { WatchedConnection } from "../liveness/watched-connection.ts";
 import type { ConnectionOrder } from "./connection-order.ts";
 import { type DialHandler, type DialTarget, ServerDial } from "./dial.ts";
 import { type Delivery, Ending, type EndingConnection, type Outcome } from "./ending.ts";
-import { closeSocket, prepareLanSocket, resetSocket, sampleDelivery } from "./lan-socket.ts";
+import { closeSocket, resetSocket, sampleDelivery } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { EVENTS, type Polled, watchDescriptor } from "./poller.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
@@ -160,7 +160,6 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   dialled(fd: number, events: number, error: string | undefined): void {
     const { request } = this.#flow;
     this.#cancelDial = undefined;
-    prepareLanSocket(fd);
     this.#start(fd);
     this.#flow.accept();
     this.#watcher.connected();
