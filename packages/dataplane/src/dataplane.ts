@@ -10,7 +10,7 @@ import { hasTraffic, refusingAll } from "./contract/legs.ts";
 import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { KernelModules } from "./diagnose/kernel-modules.ts";
-import { messageOf } from "./linux/log.ts";
+import { LastFailure, messageOf } from "./linux/log.ts";
 import { HERE, releaseInnerNamespace } from "./linux/namespace.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { hasWorkersInHostNamespace } from "./pegasus/workers/former-workers.ts";
@@ -82,6 +82,7 @@ export class Dataplane {
   #lastApply: Promise<unknown> | undefined;
   #desired: KernelReport["desired"] | undefined;
   #isSilenced = false;
+  readonly #lastRepairFailure = new LastFailure();
 
   constructor(options: DataplaneOptions, found: FoundWireguard) {
     const { state, inner, log } = options;
@@ -305,6 +306,7 @@ export class Dataplane {
     });
     this.#lastApply = applying;
     const report = await applying;
+    this.#lastRepairFailure.clear();
     const { hostInfo, desired } = report;
     this.#desired = desired;
     this.#activity.counters.follow(desired.tunnel, hostInfo.allocations);
@@ -357,7 +359,7 @@ export class Dataplane {
       await this.#tunnels.rotation.beginIfOld(Date.now());
       this.#tunnels.schedulePoll();
     } catch (error) {
-      this.#failed("reconcile_failed")(error);
+      if (this.#lastRepairFailure.isNew(messageOf(error))) this.#failed("reconcile_failed")(error);
     }
   }
 

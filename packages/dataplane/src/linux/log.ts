@@ -75,6 +75,23 @@ export function logCommand(log: Log, kind: string, text: string, error: string |
   else log.warn({ kind, text, error }, "kernel_refused");
 }
 
+/** Remembers the last failure of an operation that is retried, so that the log has a lasting failure only once. */
+export class LastFailure {
+  #facts: string | undefined;
+
+  /** Records a failure. Returns false if it repeats the previous failure, without a success in between. */
+  isNew(...facts: readonly string[]): boolean {
+    const before = this.#facts;
+    this.#facts = JSON.stringify(facts);
+    return this.#facts !== before;
+  }
+
+  /** Records a success. */
+  clear(): void {
+    this.#facts = undefined;
+  }
+}
+
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 const KEPT_CHARS = 64 * 1024;

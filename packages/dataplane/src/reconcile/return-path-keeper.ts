@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, writeSync } from "node:fs";
 import { endKeeper, findKeepers, isKeeping, type Keeper, startKeeper } from "../linux/keeper.ts";
-import type { Log } from "../linux/log.ts";
+import { LastFailure, type Log } from "../linux/log.ts";
 import { openPipe, type Runner } from "../linux/runner.ts";
 import type { TableParts } from "../nftables/nft.ts";
 import { hookText, setText } from "../nftables/nft-objects.ts";
@@ -23,6 +23,7 @@ const PREFIX = "way-back";
 
 export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
   let keepers: readonly Keeper[] | undefined;
+  const lastRefusal = new LastFailure();
   return {
     set: async (parts) => {
       const command = parts && commandFor(parts, RETURN_PATH_TABLE);
@@ -30,7 +31,7 @@ export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
       const kept = command === undefined ? undefined : found.find(({ label }) => label === labelOf(command));
       await Promise.all(found.filter((keeper) => keeper !== kept).map(endKeeper));
       keepers = [kept ?? (command === undefined ? undefined : start(command))].filter((keeper) => keeper !== undefined);
-      if (parts !== undefined && kept === undefined) await logRefusal(parts, runner, log);
+      if (parts !== undefined && kept === undefined) await logRefusal(parts, runner, log, lastRefusal);
     },
   };
 }
@@ -39,12 +40,11 @@ export function returnPathKeeper(runner: Runner, log: Log): ReturnPathKeeper {
  * Logs why nft refuses the table, using a dry run under another name. The keeper outlives this process, so its own
  * errors are not read.
  */
-async function logRefusal(parts: TableParts, runner: Runner, log: Log): Promise<void> {
-  const { code, stderr } = await runner.run(
-    ["nft", "--check", "-f", "-"],
-    commandFor(parts, `${RETURN_PATH_TABLE}_check`),
-  );
-  if (code === 0) return;
+async function logRefusal(parts: TableParts, runner: Runner, log: Log, lastRefusal: LastFailure): Promise<void> {
+  const command = commandFor(parts, `${RETURN_PATH_TABLE}_check`);
+  const { code, stderr } = await runner.run(["nft", "--check", "-f", "-"], command);
+  if (code === 0) return lastRefusal.clear();
+  if (!lastRefusal.isNew(command, stderr)) return;
   const reason = "nft flush ruleset may end this exit's connections. The table that prevents it needs Linux 5.13";
   log.warn({ reason, error: stderr.trim().split("\n")[0] }, "return_path_not_kept");
 }

@@ -1,9 +1,9 @@
-import { type Log, logCommand } from "../linux/log.ts";
+import { LastFailure, type Log, logCommand } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { ReadTable, TableReading } from "../linux/netlink/nft-table.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { Runner } from "../linux/runner.ts";
-import { type Counts, NFT_REMOVAL, nftTransaction, type TableParts } from "../nftables/nft.ts";
+import { type Counts, NFT_REMOVAL, nftTable, nftTransaction, type TableParts } from "../nftables/nft.ts";
 import { nftDifference } from "../nftables/nft-difference.ts";
 import type { NftSet } from "../nftables/nft-objects.ts";
 import { NFT_TABLE } from "../planning/names.ts";
@@ -33,6 +33,18 @@ interface Written {
   readonly digest: string | undefined;
 }
 
+/** A transaction that nft has refused. */
+class Refusal extends Error {
+  readonly text: string;
+  readonly stderr: string;
+
+  constructor(text: string, stderr: string) {
+    super(`nft refused the ruleset, and the kernel keeps the previous one: ${firstError(stderr)}`);
+    this.text = text;
+    this.stderr = stderr;
+  }
+}
+
 /** Writes the nftables table, and detects changes by other programs. */
 export class TableWriter {
   /** The number of transactions so far. */
@@ -41,6 +53,7 @@ export class TableWriter {
   #written: Written | undefined;
   #wanted: { readonly partsOf: unknown; readonly parts: TableParts } | undefined;
   #counts: Counts = new Map();
+  readonly #lastRefusal = new LastFailure();
 
   constructor(options: TableWriterOptions) {
     this.#options = options;
@@ -66,9 +79,10 @@ export class TableWriter {
     }
     try {
       await this.#commit(text, parts, before.generation);
-    } catch {
-      // The table has changed since it was verified.
+    } catch (error) {
+      // Either the table has changed since it was verified, or nft refuses the whole table too, and that is logged.
       await this.#replace(partsOf, parts);
+      if (error instanceof Refusal) logCommand(this.#options.log, "nft", error.text, error.stderr);
       return true;
     }
     return false;
@@ -80,7 +94,7 @@ export class TableWriter {
     const present = sets.filter(({ name }) => written?.parts.sets.some((set) => set.name === name));
     if (written === undefined || present.length === 0) return;
     const lines = present.map(({ kind, name }) => `flush ${kind} inet ${NFT_TABLE} ${name}\n`);
-    await this.#commit(lines.join(""), written.parts, written.generation);
+    await this.#commit(lines.join(""), written.parts, written.generation).catch(this.#refused());
   }
 
   isMissing(): boolean {
@@ -94,7 +108,8 @@ export class TableWriter {
   }
 
   async remove(): Promise<void> {
-    if (this.#options.generation.hasTable(NFT_TABLE) !== false) await this.#run(NFT_REMOVAL);
+    if (this.#options.generation.hasTable(NFT_TABLE) !== false) await this.#run(NFT_REMOVAL).catch(this.#refused());
+    this.#lastRefusal.clear();
     this.#written = undefined;
     this.#counts = new Map();
   }
@@ -126,7 +141,20 @@ export class TableWriter {
     this.#written = undefined;
     const table = this.#read() ?? NO_TABLE;
     const counts = observeCounts(this.#options.setCounters);
-    await this.#commit(nftTransaction(partsOf(counts), table), parts, this.#options.generation.read());
+    const text = nftTransaction(partsOf(counts), table);
+    await this.#commit(text, parts, this.#options.generation.read()).catch(this.#refused(parts));
+  }
+
+  /**
+   * Returns a handler that logs a refusal unless it repeats the last refusal, and throws the error again.
+   * @param parts identify a whole table. Its transaction does not, because it contains the current counters.
+   */
+  #refused(parts?: TableParts): (error: unknown) => never {
+    return (error) => {
+      if (error instanceof Refusal && this.#lastRefusal.isNew(parts ? nftTable(parts) : error.text, error.stderr))
+        logCommand(this.#options.log, "nft", error.text, error.stderr);
+      throw error;
+    };
   }
 
   /** Reads the table. That takes several requests, so it retries if another program changes nftables in between. */
@@ -158,9 +186,9 @@ export class TableWriter {
     const { runner, log } = this.#options;
     this.writes += 1;
     const { code, stderr } = await runner.run(["nft", "-f", "-"], text);
-    logCommand(log, "nft", text, code === 0 ? undefined : stderr.trim());
-    if (code !== 0)
-      throw new Error(`nft refused the ruleset, and the kernel keeps the previous one: ${firstError(stderr)}`);
+    if (code !== 0) throw new Refusal(text, stderr.trim());
+    this.#lastRefusal.clear();
+    logCommand(log, "nft", text, undefined);
   }
 }
 

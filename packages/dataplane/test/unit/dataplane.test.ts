@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { networkPlanSchema } from "../../src/contract/plan.ts";
+import { type NetworkPlan, networkPlanSchema } from "../../src/contract/plan.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "../../src/dataplane.ts";
 import { createLog } from "../../src/linux/log.ts";
 import { HERE } from "../../src/linux/namespace.ts";
@@ -241,6 +241,42 @@ test("services refuse their traffic while the agent is silent for too long", asy
   await until(true);
   expect(taken.at(-1)?.services[0]?.refuse).toContain("start arctic-agent");
   await until(false);
+});
+
+test("a refused ruleset is logged once, and again if the ruleset or the error differs, or after a success", async () => {
+  const blind = blindHost();
+  let error: string | undefined;
+  let refusals = 0;
+  const runner: MemoryRunner = {
+    ...blind,
+    run: async (argv, stdin = "") => {
+      if (error === undefined || !stdin.includes("inet arctic ")) return blind.run(argv, stdin);
+      refusals += 1;
+      return { code: 1, stdout: "", stderr: error };
+    },
+  };
+  const events: string[] = [];
+  const log = createLog({ format: "json", level: "warn", write: (line) => events.push(JSON.parse(line).event) });
+  const running = await start(runner, { log, reconcileEveryMs: 5 });
+  const loggedWhileRefused = async (refused: NetworkPlan, stderr: string): Promise<string[]> => {
+    events.length = 0;
+    error = stderr;
+    await expect(running.apply(refused)).rejects.toThrow(stderr);
+    const before = refusals;
+    await expect.poll(() => refusals, { timeout: 30_000 }).toBeGreaterThan(before + 3);
+    return events.filter((event) => event === "kernel_refused" || event === "reconcile_failed").sort();
+  };
+  const once = ["kernel_refused", "reconcile_failed"];
+  const entry = plan([routed("entry")]);
+  const exit = plan([routed("exit")]);
+
+  expect(await loggedWhileRefused(entry, "Operation not permitted")).toEqual(once);
+  expect(await loggedWhileRefused(entry, "Operation not permitted")).toEqual([]);
+  expect(await loggedWhileRefused(entry, "No such file or directory")).toEqual(once);
+  expect(await loggedWhileRefused(exit, "No such file or directory")).toEqual(["kernel_refused"]);
+  error = undefined;
+  await running.apply(exit);
+  expect(await loggedWhileRefused(exit, "No such file or directory")).toEqual(once);
 });
 
 test("a plan that Pegasus refuses is reported", async () => {

@@ -4,7 +4,7 @@ import { createLog } from "../../src/linux/log.ts";
 import { classCountsFrom } from "../../src/linux/netlink/htb-counters.ts";
 import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
 import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
-import { tableParts } from "../../src/nftables/nft.ts";
+import { type Counts, type TableParts, tableParts } from "../../src/nftables/nft.ts";
 import { nftDifference } from "../../src/nftables/nft-difference.ts";
 import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
 import { NO_TABLE } from "../../src/reconcile/observed.ts";
@@ -102,6 +102,31 @@ test("changes of other tables and of the data plane's own are distinguished", as
   expect(keeper.isCurrent()).toBe(false);
   await keeper.write(() => tableParts(rulesetFor(routed("entry"))));
   expect(written().at(-1)).toContain("flush table inet arctic");
+});
+
+test("if nft refuses a change and then the whole table, the log has one refusal, even while the counters grow", async () => {
+  let isRefusing = false;
+  let packets = 0;
+  const logged: string[] = [];
+  const keeper = new TableWriter({
+    runner: createMemoryRunner(() => (isRefusing ? { code: 1, stderr: "Operation not permitted" } : {})),
+    setCounters: () => [],
+    generation: { hasTable: () => true, read: () => undefined },
+    readTable: () => ({ ...NO_TABLE, digest: "ours" }),
+    isShared: true,
+    log: createLog({ format: "json", level: "warn", write: (line) => logged.push(line) }),
+  });
+  await keeper.write(() => tableParts(rulesetFor(routed("exit"))));
+  isRefusing = true;
+  const growing = (counts?: Counts): TableParts => {
+    packets += 1;
+    return tableParts(
+      rulesetFor(routed("entry")),
+      counts && new Map([["original 65554", { packets, bytes: packets }]]),
+    );
+  };
+  for (let attempt = 0; attempt < 3; attempt += 1) await expect(keeper.write(growing)).rejects.toThrow("not permitted");
+  expect(logged).toHaveLength(1);
 });
 
 /** The messages follow the replies of a real Linux 6.18 kernel. */
