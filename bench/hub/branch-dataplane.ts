@@ -69,7 +69,7 @@ export async function startBranchDataplane(number: number, folder: string): Prom
   const host = {
     tunnelPort,
     capturePort: 1,
-    cannotRewritePorts: true,
+    isInUserNamespace: true,
     exitPolicy: EXIT_POLICY,
   } as unknown as HostConfig;
   const numbers = { ...NO_ALLOCATIONS, peers: { next: number + 1, taken: {} } };

@@ -97,7 +97,10 @@ async function run(config: Config): Promise<void> {
     );
   if (isInUserNamespace())
     log.info(
-      { reason: "the tunnel finds no direct path through NAT in it, and uses relays" },
+      {
+        reason:
+          "nftables may not rewrite packets here, so the tunnel finds no direct path through NAT, and uses relays",
+      },
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
@@ -204,7 +207,7 @@ async function optionsFrom(config: Config, log: Log): Promise<DataplaneOptions> 
   const namespace = openInnerNamespace(state.path);
   const access = kernelAccess();
   const place = { hasInnerNamespace: namespace !== undefined, namespacePath: namespace?.path };
-  const abilities = { cannotRewritePorts: isInUserNamespace(), hasCtTimeouts: await hasCtTimeouts(access.runner) };
+  const abilities = { isInUserNamespace: isInUserNamespace(), hasCtTimeouts: await hasCtTimeouts(access.runner) };
   return {
     ...config,
     ...access,

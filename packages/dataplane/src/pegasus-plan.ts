@@ -2,6 +2,7 @@ import type { ExitReports } from "./contract/exit-report.ts";
 import type { SiteReport } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
 import { isMeteredPath, type NetworkPlan } from "./contract/plan.ts";
+import { allowsHeaderWrites } from "./nftables/allowed-rules.ts";
 import type { PegasusPeer, PegasusPlan } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";
@@ -67,7 +68,7 @@ export function pegasusPlanFrom(
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,
     tunnelPort: host.tunnelPort,
-    ...(host.cannotRewritePorts === true ? {} : { stunPort: STUN_PORT }),
+    ...(allowsHeaderWrites(host) ? { stunPort: STUN_PORT } : {}),
     exitPolicy: host.exitPolicy,
     ...(uplinks === undefined || uplinks.ranking.length === 0
       ? {}

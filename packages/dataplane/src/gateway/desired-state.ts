@@ -6,6 +6,7 @@ import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
+import { allowedTable } from "../nftables/allowed-rules.ts";
 import { type Counts, joinedParts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
 import { replacedUdpTimeout } from "../nftables/udp-timeouts.ts";
@@ -73,6 +74,21 @@ const UNUSED_CIDR = "169.254.77.2/32";
 
 /** Computes the desired state. Pure. A requirement that cannot be met becomes a fault of the service. */
 export function desiredState(plan: NetworkPlan, found: HostInfo, config: HostConfig): DesiredState {
+  const state = unrestrictedState(plan, found, config);
+  const allowed = ({ table, ...objects }: DesiredNamespace): DesiredNamespace => ({
+    ...objects,
+    table: table && ((counts) => allowedTable(table(counts), config)),
+  });
+  return {
+    ...state,
+    host: allowed(state.host),
+    inner: state.inner && allowed(state.inner),
+    returnPath: state.returnPath && allowedTable(state.returnPath, config),
+  };
+}
+
+/** The desired state for a kernel that allows every rule. */
+function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfig): DesiredState {
   const hostInfo = withDeviceRoutes(plan, found, config);
   const kernel = desiredFromPlan(plan, hostInfo, config);
   const routes = kernel.table;

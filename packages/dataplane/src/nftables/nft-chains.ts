@@ -59,7 +59,7 @@ export function chains(ruleset: Ruleset): Chain[] {
     ...deviceMappingChains(ruleset),
     ...prerouting(ruleset),
     ...afterRouting(ruleset),
-    ...(ruleset.hidesHop ? hiddenHopChains() : []),
+    ...(ruleset.isInHostNamespace ? [] : hiddenHopChains()),
   ];
 }
 

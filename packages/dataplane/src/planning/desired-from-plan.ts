@@ -218,7 +218,6 @@ function rulesetFrom(
     packetLogGroup: config.packetLogGroup,
     tunnelInterface: config.tunnelInterface,
     isInHostNamespace: !config.hasInnerNamespace,
-    hidesHop: config.hasInnerNamespace && config.cannotRewritePorts !== true,
   };
 }
 

@@ -29,8 +29,8 @@ export interface HostConfig {
   readonly hostDenialLogGroup?: number | undefined;
   /** The table for the routes that match every source. A routing daemon can import only a table with a small number. */
   readonly routeTable?: number | undefined;
-  /** Whether the kernel refuses to rewrite ports. The tunnel then finds no direct path through NAT, and uses relays. */
-  readonly cannotRewritePorts?: boolean;
+  /** Whether the data plane runs in a user namespace. nftables/allowed-rules.ts decides what follows for the tables. */
+  readonly isInUserNamespace?: boolean;
   /** Whether the kernel can give a tracked connection a timeout of its own. */
   readonly hasCtTimeouts?: boolean;
 }

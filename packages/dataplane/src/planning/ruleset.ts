@@ -50,8 +50,6 @@ export interface Ruleset {
   /** The NFLOG group for SYNs. */
   readonly packetLogGroup: number | undefined;
   readonly tunnelInterface: string;
-  /** Whether the inner namespace leaves a low hop limit unchanged, so that traceroute does not show it. */
-  readonly hidesHop: boolean;
   /** Whether the table is in the host's namespace, where the host's own programs listen. */
   readonly isInHostNamespace?: boolean;
 }

@@ -1,12 +1,14 @@
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
+import { allowedRules, type Privileges } from "../nftables/allowed-rules.ts";
 import { type Hook, hookText } from "../nftables/nft-objects.ts";
 
 export interface QuickTableAccess {
   readonly runner: Runner;
   readonly generation: NftGeneration;
   readonly log: Log;
+  readonly host: Privileges;
 }
 
 /** Removes a table of the family `inet`, even if a killed data plane left it. */
@@ -33,18 +35,18 @@ export class QuickTable {
   }
 
   /**
-   * Sets the rules. Calls `written` when the kernel has them, unless they are unchanged. If several changes are
-   * waiting, only the last is written.
+   * Sets the rules that the kernel allows. Calls `written` when the kernel has them, unless they are unchanged. If
+   * several changes are waiting, only the last is written.
    */
   set(rules: readonly string[], written = (): void => {}): void {
     const table = `inet ${this.#name}`;
     const chain = `inet ${this.#name} sent`;
-    const uplinks = rules.map((rule) => `add rule ${chain} ${rule}`);
+    const additions = allowedRules(rules, this.#access.host).map((rule) => `add rule ${chain} ${rule}`);
     const text = [
       `add table ${table}`,
       `flush table ${table}`,
       `add chain ${chain} { ${hookText(this.#hook)}; }`,
-      ...uplinks,
+      ...additions,
     ];
     if (this.#wanted === text.join("\n")) return;
     this.#wanted = text.join("\n");

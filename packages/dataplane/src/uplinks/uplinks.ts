@@ -220,7 +220,7 @@ export class Uplinks {
     const usableText = JSON.stringify(this.usable);
     const hasChanged = usableText !== this.#usableText;
     this.#usableText = usableText;
-    if ((hasChanged || isSurveyDue) && this.#options.host.cannotRewritePorts !== true)
+    if (hasChanged || isSurveyDue)
       this.#table.set(steeringRules(this.#steering(now)), () => this.#user?.tunnel.greetPeers());
     if (!hasChanged) return;
     this.#options.log.info({ uplinks: this.usable.map(({ name }) => name) }, "uplinks_chosen");

@@ -17,8 +17,7 @@ const IS_BINDING = "@th,64,16 { 1, 257 }";
  * Lets Pegasus' STUN and the probes of uplinks share the tunnel's port with WireGuard. They then take the tunnel's path through
  * firewalls and NATs.
  */
-export function stunSteps({ tunnelPort, cannotRewritePorts }: HostConfig): Chain[] {
-  if (cannotRewritePorts === true) return [];
+export function stunSteps({ tunnelPort }: HostConfig): Chain[] {
   return [
     step("stun_out", [`udp sport { ${STUN_PORT}, ${UPLINK_PROBE_PORT} } udp sport set ${tunnelPort}`]),
     step("stun_in", [

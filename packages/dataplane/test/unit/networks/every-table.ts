@@ -1,0 +1,26 @@
+import type { StateDir } from "../../../src/linux/state-dir.ts";
+import type { Privileges } from "../../../src/nftables/allowed-rules.ts";
+import { nftTable } from "../../../src/nftables/nft.ts";
+import { saveForBoot } from "../../../src/reconcile/state-files.ts";
+import { onLan, plan, routed, LINKS as SERVICE_LINKS } from "../support/example.ts";
+import { LINKS } from "./example.ts";
+import { GATEWAYS, type Gateway, stateOfGateway } from "./gateways.ts";
+
+/** The recommended gateways, the ends of services, and a host that only relays. */
+export const GATEWAYS_AND_RELAY: Readonly<Record<string, Gateway>> = {
+  ...GATEWAYS,
+  entry: { plan: plan([routed("entry"), onLan("entry")]), links: SERVICE_LINKS },
+  exit: { plan: plan([routed("exit"), onLan("exit")]), links: SERVICE_LINKS },
+  relay: { plan: { ...plan([]), is_relay: true }, links: LINKS },
+};
+
+/** Returns the text of the host's table, the inner table, the return path's copy, and the table for the next boot. */
+export async function everyTableOf(gateway: Gateway, privileges: Privileges): Promise<string[]> {
+  const { host, inner, returnPath } = stateOfGateway({ ...gateway, config: { ...gateway.config, ...privileges } });
+  const tables = [host.table?.(), inner?.table?.(), returnPath].flatMap((parts) => (parts ? nftTable(parts) : []));
+  const save: StateDir["save"] = async (name, text) => {
+    if (name === "boot.nft" && text !== undefined) tables.push(text);
+  };
+  await saveForBoot({ save } as StateDir, host);
+  return tables;
+}
