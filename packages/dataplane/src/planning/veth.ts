@@ -22,7 +22,10 @@ export const VETH = {
 /** The next hop at either end. This address does not appear in any packet. */
 export const VETH_GATEWAY = { 4: "169.254.77.1", 6: "fe80::1" } as const;
 
-/** The source of the inner namespace's ICMP errors. For IPv4 it is the dummy address of RFC 7600. */
+/**
+ * The source of the inner namespace's ICMP errors, until the host's step `error_sources` replaces it. For IPv4 it is the
+ * dummy address of RFC 7600.
+ */
 export const INNER_ADDRESS = { 4: "192.0.0.8", 6: "fd61:7263:7469::8" } as const;
 
 export const innerCidr = (family: 4 | 6): string => `${INNER_ADDRESS[family]}/${family === 4 ? 32 : 128}`;

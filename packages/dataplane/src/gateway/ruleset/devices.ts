@@ -1,5 +1,5 @@
 import { overlaps } from "@arctic/core/match";
-import { type Cidr, formatAddress, type IpAddress, outermost, parseCidr, single } from "../../addresses/cidr.ts";
+import { type Cidr, type IpAddress, outermost, parseCidr, single } from "../../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules } from "../../contract/mapped-addresses.ts";
@@ -79,13 +79,7 @@ const ROUTING_STEPS: readonly Chain[] = [
 export function deviceParts(input: DeviceInput): TableParts {
   const sets = new AddressSets();
   const { table } = input;
-  const chains = [
-    IPV6_STEP,
-    ...ROUTING_STEPS,
-    ...verdictChains(input, sets),
-    ...sourceChains(input, sets),
-    ...errorChains(input),
-  ];
+  const chains = [IPV6_STEP, ...ROUTING_STEPS, ...verdictChains(input, sets), ...sourceChains(input, sets)];
   const addressSets = [
     intervalSet("devices", 4, table.devices),
     ...(table.mappedForDevices.length === 0 ? [] : [intervalSet("seeing_mapped", 4, table.devicesSeeingMapped)]),
@@ -236,37 +230,6 @@ function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[]
       ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
       "fib saddr type local jump own_source",
       `ip saddr @own4 ${keepSource(4)}`,
-    ]),
-  ];
-}
-
-/**
- * Gives the gateways' ICMP errors a source that a device accepts. WireGuard drops a packet whose source is outside the
- * file's routes, and a split tunnel routes neither an uplink's address nor the inner namespace's.
- *
- * "Destination unreachable" gets the address that the device sent to, which every file routes. For "time exceeded",
- * that address would end a traceroute early, so this host names itself by an address in its networks.
- */
-function errorChains({ table, links }: DeviceInput): Chain[] {
-  const [ownAddress] = ownAddresses(table, links, 4);
-  const ownHop =
-    ownAddress === undefined
-      ? []
-      : [`iif 0 icmp type time-exceeded ip saddr != @own4 ip saddr set ${formatAddress(ownAddress)}`];
-  return [
-    {
-      name: "device_unreachable",
-      rules: [
-        "ct direction reply ip saddr set ct original ip daddr",
-        "ct direction original ip saddr set ct reply ip daddr",
-      ],
-    },
-    step("device_errors", [
-      `oifname != ${DEVICE_NAME} return`,
-      "ct state != related return",
-      "iif 0 icmp type destination-unreachable goto device_unreachable",
-      `iifname ${VETH_NAME} icmp type destination-unreachable goto device_unreachable`,
-      ...ownHop,
     ]),
   ];
 }

@@ -10,9 +10,10 @@ import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
 import { lookupsFrom } from "../routing/route-lookups.ts";
 import { bystanderExemptions } from "./bystanders.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
+import { errorSourceChains } from "./error-sources.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
-import { lanMasqueradeStep, ownNetworkParts } from "./own-networks.ts";
+import { lanMasqueradeStep, ownAddresses, ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RESOLVER_GUARD, resolverParts } from "./resolver.ts";
 import { RETURN_PATH } from "./return-path.ts";
@@ -48,12 +49,14 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const lookups = lookupsFrom(captures.routes);
   const portForwards = inner.access?.portForwards ?? [];
   const devicePort = hasDevices ? (config.devicePort ?? 0) : undefined;
+  const devices = hasDevices ? { ownAddress: ownAddresses(table, links, 4)[0] } : undefined;
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
     { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
     RETURN_PATH,
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
+    { sets: [], chains: errorSourceChains({ captures, devices }) },
     { sets: [], chains: stunSteps(config) },
     tunnelFragmentParts(config),
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),

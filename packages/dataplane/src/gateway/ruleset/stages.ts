@@ -219,7 +219,7 @@ export const STAGES = [
     hook: "postrouting",
     type: "filter",
     priority: LAST,
-    steps: [BYSTANDERS, "network_transit", "entering_veth", "udp_asked", "answer_guard", "device_errors", "device_own"],
+    steps: [BYSTANDERS, "network_transit", "entering_veth", "udp_asked", "answer_guard", "error_sources", "device_own"],
     shortCuts: { answered: ["network_transit", "device_own"] },
   },
 ] as const satisfies readonly Stage[];
