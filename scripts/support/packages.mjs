@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { pinnedNode, root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { pathOfPinnedNode, runOrFail } from "./run.mjs";
@@ -49,7 +49,7 @@ function stampsOfSources() {
     const hash = createHash("sha256");
     for (const below of on) hash.update(stamps[below]);
     for (const path of [...shared, ...sourcesOf(join(root, "packages", name))]) {
-      hash.update(`\0${path}\0`).update(readFileSync(path));
+      hash.update(`\0${relative(root, path)}\0`).update(readFileSync(path));
     }
     stamps[name] = hash.digest("hex");
   }
