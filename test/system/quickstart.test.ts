@@ -1,10 +1,10 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { describeSystem } from "@arctic/testkit/base/system.ts";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { readInventory } from "../../examples/quickstart/host/inventory.ts";
 import { removeAll, startTicksOf } from "../../examples/quickstart/host/remove.ts";
@@ -12,7 +12,8 @@ import { pidsInUserNamespace } from "../../examples/quickstart/host/user-namespa
 import type { Result } from "../../examples/quickstart/view/result.ts";
 
 /** The quickstart as a user runs it, with the built packages and a temporary run directory. */
-const main = join(import.meta.dirname, "../../examples/quickstart/main.ts");
+const checkout = join(import.meta.dirname, "../..");
+const main = join(checkout, "examples/quickstart/main.ts");
 const limitMs = 300_000;
 
 let folder = "";
@@ -151,6 +152,11 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
 
 const DROP_CAPABILITIES = ["setpriv", "--bounding-set", "-net_admin,-sys_admin"];
 
+const WITHOUT_PRIVILEGES = {
+  "as root in a default container": DROP_CAPABILITIES,
+  "as an ordinary user": ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"],
+};
+
 describeSystem("the quickstart without privileges", allCapabilities, () => {
   const probe = spawnSync("env", [...DROP_CAPABILITIES, "unshare", "--map-root-user", "--net", "--mount", "true"]);
 
@@ -182,6 +188,18 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
           expect(existsSync(join(folder, "run"))).toBe(false);
         },
         limitMs,
+      );
+
+      // These runs are not `--quick`, because a quick run has no device.
+      test.for(Object.entries(WITHOUT_PRIVILEGES))(
+        "npm start -- --once passes %s, including the laptop",
+        { timeout: limitMs },
+        async ([, wrapper]) => {
+          const { code, output, result } = await npmStart(wrapper);
+          expect(code, output).toBe(0);
+          expect(result()).toMatchObject({ ok: true, mode: "traffic" });
+          expect(checkNamed(result(), "a laptop behind NAT joins with wg-quick").ok).toBe(true);
+        },
       );
 
       test(
@@ -266,9 +284,27 @@ async function runToEnd(args: string[] = [], wrapper: readonly string[] = []) {
   return { code, output: run.output(), result: JSON.parse(run.result()) as Result };
 }
 
+/** Runs `npm start` in a mount of the checkout, because another user may not be able to enter the checkout's parents. */
+async function npmStart(wrapper: readonly string[]) {
+  const home = mkdtempSync("/tmp/arctic-quickstart-home-");
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  chmodSync(home, 0o1777);
+  // Only the private mount namespace has this /mnt.
+  const inMount = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /mnt; cd /mnt; exec "$@"', checkout];
+  const user = ["env", "--ignore-environment", `PATH=${process.env.PATH}`, `HOME=${home}`, "ARCTIC_NO_INSTALL=1"];
+  const npm = ["npm", "start", "--silent", "--", "--once", "--json", "--run-dir", join(home, "run")];
+  const run = launch([...inMount, ...wrapper, ...user, ...npm]);
+  const code = await run.ended;
+  return { code, output: run.output(), result: () => JSON.parse(run.result()) as Result };
+}
+
 function start(args: string[], wrapper: readonly string[] = []) {
   const argv = ["--conditions=arctic-source", main, "--run-dir", join(folder, "run"), ...args];
-  const child = spawn("env", [...wrapper, process.execPath, ...argv], { stdio: ["ignore", "pipe", "pipe"] });
+  return launch([...wrapper, process.execPath, ...argv]);
+}
+
+function launch(argv: readonly string[]) {
+  const child = spawn("env", argv, { stdio: ["ignore", "pipe", "pipe"] });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
   started.push({ child, ended });
   let out = "";
