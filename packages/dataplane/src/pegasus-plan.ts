@@ -2,7 +2,7 @@ import type { ExitReports } from "./contract/exit-report.ts";
 import type { SiteReport } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
 import { isMeteredPath, type NetworkPlan } from "./contract/plan.ts";
-import { allowsHeaderWrites } from "./nftables/allowed-rules.ts";
+import { allowsHeaderWrites } from "./gateway/allowed-rules.ts";
 import type { PegasusPeer, PegasusPlan } from "./pegasus/contract.ts";
 import { type Allocations, packetPort, STUN_PORT } from "./planning/allocation.ts";
 import type { HostConfig } from "./planning/host-info.ts";

@@ -6,7 +6,6 @@ import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
-import { allowedTable } from "../nftables/allowed-rules.ts";
 import { type Counts, joinedParts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
 import { replacedUdpTimeout } from "../nftables/udp-timeouts.ts";
@@ -26,6 +25,7 @@ import {
   UDP_TIMEOUT,
 } from "../planning/names.ts";
 import { innerEnd, UDP_TIMEOUT_S, VETH } from "../planning/veth.ts";
+import { allowedTable } from "./allowed-rules.ts";
 import { outdatedFlows } from "./outdated-flows.ts";
 import { type Captures, capturesFrom } from "./routing/captures.ts";
 import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";

@@ -29,7 +29,7 @@ export interface HostConfig {
   readonly hostDenialLogGroup?: number | undefined;
   /** The table for the routes that match every source. A routing daemon can import only a table with a small number. */
   readonly routeTable?: number | undefined;
-  /** Whether the data plane runs in a user namespace. nftables/allowed-rules.ts decides what follows for the tables. */
+  /** Whether the data plane runs in a user namespace. gateway/allowed-rules.ts decides what follows for the tables. */
   readonly isInUserNamespace?: boolean;
   /** Whether the kernel can give a tracked connection a timeout of its own. */
   readonly hasCtTimeouts?: boolean;

@@ -1,7 +1,7 @@
+import { allowedRules, type Privileges } from "../gateway/allowed-rules.ts";
 import type { Log } from "../linux/log.ts";
 import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
-import { allowedRules, type Privileges } from "../nftables/allowed-rules.ts";
 import { type Hook, hookText } from "../nftables/nft-objects.ts";
 
 export interface QuickTableAccess {

@@ -1,5 +1,5 @@
+import type { Privileges } from "../../../src/gateway/allowed-rules.ts";
 import type { StateDir } from "../../../src/linux/state-dir.ts";
-import type { Privileges } from "../../../src/nftables/allowed-rules.ts";
 import { nftTable } from "../../../src/nftables/nft.ts";
 import { saveForBoot } from "../../../src/reconcile/state-files.ts";
 import { onLan, plan, routed, LINKS as SERVICE_LINKS } from "../support/example.ts";

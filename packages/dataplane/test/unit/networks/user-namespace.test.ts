@@ -1,9 +1,9 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { allowedRules, allowedTable } from "../../../src/gateway/allowed-rules.ts";
 import { STEERING_HOOK } from "../../../src/gateway/ruleset/stages.ts";
 import { createLog } from "../../../src/linux/log.ts";
-import { allowedRules, allowedTable } from "../../../src/nftables/allowed-rules.ts";
 import { duplicationRules } from "../../../src/repair/duplicates.ts";
 import { QuickTable } from "../../../src/uplinks/quick-table.ts";
 import { steeringRules } from "../../../src/uplinks/tunnel-steering.ts";

@@ -8,9 +8,9 @@
  * The decision does not probe the kernel, because the host may load the saved table after a boot into a newer kernel.
  */
 
+import type { TableParts } from "../nftables/nft.ts";
+import type { Chain } from "../nftables/nft-objects.ts";
 import type { HostConfig } from "../planning/host-info.ts";
-import type { TableParts } from "./nft.ts";
-import type { Chain } from "./nft-objects.ts";
 
 export type Privileges = Pick<HostConfig, "isInUserNamespace">;
 
