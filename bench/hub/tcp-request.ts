@@ -1,4 +1,4 @@
-import type { OpenRequest } from "../../packages/dataplane/src/pegasus/flows/frame.ts";
+import type { OpenRequest } from "../../packages/dataplane/src/pegasus/frames/frame.ts";
 import type { PeerLinks } from "../../packages/dataplane/src/pegasus/peers/peer-links.ts";
 
 /** One request of a branch over its link to the hub. */

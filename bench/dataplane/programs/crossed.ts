@@ -4,7 +4,7 @@ import type {
   EndpointReport,
   OpenRequest,
   ResetCode,
-} from "../../../packages/dataplane/src/pegasus/flows/frame.ts";
+} from "../../../packages/dataplane/src/pegasus/frames/frame.ts";
 
 /** Joins two flows without a link, to measure the relay engine alone on one unencrypted hop. */
 export function crossedFlows(request: OpenRequest): readonly [Flow, Flow] {

@@ -14,7 +14,7 @@ import { burstsOf, type Sequence } from "./sequence.ts";
 export const NETWORKS: Readonly<Record<Gateway, string>> = { entry: "10.72.0.0/14", exit: "10.76.0.0/14" };
 const HOSTS_PER_BLOCK = 250;
 
-const PLAYER = fileURLToPath(new URL("./player.py", import.meta.url));
+const PLAYER = fileURLToPath(new URL("./programs/player.py", import.meta.url));
 
 export class Player {
   readonly #path: Path;

@@ -14,7 +14,7 @@ import { joinsNetworks } from "../contract/legs.ts";
 import type { NetworkPlan, Observation, PlanService } from "../contract/plan.ts";
 import { atThisSite, RouteTable, type RouteTableInput } from "../contract/route-table.ts";
 import type { ProbeOutcome } from "../pegasus/contract.ts";
-import type { OpenRequest, ResetCode } from "../pegasus/flows/frame.ts";
+import type { OpenRequest, ResetCode } from "../pegasus/frames/frame.ts";
 import type { DesiredTunnel } from "../planning/desired.ts";
 import { type HostInfo, uplinksOf } from "../planning/host-info.ts";
 import { isForeignLink } from "../planning/host-links.ts";

@@ -8,7 +8,7 @@ import type { LinkSample } from "../contract/loss-repair.ts";
 import type { ExitPolicy } from "../contract/plan.ts";
 import type { RouteTableInput } from "../contract/route-table.ts";
 import type { PacketLog } from "../linux/netlink/packet-log.ts";
-import type { OpenRequest, ResetCode } from "./flows/frame.ts";
+import type { OpenRequest, ResetCode } from "./frames/frame.ts";
 
 /**
  * The interface of Pegasus to the rest of the data plane. Pegasus accepts captured TCP connections on loopback ports

@@ -6,7 +6,7 @@ import { hostFactsOf } from "../contract/host-facts.ts";
 import { atOtherSites, type RouteTable } from "../contract/route-table.ts";
 import { unpackAddress } from "../linux/netlink/conntrack-accounting.ts";
 import type { EndedConnection } from "../pegasus/contract.ts";
-import { formatEndpoint } from "../pegasus/flows/request.ts";
+import { formatEndpoint } from "../pegasus/frames/request.ts";
 import type { StoredFlow } from "./flow-tracker.ts";
 
 /**

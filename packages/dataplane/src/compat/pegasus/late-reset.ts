@@ -1,5 +1,4 @@
 /** Tells a gateway of release 0.6 or older about a reset that follows a FIN. */
-import type { Clock } from "../../pegasus/flows/clock.ts";
 
 /**
  * Such a gateway has no ENDING, and drops a flow's undelivered bytes when RESET arrives. It gets this long to deliver
@@ -16,7 +15,7 @@ interface ResetFlow {
 }
 
 /** Calls `reset` some time after the flow has sent its FIN, unless the flow ends by itself. */
-export function resetAfterFin(flow: ResetFlow, after: Clock["after"], reset: () => void): void {
+export function resetAfterFin(flow: ResetFlow, after: (ms: number, task: () => void) => void, reset: () => void): void {
   const wasFinSent = flow.isFinSent;
   after(DELIVERY_MS, () => {
     if (flow.isReset || flow.isOver || flow.isBroken) return;

@@ -1,5 +1,5 @@
 import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import { listenTransparent } from "../link/socket.ts";
 import { prepareLanSocket, resetSocket } from "../splice/lan-socket.ts";
 import { Listener } from "../splice/listener.ts";

@@ -2,15 +2,15 @@ import { joinsNetworks } from "../../contract/legs.ts";
 import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
 import { REFUSED_MARK } from "../../planning/mark.ts";
 import type { PegasusService } from "../contract.ts";
-import type { OpenRequest, ResetCode } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest, ResetCode } from "../frames/frame.ts";
 import { systemClock } from "../link/system-network.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { resetSocket } from "../splice/lan-socket.ts";
+import { PendingFlow } from "../splice/pending-flow.ts";
 import { AbandonedHandshakes } from "./abandoned-handshakes.ts";
 import { isLoopedPacket } from "./loop-detector.ts";
-import { PendingFlow } from "./pending-flow.ts";
 import { type FirstPacket, type Opening, readFirstPacket, sendPacket, unreachableError } from "./syn-packet.ts";
 
 /**

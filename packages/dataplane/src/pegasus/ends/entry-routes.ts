@@ -6,7 +6,7 @@ import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table
 import { PEER_MASK, peerMark } from "../../planning/mark.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Endpoint, OpenRequest } from "../flows/frame.ts";
+import type { Endpoint, OpenRequest } from "../frames/frame.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { factsOf } from "./flow-filter.ts";
 import { mappingFtp, refusingActiveFtp } from "./ftp.ts";

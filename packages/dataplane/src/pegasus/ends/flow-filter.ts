@@ -5,7 +5,7 @@ import type { SiteReport } from "../../contract/gateway-report.ts";
 import { type HostFacts, hostFactsOf } from "../../contract/host-facts.ts";
 import { RouteTable } from "../../contract/route-table.ts";
 import type { PegasusPlan } from "../contract.ts";
-import type { OpenRequest } from "../flows/frame.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import type { HostAddresses } from "./host-addresses.ts";
 
 /** Checks that a flow comes from the peer of the leg that it names, and then asks for the verdict. */

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { SIGNALS, type Signal } from "../../nftables/endpoint-chains.ts";
 import { TPROXY_MARK } from "../../planning/mark.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import { acceptedEndpoints } from "../link/socket.ts";
 import type { HalfOpenConnection } from "../liveness/half-open-resets.ts";
 import type { EndpointKernel } from "../liveness/watched-connection.ts";

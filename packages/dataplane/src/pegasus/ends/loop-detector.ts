@@ -1,5 +1,5 @@
-import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { type Endpoint, formatEndpoint } from "../frames/frame.ts";
 
 /**
  * Detects a routing loop by the connections that it causes. Each pass through the loop opens a connection to the same

@@ -1,5 +1,5 @@
 import type { ProbeOutcome } from "../contract.ts";
-import type { OpenRequest } from "../flows/frame.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 
 /** Opens a flow to a service's peer, as if a client had connected, and ends it as soon as its outcome is known. */

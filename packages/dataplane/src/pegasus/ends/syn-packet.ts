@@ -1,7 +1,7 @@
 import { checksumOf } from "../../addresses/checksum.ts";
 import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import { acceptedEndpoints, setMark, socketAddress } from "../link/socket.ts";
 
 /** Parses the SYN of a TCP connection, reinjects it into the kernel, and builds the packets that refuse it. */

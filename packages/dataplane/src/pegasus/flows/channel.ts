@@ -1,7 +1,7 @@
 import { buffers, keep, memoryOf, type PooledBuffer } from "../buffers/buffer-pool.ts";
+import { encodeAck, type Frame, ProtocolError } from "../frames/frame.ts";
+import { FrameDecoder } from "../frames/frame-decoder.ts";
 import type { Clock } from "./clock.ts";
-import { encodeAck, type Frame, ProtocolError } from "./frame.ts";
-import { FrameDecoder } from "./frame-decoder.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import * as TIMERS from "./timers.ts";
 

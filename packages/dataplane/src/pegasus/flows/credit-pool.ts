@@ -1,6 +1,6 @@
-import { encodePool, encodeReturn, type PoolGrant } from "./frame.ts";
+import { encodePool, encodeReturn, INITIAL_WINDOW_BYTES, type PoolGrant, type Windows } from "../frames/frame.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
-import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES, ReceiveWindow, SendWindow, type Windows } from "./window.ts";
+import { MAX_WINDOW_BYTES, ReceiveWindow, SendWindow } from "./window.ts";
 
 /**
  * Credit for the DATA of all flows of a session, like QUIC's MAX_DATA (RFC 9000). A receiver sets memory aside for

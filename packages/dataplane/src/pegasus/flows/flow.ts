@@ -1,4 +1,4 @@
-import type { End, EndpointReport, FlowRequest, ResetCode } from "./frame.ts";
+import type { End, EndpointReport, FlowRequest, ResetCode } from "../frames/frame.ts";
 
 /** One proxied TCP connection within a session. Each direction ends separately; a reset ends both. */
 export interface Flow<R extends FlowRequest = FlowRequest> {

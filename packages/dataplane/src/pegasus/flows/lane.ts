@@ -1,7 +1,7 @@
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
+import { encodeReturn } from "../frames/frame.ts";
 import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
-import { encodeReturn } from "./frame.ts";
 import type { ChannelRole, MuxChannel } from "./scheduler.ts";
 import * as TIMERS from "./timers.ts";
 

@@ -1,5 +1,6 @@
+import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES } from "../frames/frame.ts";
 import * as TIMERS from "./timers.ts";
-import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES, type ReceiveWindow } from "./window.ts";
+import type { ReceiveWindow } from "./window.ts";
 
 /**
  * Divides a worker's memory between its sessions. One half is for receiving: the credit of the sessions' pools, and the

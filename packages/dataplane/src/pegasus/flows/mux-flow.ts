@@ -1,6 +1,5 @@
 import { keep, memoryOf, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import { ByteQueue } from "../buffers/byte-queue.ts";
-import type { Flow, FlowHandler } from "./flow.ts";
 import {
   type End,
   type EndpointReport,
@@ -8,8 +7,10 @@ import {
   ProtocolError,
   type ResetCode,
   SENT_DATA_BYTES,
-} from "./frame.ts";
-import { ReceiveWindow, SendWindow, type Windows } from "./window.ts";
+  type Windows,
+} from "../frames/frame.ts";
+import type { Flow, FlowHandler } from "./flow.ts";
+import { ReceiveWindow, SendWindow } from "./window.ts";
 
 /** The state of one flow in a mux: its queues, its windows and its ends. */
 

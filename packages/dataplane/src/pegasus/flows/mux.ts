@@ -1,8 +1,5 @@
 import { resetAfterFin } from "../../compat/pegasus/late-reset.ts";
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
-import type { Clock } from "./clock.ts";
-import { CreditPool } from "./credit-pool.ts";
-import type { Flow } from "./flow.ts";
 import {
   type End,
   encodeAbort,
@@ -18,14 +15,17 @@ import {
   encodeReset,
   type FlowRequest,
   type Frame,
+  INITIAL_WINDOW_BYTES,
   type OpenRequest,
   ProtocolError,
   type ResetCode,
-} from "./frame.ts";
+} from "../frames/frame.ts";
+import type { Clock } from "./clock.ts";
+import { CreditPool } from "./credit-pool.ts";
+import type { Flow } from "./flow.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import { type FlowMux, MuxFlow } from "./mux-flow.ts";
 import { type MuxChannel, Scheduler } from "./scheduler.ts";
-import { INITIAL_WINDOW_BYTES } from "./window.ts";
 
 /**
  * Multiplexes flows over the channels of a session. Only the side that dialled opens flows, with increasing ids.

@@ -1,8 +1,8 @@
 import { keep, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import { ByteQueue } from "../buffers/byte-queue.ts";
+import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "../frames/frame.ts";
 import type { Clock, Deferral } from "./clock.ts";
 import type { CreditPool } from "./credit-pool.ts";
-import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "./frame.ts";
 import type { MuxFlow } from "./mux-flow.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
+import { type OpenRequest, ProtocolError } from "../frames/frame.ts";
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
-import { type OpenRequest, ProtocolError } from "./frame.ts";
 import { FIRST_MESSAGE_CHANNEL, Lane, MAX_CHANNELS, type PeerLink, type Receiver } from "./lane.ts";
 import { Mux, type MuxOptions } from "./mux.ts";
 import * as TIMERS from "./timers.ts";

@@ -1,4 +1,5 @@
-import { ProtocolError } from "./protocol-error.ts";
+import { INITIAL_WINDOW_BYTES } from "../frames/frame.ts";
+import { ProtocolError } from "../frames/protocol-error.ts";
 
 /**
  * Credit-based flow control for one direction of a flow. The receiver grants new credit for the bytes that it has
@@ -6,15 +7,6 @@ import { ProtocolError } from "./protocol-error.ts";
  * receiver until lost packets of other channels have arrived.
  */
 
-/** The bytes that a flow may send in each direction before the first CREDIT. */
-export interface Windows {
-  readonly fromOpener: number;
-  readonly toOpener: number;
-}
-
-/** The largest window that a flow starts with. In version 2 of the protocol, all flows start with this window. */
-export const INITIAL_WINDOW_BYTES = 256 * 1024;
-export const MIN_WINDOW_BYTES = 4 * 1024;
 /** The largest window that the protocol allows. */
 export const MAX_WINDOW_BYTES = 64 * 1024 * 1024;
 

@@ -19,7 +19,7 @@ import {
   SOL_SOCKET,
   SocketError,
 } from "../../linux/libc.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import type { KeepalivePace } from "../peers/network.ts";
 import { fdOf } from "./node-internals.ts";
 

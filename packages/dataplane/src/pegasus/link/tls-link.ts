@@ -3,9 +3,9 @@ import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts"
 import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../contract/loss-repair.ts";
 import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
-import { ProtocolError } from "../flows/frame.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { ProtocolError } from "../frames/frame.ts";
 import type { LinkHandlers } from "../peers/network.ts";
 import { BurstAllowance } from "./congestion/burst-allowance.ts";
 import { FlightGate } from "./congestion/flight-gate.ts";

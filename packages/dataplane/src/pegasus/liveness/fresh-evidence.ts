@@ -1,7 +1,7 @@
 import { EVIDENCE_MS } from "../../base/timing/nftables.ts";
 import type { Clock } from "../flows/clock.ts";
-import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { Endpoint } from "../frames/frame.ts";
 
 /**
  * Decides for how long the kernel may accept clients before the exit has connected. That needs fresh evidence: the

@@ -1,6 +1,6 @@
 import type { Clock } from "../flows/clock.ts";
-import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { Endpoint } from "../frames/frame.ts";
 
 /**
  * Ends the half-open connections that clients and servers keep after this gateway's reboot (RFC 9293, section 3.5.1).

@@ -1,7 +1,7 @@
 import { MUTE_MS } from "../../base/timing/nftables.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Presence } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { Presence } from "../frames/frame.ts";
 import { KeepaliveSchedule } from "./keepalive-schedule.ts";
 
 /**

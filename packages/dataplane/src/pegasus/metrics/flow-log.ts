@@ -1,4 +1,4 @@
-import { formatEndpoint, type OpenRequest, type ResetCode } from "../flows/frame.ts";
+import { formatEndpoint, type OpenRequest, type ResetCode } from "../frames/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
 import type { LoggedFlow } from "./worker-counts.ts";
 

@@ -1,6 +1,6 @@
 import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
 import { type ServiceEnd, serviceKey } from "../contract.ts";
-import type { ResetCode } from "../flows/frame.ts";
+import type { ResetCode } from "../frames/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";
 import type { LastError, ServiceCounts } from "./worker-counts.ts";
 

@@ -1,6 +1,6 @@
 import { Duplex } from "node:stream";
 import type { Flow } from "../flows/flow.ts";
-import type { ResetCode } from "../flows/frame.ts";
+import type { ResetCode } from "../frames/frame.ts";
 
 /** A flow as a Node stream, so that TLS can run over it. Create it in the turn of the event loop that created the flow. */
 export class FlowStream extends Duplex {

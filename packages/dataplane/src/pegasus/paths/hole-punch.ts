@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import { type Endpoint, formatEndpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { type Endpoint, formatEndpoint } from "../frames/frame.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 
 /**

@@ -1,6 +1,6 @@
 import type { Flow, FlowHandler } from "../flows/flow.ts";
-import type { RelayRequest, ResetCode } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { RelayRequest, ResetCode } from "../frames/frame.ts";
 
 /**
  * Connects two peers that cannot reach each other. One peer waits here with a flow, the other peer requests it with

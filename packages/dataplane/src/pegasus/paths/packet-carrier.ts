@@ -1,6 +1,6 @@
 import type { Flow } from "../flows/flow.ts";
-import type { Endpoint } from "../flows/frame.ts";
 import type { Mux } from "../flows/mux.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import { HolePunch } from "./hole-punch.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
 import { UdpPort } from "./udp-port.ts";

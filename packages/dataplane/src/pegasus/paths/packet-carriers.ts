@@ -1,8 +1,8 @@
 import { parseAddress } from "../../addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { PacketCarrier } from "./packet-carrier.ts";
 import { TunnelSocket } from "./tunnel-socket.ts";

@@ -9,8 +9,8 @@ import {
   type PegasusUplink,
 } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { systemNetwork } from "../link/system-network.ts";

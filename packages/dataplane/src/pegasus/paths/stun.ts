@@ -1,5 +1,5 @@
 import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
-import type { Endpoint } from "../flows/frame.ts";
+import type { Endpoint } from "../frames/frame.ts";
 
 /**
  * STUN binding requests (RFC 8489), and their responses, which report the request's source address and port. A request

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { NARROWEST_TUNNEL_BYTES } from "../../planning/names.ts";
-import type { Endpoint } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { Endpoint } from "../frames/frame.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";
 import { type Datagram, WildcardUdpPort } from "./wildcard-udp-port.ts";
 

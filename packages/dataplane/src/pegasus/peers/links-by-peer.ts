@@ -1,6 +1,6 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import { LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import { PeerLinks } from "./peer-links.ts";

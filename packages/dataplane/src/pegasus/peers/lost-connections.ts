@@ -1,5 +1,5 @@
-import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_FLOWS, type Mux } from "../flows/mux.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 
 /**
  * Remembers the connections that ended with a session, until another session with the same peer is up. If that peer has

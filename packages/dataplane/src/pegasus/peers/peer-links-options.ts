@@ -1,6 +1,6 @@
 import type { PegasusPeer } from "../contract.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import type { Attempt } from "./dial.ts";
 import type { LostConnections } from "./lost-connections.ts";
 import type { Network } from "./network.ts";

@@ -1,10 +1,10 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
-import { ProtocolError } from "../flows/frame.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
+import { ProtocolError } from "../frames/frame.ts";
 import { dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,

@@ -1,5 +1,5 @@
-import { ProtocolError } from "../flows/frame.ts";
 import { MAX_CHANNELS } from "../flows/lane.ts";
+import { ProtocolError } from "../frames/frame.ts";
 
 /**
  * The first bytes on a link, like the connection preface of HTTP/2. They attach the link to a channel of a session.

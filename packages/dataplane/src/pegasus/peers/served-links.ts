@@ -1,10 +1,10 @@
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import { LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface, RELAY_WORKER } from "./preface.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../flows/clock.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 
 /**
  * Keeps a client's new connection behind the ends of its earlier connections to the same server, as a router would.

@@ -1,5 +1,5 @@
 import { lastErrorName, libc, SocketError } from "../../linux/libc.ts";
-import type { Endpoint, ResetCode } from "../flows/frame.ts";
+import type { Endpoint, ResetCode } from "../frames/frame.ts";
 import { socketAddress } from "../link/socket.ts";
 import { prepareLanSocket, takeSocketError } from "./lan-socket.ts";
 import { closeDescriptor, EVENTS, type Polled, watchDescriptor } from "./poller.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../flows/clock.ts";
-import type { End } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { End } from "../frames/frame.ts";
 
 /**
  * The state machine that ends a proxied connection, at one gateway. Pure.

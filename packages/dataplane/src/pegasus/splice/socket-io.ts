@@ -1,7 +1,7 @@
 import { writevSync } from "node:fs";
 import { lastErrorName, libc, wouldBlock } from "../../linux/libc.ts";
 import { buffers, type PooledBuffer } from "../buffers/buffer-pool.ts";
-import type { End } from "../flows/frame.ts";
+import type { End } from "../frames/frame.ts";
 
 /**
  * Reads and writes the sockets of clients and servers. A large read keeps the buffer that the kernel has filled. A small

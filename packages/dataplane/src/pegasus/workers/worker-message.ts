@@ -2,7 +2,7 @@ import * as z from "zod";
 import { linkTrafficSchema } from "../../activity/contract.ts";
 import { linkSampleSchema } from "../../contract/loss-repair.ts";
 import type { LinkAlert, PegasusPlan, ServiceEnd } from "../contract.ts";
-import { type OpenRequest, RESET_CODES, type ResetCode } from "../flows/frame.ts";
+import { type OpenRequest, RESET_CODES, type ResetCode } from "../frames/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { count, loggedFlowSchema, text, workerCountsSchema } from "../metrics/worker-counts.ts";
 

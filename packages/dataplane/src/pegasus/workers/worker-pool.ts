@@ -12,8 +12,8 @@ import {
   type ServiceEnd,
   serviceKey,
 } from "../contract.ts";
-import type { OpenRequest } from "../flows/frame.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import { zeroCounts } from "../metrics/flow-metrics.ts";
 import type { LoggedFlow } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";

@@ -1,7 +1,7 @@
 import { type IpAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
-import type { ResetCode } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
+import type { ResetCode } from "../../../src/pegasus/frames/frame.ts";
 import { systemNetwork } from "../../../src/pegasus/link/system-network.ts";
 import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
 import { openLinkIdentity } from "../../../src/pegasus/workers/identity-store.ts";

@@ -5,7 +5,7 @@ import { hostFactsOf } from "../../../src/contract/host-facts.ts";
 import { legsOf } from "../../../src/contract/legs.ts";
 import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";
-import type { OpenRequest } from "../../../src/pegasus/flows/frame.ts";
+import type { OpenRequest } from "../../../src/pegasus/frames/frame.ts";
 import { link, ON_LAN, onLan, PEER_B, plan, routed } from "../support/example.ts";
 import { gatewayPlan, IN, ip, LINKS, leg, stateOf } from "./example.ts";
 

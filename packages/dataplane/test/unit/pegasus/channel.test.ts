@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { buffers } from "../../../src/pegasus/buffers/buffer-pool.ts";
 import { type ByteSink, Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
-import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/flows/frame.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
+import { encodeAck, encodeCredit, type Frame, ProtocolError } from "../../../src/pegasus/frames/frame.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 /** A link that records its writes. `take` tells the channel that the kernel has accepted them. */

@@ -22,8 +22,8 @@ import {
   MAX_DATA_BYTES,
   type OpenRequest,
   ProtocolError,
-} from "../../../src/pegasus/flows/frame.ts";
-import { FrameDecoder } from "../../../src/pegasus/flows/frame-decoder.ts";
+} from "../../../src/pegasus/frames/frame.ts";
+import { FrameDecoder } from "../../../src/pegasus/frames/frame-decoder.ts";
 
 const endpoint = (text: string, port: number) => {
   const address = parseAddress(text);

@@ -4,11 +4,11 @@ import { parseAddress } from "../../../src/addresses/cidr.ts";
 import { capabilitiesOf } from "../../../src/compat/pegasus/link-capabilities.ts";
 import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
-import { encodeCredit, encodeOpen } from "../../../src/pegasus/flows/frame.ts";
 import type { PeerLink } from "../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../src/pegasus/flows/session.ts";
 import * as TIMERS from "../../../src/pegasus/flows/timers.ts";
+import { encodeCredit, encodeOpen } from "../../../src/pegasus/frames/frame.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -1,11 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { ProtocolError } from "../../../src/pegasus/flows/frame.ts";
-import {
-  INITIAL_WINDOW_BYTES,
-  MAX_WINDOW_BYTES,
-  ReceiveWindow,
-  SendWindow,
-} from "../../../src/pegasus/flows/window.ts";
+import { MAX_WINDOW_BYTES, ReceiveWindow, SendWindow } from "../../../src/pegasus/flows/window.ts";
+import { INITIAL_WINDOW_BYTES, ProtocolError } from "../../../src/pegasus/frames/frame.ts";
 
 describe("a sender", () => {
   test("cannot spend more than its credit", () => {

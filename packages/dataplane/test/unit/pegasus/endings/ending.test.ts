@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import type { End } from "../../../../src/pegasus/flows/frame.ts";
+import type { End } from "../../../../src/pegasus/frames/frame.ts";
 import { Ending, type Outcome, UNHEEDED_BYTES } from "../../../../src/pegasus/splice/ending.ts";
 import { Time } from "../lines/simulated-network.ts";
 

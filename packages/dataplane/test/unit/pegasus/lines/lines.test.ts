@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
-import { ProtocolError } from "../../../../src/pegasus/flows/frame.ts";
-import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
 import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../../src/pegasus/flows/session.ts";
 import * as TIMERS from "../../../../src/pegasus/flows/timers.ts";
+import { ProtocolError } from "../../../../src/pegasus/frames/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
 import { KEPT_PEERS } from "../../../../src/pegasus/peers/links-by-peer.ts";
 import { simulate } from "./simulated-lines.ts";
 import { type Line, randomFrom, Time } from "./simulated-network.ts";

@@ -3,16 +3,16 @@
  * channels.
  */
 import { describe, expect, test } from "vitest";
+import type { MuxFlow } from "../../../../src/pegasus/flows/mux-flow.ts";
 import {
   encodeDataHeader,
   encodeReturn,
   type Frame,
+  INITIAL_WINDOW_BYTES,
   type OpenRequest,
   ProtocolError,
-} from "../../../../src/pegasus/flows/frame.ts";
-import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
-import type { MuxFlow } from "../../../../src/pegasus/flows/mux-flow.ts";
-import { INITIAL_WINDOW_BYTES } from "../../../../src/pegasus/flows/window.ts";
+} from "../../../../src/pegasus/frames/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
 import { createPair, filled } from "./pair.ts";
 
 const MB = 1024 * 1024;

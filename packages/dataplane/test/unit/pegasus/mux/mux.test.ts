@@ -2,6 +2,10 @@ import { describe, expect, test } from "vitest";
 import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Deferral } from "../../../../src/pegasus/flows/clock.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
+import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
+import { MAX_FLOWS, Mux } from "../../../../src/pegasus/flows/mux.ts";
+import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../../src/pegasus/flows/scheduler.ts";
+import { MAX_WINDOW_BYTES } from "../../../../src/pegasus/flows/window.ts";
 import {
   encodeAccept,
   encodeCredit,
@@ -10,13 +14,10 @@ import {
   encodeOpen,
   encodePool,
   encodeReset,
+  INITIAL_WINDOW_BYTES,
   ProtocolError,
-} from "../../../../src/pegasus/flows/frame.ts";
-import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
-import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
-import { MAX_FLOWS, Mux } from "../../../../src/pegasus/flows/mux.ts";
-import { MAX_CONTROL_FRAMES, type MuxChannel } from "../../../../src/pegasus/flows/scheduler.ts";
-import { INITIAL_WINDOW_BYTES, MAX_WINDOW_BYTES } from "../../../../src/pegasus/flows/window.ts";
+} from "../../../../src/pegasus/frames/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
 import { createPair, filled, PATH, record, request } from "./pair.ts";
 
 const VERSIONS = [4, 2] as const;

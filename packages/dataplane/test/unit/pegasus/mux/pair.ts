@@ -1,12 +1,12 @@
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Flow, FlowHandler } from "../../../../src/pegasus/flows/flow.ts";
-import type { OpenRequest } from "../../../../src/pegasus/flows/frame.ts";
-import { FrameDecoder } from "../../../../src/pegasus/flows/frame-decoder.ts";
 import { FIRST_MESSAGE_CHANNEL, roleOf } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
 import { Mux } from "../../../../src/pegasus/flows/mux.ts";
 import type { MuxChannel } from "../../../../src/pegasus/flows/scheduler.ts";
+import type { OpenRequest } from "../../../../src/pegasus/frames/frame.ts";
+import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
 
 const loopback = parseAddress("10.0.0.1");
 if (loopback === undefined) throw new Error("no address");

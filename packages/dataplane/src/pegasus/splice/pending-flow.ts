@@ -1,7 +1,7 @@
 import { keep } from "../buffers/buffer-pool.ts";
 import { ByteQueue } from "../buffers/byte-queue.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
-import type { End, OpenRequest, ResetCode } from "../flows/frame.ts";
+import type { End, OpenRequest, ResetCode } from "../frames/frame.ts";
 
 /**
  * A flow whose client does not have a connection yet. It buffers the server's first bytes until a splice takes over.

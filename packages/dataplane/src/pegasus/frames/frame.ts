@@ -1,6 +1,5 @@
 import type { PooledBuffer } from "../buffers/buffer-pool.ts";
 import { encodeRequest, type FlowRequest, type OpenRequest } from "./request.ts";
-import type { Windows } from "./window.ts";
 
 export { ProtocolError } from "./protocol-error.ts";
 export { type Endpoint, type FlowRequest, formatEndpoint, type OpenRequest, type RelayRequest } from "./request.ts";
@@ -78,6 +77,15 @@ export interface PoolGrant {
   readonly startWindow: number;
 }
 
+/** The bytes that a flow may send in each direction before the first CREDIT. */
+export interface Windows {
+  readonly fromOpener: number;
+  readonly toOpener: number;
+}
+
+/** The largest window that a flow starts with. In version 2 of the protocol, all flows start with this window. */
+export const INITIAL_WINDOW_BYTES = 256 * 1024;
+export const MIN_WINDOW_BYTES = 4 * 1024;
 export const HEADER_BYTES = 10;
 export const OFFSET_BYTES = 6;
 /** Two windows, the DSCP and the hop limit. */

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { buffers, keep } from "../../../src/pegasus/buffers/buffer-pool.ts";
-import { ByteQueue } from "../../../src/pegasus/buffers/byte-queue.ts";
-import { createPair, filled } from "./mux/pair.ts";
+import { buffers, keep } from "../../../../src/pegasus/buffers/buffer-pool.ts";
+import { ByteQueue } from "../../../../src/pegasus/buffers/byte-queue.ts";
+import { createPair, filled } from "../mux/pair.ts";
 
 /** The memory behind the queue's pieces, as V8 sees it. */
 const pinnedBytes = ({ pieces }: ByteQueue): number =>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BufferPool } from "../../../src/pegasus/buffers/buffer-pool.ts";
+import { BufferPool } from "../../../../src/pegasus/buffers/buffer-pool.ts";
 
 const LARGE = 64 * 1024;
 

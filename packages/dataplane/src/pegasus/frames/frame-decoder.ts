@@ -6,8 +6,10 @@ import {
   FIN_BYTES,
   type Frame,
   HEADER_BYTES,
+  INITIAL_WINDOW_BYTES,
   MAX_DATA_BYTES,
   MAX_PONG_SERVICES,
+  MIN_WINDOW_BYTES,
   OFFSET_BYTES,
   POOL_BYTES,
   PRESENCES,
@@ -18,7 +20,6 @@ import {
 } from "./frame.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import { decodeRequest, SERVICE_ID } from "./request.ts";
-import { INITIAL_WINDOW_BYTES, MIN_WINDOW_BYTES } from "./window.ts";
 
 /** Decodes and checks the frames of frame.ts. */
 
