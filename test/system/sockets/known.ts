@@ -1,5 +1,5 @@
 /** The accepted differences. The table "when a connection opens or ends" in docs/firewalls.md has exactly these rows. */
-import type { Connection } from "./observations.ts";
+import type { Connection, EndObservation } from "./observations.ts";
 
 export interface KnownDifference {
   /** The first column of the table. */
@@ -17,4 +17,13 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       server.input === "ECONNRESET" &&
       !earlier.some((one) => one.is_abandoned && one.accept !== null),
   },
+  {
+    text: "A program that writes 128 KiB to a reset connection, and reads nothing, loses the bytes that the gateways hold for it.",
+    explains: ({ client, server }) => hasIgnoredReset(client, server) || hasIgnoredReset(server, client),
+  },
 ];
+
+function hasIgnoredReset(end: EndObservation, peer: EndObservation): boolean {
+  const isCutOff = end.input === "ECONNRESET" && !end.is_corrupt && end.received < peer.acknowledged;
+  return isCutOff && !peer.is_open && end.written >= 128 * 1024;
+}
