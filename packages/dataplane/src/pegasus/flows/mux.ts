@@ -299,10 +299,12 @@ export class Mux {
   }
 
   #announce(flow: MuxFlow, end: End): void {
-    // Only the side that accepts flows has to keep an ordinary end ahead of later flows.
-    if (end === "fin" && this.#options.onOpen !== undefined) return;
-    if (this.#capabilities?.announcesEnds) this.#scheduler.sendControl(encodeEnding(flow.id, end));
-    else if (end === "reset") resetAfterFin(flow, this.#options.after, () => this.#resetAtBothSides(flow, "cancelled"));
+    const { after, onOpen } = this.#options;
+    if (this.#capabilities?.announcesEnds !== true) {
+      if (end === "reset") resetAfterFin(flow, after, () => this.#resetAtBothSides(flow, "cancelled"));
+    } else if (end === "reset") this.#scheduler.sendControl(encodeEnding(flow.id, end));
+    // An ordinary end matters only to the flows that this side opens later.
+    else if (onOpen === undefined) this.#scheduler.sendWithNext(encodeEnding(flow.id, end));
   }
 
   #resetAtBothSides(flow: MuxFlow, code: ResetCode): void {

@@ -158,6 +158,11 @@ export class Scheduler {
     if (this.#queueControl(frame, "delayed")) this.#scheduleDelayed();
   }
 
+  /** Sends a frame that only has to precede later control frames. It causes no write of its own. */
+  sendWithNext(frame: Buffer): void {
+    this.#queueControl(frame, "delayed");
+  }
+
   #queueControl(frame: Buffer, priority: "urgent" | "delayed"): boolean {
     if (this.#isClosed) return false;
     this.#control.push({ bytes: frame, giveBack: keep });
