@@ -49,10 +49,16 @@ export class BufferPool {
 
   /** Returns a buffer that is not zeroed, and may hold old data. */
   take(length: number): PooledBuffer {
+    const { bytes, giveBack } = this.takeAtLeast(length);
+    return { bytes: bytes.subarray(0, length), giveBack };
+  }
+
+  /** Like {@link take}, but returns the buffer's whole memory. */
+  takeAtLeast(length: number): PooledBuffer {
     if (length > MAX_BYTES) return { bytes: Buffer.allocUnsafeSlow(length), giveBack: keep };
     const size = powerOfTwoFrom(Math.max(MIN_BYTES, length));
-    const memory = this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
-    return { bytes: memory.subarray(0, length), giveBack: () => this.#giveBack(memory) };
+    const bytes = this.#freeBySize.get(size)?.pop() ?? Buffer.allocUnsafeSlow(size);
+    return { bytes, giveBack: () => this.#giveBack(bytes) };
   }
 
   /** Leaves the free buffers to the garbage collector. */

@@ -15,8 +15,9 @@ export class ByteQueue {
   readonly #pieces: PooledBuffer[] = [];
   #length = 0;
   #heldBytes = 0;
-  /** The free space behind the last piece, if that piece lies in a buffer of the queue's own. */
-  #room = 0;
+  /** A buffer of the queue's own that is still being filled. It follows the pieces. */
+  #chunk: PooledBuffer | undefined;
+  #chunkLength = 0;
 
   get length(): number {
     return this.#length;
@@ -29,6 +30,7 @@ export class ByteQueue {
 
   /** The waiting bytes in order. They are valid until the queue changes. */
   get pieces(): readonly PooledBuffer[] {
+    this.#closeChunk();
     return this.#pieces;
   }
 
@@ -36,8 +38,11 @@ export class ByteQueue {
   push(piece: PooledBuffer): void {
     const { bytes } = piece;
     const isWorthKeeping = this.#length === 0 || bytes.length >= SMALL_BYTES;
-    if (isWorthKeeping && memoryOf(bytes) <= 2 * bytes.length + SPARE_BYTES) this.#append(piece, 0);
-    else {
+    if (isWorthKeeping && memoryOf(bytes) <= 2 * bytes.length + SPARE_BYTES) {
+      this.#closeChunk();
+      this.#pieces.push(piece);
+      this.#heldBytes += memoryOf(bytes);
+    } else {
       this.#copy(bytes);
       piece.giveBack();
     }
@@ -51,6 +56,7 @@ export class ByteQueue {
    */
   shift(count: number, take: (piece: PooledBuffer) => void = release): void {
     const pieces = this.#pieces;
+    if (count > this.#length - this.#chunkLength) this.#closeChunk();
     let left = count;
     let whole = 0;
     for (const piece of pieces) {
@@ -68,34 +74,37 @@ export class ByteQueue {
     }
     pieces.splice(0, whole);
     this.#length -= count;
-    if (pieces.length === 0) this.#room = 0;
   }
 
   clear(): void {
-    this.shift(this.#length);
+    if (this.#length > 0) this.shift(this.#length);
   }
 
-  #append(piece: PooledBuffer, room: number): void {
-    this.#pieces.push(piece);
-    this.#heldBytes += memoryOf(piece.bytes);
-    this.#room = room;
-  }
-
-  /** Fills the last buffer, and puts the rest into a new buffer whose size grows with the queue. */
+  /** Fills the chunk, and puts the rest into a new chunk whose size grows with the queue. */
   #copy(bytes: Buffer): void {
-    const fitting = Math.min(this.#room, bytes.length);
-    const last = this.#pieces.at(-1);
-    if (last !== undefined && fitting > 0) {
-      const longer = Buffer.from(last.bytes.buffer, last.bytes.byteOffset, last.bytes.length + fitting);
-      bytes.copy(longer, last.bytes.length, 0, fitting);
-      this.#pieces[this.#pieces.length - 1] = { bytes: longer, giveBack: last.giveBack };
-      this.#room -= fitting;
-    }
-    const rest = bytes.length - fitting;
-    if (rest === 0) return;
-    const chunk = buffers.take(Math.max(rest, Math.min(this.#length >> 1, LARGEST_CHUNK_BYTES)));
-    bytes.copy(chunk.bytes, 0, fitting);
-    this.#append({ ...chunk, bytes: chunk.bytes.subarray(0, rest) }, chunk.bytes.buffer.byteLength - rest);
+    const room = (this.#chunk?.bytes.length ?? 0) - this.#chunkLength;
+    const fitting = Math.min(room, bytes.length);
+    if (fitting > 0) this.#fill(fitting === bytes.length ? bytes : bytes.subarray(0, fitting));
+    if (fitting === bytes.length) return;
+    this.#closeChunk();
+    this.#chunk = buffers.takeAtLeast(
+      Math.max(bytes.length - fitting, Math.min(this.#length >> 1, LARGEST_CHUNK_BYTES)),
+    );
+    this.#heldBytes += memoryOf(this.#chunk.bytes);
+    this.#fill(fitting === 0 ? bytes : bytes.subarray(fitting));
+  }
+
+  #fill(bytes: Buffer): void {
+    this.#chunk?.bytes.set(bytes, this.#chunkLength);
+    this.#chunkLength += bytes.length;
+  }
+
+  #closeChunk(): void {
+    const chunk = this.#chunk;
+    if (chunk === undefined) return;
+    this.#pieces.push({ bytes: chunk.bytes.subarray(0, this.#chunkLength), giveBack: chunk.giveBack });
+    this.#chunk = undefined;
+    this.#chunkLength = 0;
   }
 }
 

@@ -54,7 +54,7 @@ export class ConnectFirst {
   readonly #pendingByClient = new Map<string, PendingConnection>();
   readonly #abandoned = new AbandonedHandshakes();
   /** The SYNs of the connections that were just accepted. Another copy of such a SYN may still wait in the packet log. */
-  readonly #justAccepted = new Set<number>();
+  #justAccepted: number[] = [];
 
   constructor(options: ConnectFirstOptions) {
     this.#options = options;
@@ -73,7 +73,7 @@ export class ConnectFirst {
   /** Handles a client's SYN. The log prefix of the rule is the port that captures the connection. */
   receive({ mark, prefix, bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
-    if (packet === undefined || this.#justAccepted.has(synOf(packet))) return;
+    if (packet === undefined || this.#justAccepted.includes(synOf(packet))) return;
     const key = keyOf(packet);
     const known = this.#pendingByClient.get(key);
     if (known !== undefined) {
@@ -119,12 +119,19 @@ export class ConnectFirst {
    * kernel may also accept a retransmitted SYN early, while the attempt still waits for the exit.
    */
   take(fd: number, opening: Opening): boolean {
-    const syn = synOf(opening);
-    this.#justAccepted.add(syn);
-    systemClock.defer(() => this.#justAccepted.delete(syn), "next_turn");
+    if (this.#justAccepted.push(synOf(opening)) === 1) this.#forgetAccepted();
     const pending = this.hasPending ? this.#pendingByClient.get(keyOf(opening)) : undefined;
     pending?.take(fd);
     return pending !== undefined;
+  }
+
+  /** Forgets the SYNs so far, after the event loop has read the packet log once more. */
+  #forgetAccepted(): void {
+    const { length } = this.#justAccepted;
+    systemClock.defer(() => {
+      this.#justAccepted = this.#justAccepted.slice(length);
+      if (this.#justAccepted.length > 0) this.#forgetAccepted();
+    }, "next_turn");
   }
 }
 

@@ -233,6 +233,16 @@ export class Entry {
 
   /** Opens the flow of an accepted connection. Like any open connection, it outlasts an outage of the path. */
   #open(fd: number, service: PegasusService, request: OpenRequest): void {
+    const mux = this.#options.linksOf(service.peerId)?.mux;
+    if (mux === undefined) this.#openOnceLinked(fd, service, request);
+    else {
+      this.#options.onClientWaits?.(service.peerId);
+      reportEnds();
+      this.#splice(fd, service, mux.open(request));
+    }
+  }
+
+  #openOnceLinked(fd: number, service: PegasusService, request: OpenRequest): void {
     const { metrics, shares } = this.#options;
     const client = this.#routes.clientOf(service, request);
     const stopWaiting = (): void => {

@@ -11,7 +11,7 @@ export interface Polled {
   /** @param events a combination of the {@link EVENTS}. */
   ready(events: number): void;
   /** The other side's FIN or reset has arrived. Called ahead of `ready`. */
-  endArrived?(): void;
+  endArrived?(events: number): void;
 }
 
 /** One descriptor's watch. It has no owner once the descriptor is closed, because its number may be reused. */
@@ -112,7 +112,7 @@ function fetchEvents(fd: number): number {
     if (watch === undefined) continue;
     if (watch.events === 0) due.push(watch);
     watch.events |= events[at * LAYOUT.words] ?? 0;
-    if ((watch.events & (EVENTS.ended | EVENTS.broken)) !== 0) watch.owner?.endArrived?.();
+    if ((watch.events & (EVENTS.ended | EVENTS.broken)) !== 0) watch.owner?.endArrived?.(watch.events);
   }
   return count;
 }

@@ -176,13 +176,13 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
     if ((events & (EVENTS.writable | EVENTS.broken)) !== 0) this.#isSocketFull = false;
     if ((events & ~EVENTS.writable) !== 0) this.#isReadable = true;
     if ((events & (EVENTS.urgent | EVENTS.ended | EVENTS.broken)) !== 0) this.#mustReadToEnd = true;
-    // Leave the error in the socket. The last read then shows whether a FIN came first.
-    if ((events & EVENTS.failed) !== 0) this.#ending.failed("fin");
     this.#continue();
   }
 
-  endArrived(): void {
-    this.#ending.endArrived();
+  endArrived(events: number): void {
+    if ((events & EVENTS.failed) === 0) this.#ending.endArrived();
+    // Leave the error in the socket. The last read then shows whether a FIN came first.
+    else this.#ending.failed("fin");
   }
 
   isWritten(): boolean {
