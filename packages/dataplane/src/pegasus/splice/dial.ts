@@ -18,8 +18,10 @@ export interface DialTarget {
 /** Creates a non-blocking socket and passes on its descriptor. */
 export type DialSource = (take: (socket: number | SocketError) => void) => void;
 
-/** One of these is called once, and never in the turn that started the dial. */
+/** `dialled` or `dialFailed` is called once, and never in the turn that started the dial. */
 export interface DialHandler {
+  /** Whether the dial must outlast its timeout. It then continues until the kernel gives up. */
+  readonly mustKeepDialling?: boolean;
   /**
    * Takes over the descriptor and its watch.
    * @param events the descriptor's present events.
@@ -47,7 +49,9 @@ export class ServerDial implements Polled {
   constructor(target: DialTarget, handler: DialHandler) {
     this.#target = target;
     this.#handler = handler;
-    this.#timeout = setTimeout(() => this.#fail("connect_timeout"), target.timeoutMs);
+    this.#timeout = setTimeout(() => {
+      if (handler.mustKeepDialling !== true) this.#fail("connect_timeout");
+    }, target.timeoutMs);
     this.#start();
   }
 

@@ -71,6 +71,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   readonly #ending: Ending;
   /** Cancels the wait for the dial's turn, or the dial. */
   #cancelDial: (() => void) | undefined;
+  /** Present once the client's end has been announced to the exit. */
   #leaveOrder: (() => void) | undefined;
   /** Present from the connection until the finish. Once a descriptor is closed, its number belongs to the next connection. */
   #fd = NO_DESCRIPTOR;
@@ -102,6 +103,11 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
     if (end.type === "dial") this.#dialInTurn(end);
     else this.#start(end.fd);
     flow.attach(this);
+  }
+
+  /** A client that has sent its bytes and closed would never learn that they were lost. */
+  get mustKeepDialling(): boolean {
+    return this.#leaveOrder !== undefined && this.#unwritten.length > 0;
   }
 
   /** Resets both the TCP connection and the flow at once, and drops the bytes that wait. */

@@ -13,11 +13,11 @@ const SERVER = "10.71.3.2";
 /** The entry accepts a client early if the server has just answered. Longer pauses make each attempt reach the exit. */
 const PAUSE_MS = EVIDENCE_MS + 200;
 
-/** Greets each client, and prints each connection and its end. */
+/** Greets each client, and prints each connection, its data and its error. */
 const GREETER = `
   require("net").createServer((socket) => {
     console.log("accepted");
-    socket.on("error", ({ code }) => console.log(code)).resume().write("hello");
+    socket.on("error", ({ code }) => console.log(code)).on("data", (bytes) => console.log("" + bytes)).write("hello");
   }).listen({ port: Number(process.argv[1]), host: "::" }, () => console.log("listening"));
 `;
 /** Prints the server's first bytes, or the error. */
@@ -35,6 +35,13 @@ with socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET) as
   one.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, 1)
   one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
   print("open" if one.connect_ex((sys.argv[1], int(sys.argv[2]))) == 0 else "closed")
+`;
+/** Connects twice, and sends a message on the second connection, which the entry accepts early. */
+const SEND_AND_CLOSE = `
+import socket, sys
+socket.create_connection((sys.argv[1], int(sys.argv[2])), 60, ("", 7000)).close()
+with socket.create_connection((sys.argv[1], int(sys.argv[2])), 60, ("", 7001)) as one:
+  one.send(b"the message")
 `;
 const DROP_LAST_ACK =
   "table inet checks { chain out { type filter hook output priority 0; meta mark 1 tcp flags & (syn | rst) == 0 drop; }; }";
@@ -109,6 +116,18 @@ describeUnlessMissing(missing, "connections that do not open at once", () => {
     // As a control, the same number of real connections without a login do block the host.
     for (let count = 0; count < errorsAllowed; count += 1) await run(READ, SERVER, 3306);
     await expect.poll(() => run(READ, SERVER, 3306)).toMatch(/is blocked/);
+  });
+
+  test("the bytes of a client that has closed reach a server that answers late", async () => {
+    const server = await startGreeter(30_004);
+    const drop = "chain in { type filter hook input priority 0; tcp sport 7001 drop; }";
+    await pair.world.inside("server", "nft", `table inet busy { ${drop}; }`);
+    const sent = run(SEND_AND_CLOSE, SERVER, 30_004);
+    await server.waitFor(/accepted/);
+    await sleep(TIMERS.serverConnectMs + 500);
+    await pair.world.inside("server", "nft", "delete table inet busy");
+    await sent;
+    expect(await server.waitFor(/the message/)).toBe("the message");
   });
 
   test("a new connection waits through an outage of the path, and its server sees it once", async () => {
