@@ -34,7 +34,7 @@ export async function expectPhoneWorking(phone: Laptop): Promise<void> {
 }
 
 /** A device joins an upgraded gateway, and reaches a LAN of an old gateway. Throws if a rule does not hold. */
-export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<undefined> {
+export async function expectDeviceBesideRelease(cluster: MixedCluster, knowsNames: boolean): Promise<undefined> {
   const { world, upgraded, old } = cluster;
   const must = commandsAt(arcticOn(world, "backbone"), upgraded);
   const lan = lanOf(old);
@@ -46,12 +46,12 @@ export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<
     // In 0.3, `all` includes the device, so the rule for all would let the ping come back.
     await must(`access allow --name staff --from staff --to ${lan.name} --ports ${ALLOWED_PORTS}`);
     await laptop.expectPassing(lan, ALLOWED);
-    // The old gateway does not know named servers, so it must refuse, and the CLI must say so.
     await must(`names add wiki ${machineOf(lan)}`);
-    await expectNameBesideRelease(cluster, machineOf(lan));
+    await expectNameBesideRelease(cluster, machineOf(lan), knowsNames);
     await must("access update staff --to wiki");
-    assert.match(await must("access list --json"), /gateway_without_servers/);
-    await laptop.expectPassing(lan, []);
+    // A gateway that does not know named servers must refuse, and the CLI must say so.
+    assert.equal((await must("access list --json")).includes("gateway_without_servers"), !knowsNames);
+    await laptop.expectPassing(lan, knowsNames ? ALLOWED : []);
     await must(`access update staff --from staff,${lan.name} --to ${lan.name},laptop --ports icmp`);
     await laptop.expectPassing(lan, ["ping", "ping back"]);
     await must("names delete wiki --yes");
@@ -63,8 +63,12 @@ export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<
   }
 }
 
-/** The upgraded gateway answers its LAN with the address of `wiki`, and a trace from the old gateway's LAN says why not. */
-async function expectNameBesideRelease({ world, upgraded, old }: MixedCluster, address: string): Promise<void> {
+/** The upgraded gateway answers its LAN with the address of `wiki`, and a trace from the old gateway's LAN says if that gateway cannot. */
+async function expectNameBesideRelease(
+  { world, upgraded, old }: MixedCluster,
+  address: string,
+  knowsNames: boolean,
+): Promise<void> {
   const { name, prefix } = lanOf(upgraded);
   const dig = ["dig", "+short", "+tries=1", "+time=1", `@${prefix}.1`, "wiki.arctic.internal"];
   await poll(LIMIT_MS, async () => {
@@ -73,7 +77,7 @@ async function expectNameBesideRelease({ world, upgraded, old }: MixedCluster, a
   });
   const arctic = arcticOn(world, "backbone");
   const trace = await arctic.finish("trace", address, "wiki", "--url", `https://${upgraded.address}`);
-  assert.match(trace.stdout, new RegExp(`${old.name} is too old to resolve names`));
+  assert.match(trace.stdout, new RegExp(`${old.name} ${knowsNames ? "answers wiki" : "is too old to resolve names"}`));
 }
 
 /**

@@ -89,7 +89,7 @@ export async function upgradeCluster(
     if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
     const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("arctic-agent");
     if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded) {
-      await changeDevices(cluster, checks, old, step.spec);
+      await changeDevices(cluster, checks, old, step.spec, release);
       if (!isAtLeast(release, "0.5"))
         await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, () =>
           expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
@@ -164,14 +164,21 @@ function changeRule(cluster: Cluster, checks: Checks, networks: Networks, old: H
   });
 }
 
-async function changeDevices(cluster: Cluster, checks: Checks, old: Host, upgraded: Host): Promise<void> {
+async function changeDevices(
+  cluster: Cluster,
+  checks: Checks,
+  old: Host,
+  upgraded: Host,
+  release: string,
+): Promise<void> {
   const mixed = { ...cluster, old, upgraded };
   await checks.need(`a device at ${upgraded.name} reaches old ${old.name} as its rule allows`, () =>
-    expectDeviceBesideRelease(mixed),
+    expectDeviceBesideRelease(mixed, isAtLeast(release, "0.6")),
   );
-  await checks.need(`old ${old.name} refuses an enrolled device, and the status names it`, () =>
-    expectEnrolmentBesideRelease(mixed),
-  );
+  if (!isAtLeast(release, "0.6"))
+    await checks.need(`old ${old.name} refuses an enrolled device, and the status names it`, () =>
+      expectEnrolmentBesideRelease(mixed),
+    );
   if (cluster.phone === undefined) return;
   const title = `old ${old.name} enforces deletions at ${upgraded.name}, and the old CLI creates a device and a rule again`;
   await checks.need(title, () => expectDeletionsBesideRelease(mixed));
