@@ -25,8 +25,6 @@ const CROWD = fileURLToPath(new URL("./dataplane/programs/crowd.py", import.meta
 const AGENT = fileURLToPath(new URL("../packages/agent/dist/main.js", import.meta.url));
 const SERVER = "10.71.3.2";
 const HOST_MB = 512;
-/** The budget of the workers' buffers. */
-const BUFFERS_MB = HOST_MB / 4;
 const IDLE_MB = 60;
 const PROGRAMS = [
   { name: "agent", command: /agent\/dist/, budgetMb: 100 },
@@ -92,7 +90,7 @@ async function measure(pair: Pair): Promise<Row[]> {
   return [
     ...budgets,
     limited(`failures among ${values.feeds} unread feeds of 16-byte updates`, "", failedFeeds, 0),
-    limited("entry worker: after a minute of these feeds", "MB", withFeedsMb, (idle[0] ?? 0) + BUFFERS_MB),
+    limited("entry worker: after a minute of these feeds", "MB", withFeedsMb, 2 * (idle[0] ?? 0)),
     limited(`failures among ${load}`, "", failed, 0),
     ...hosts.flatMap(({ role, group }, at) => [
       limited(`${role} host: peak`, "MB", group.peakMb(), HOST_MB),
