@@ -47,6 +47,11 @@ def has_sent_only_syns(sock):
     return segs_out == 1 + total_retrans
 
 
+def seconds_since_last_ack(sock):
+    info = sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 60)
+    return struct.unpack_from("I", info, 56)[0] / 1000
+
+
 def events_of(sock):
     poll = select.poll()
     poll.register(sock, select.POLLRDHUP)

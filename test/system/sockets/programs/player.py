@@ -13,7 +13,7 @@ import socket
 import sys
 import time
 
-from ends import BUFFER_BYTES, End, has_sent_only_syns, until_writable
+from ends import BUFFER_BYTES, End, has_sent_only_syns, seconds_since_last_ack, until_writable
 
 PORT = 7000
 CLOSED_PORT = 7001
@@ -26,6 +26,8 @@ WAIT_S = 6
 # The keepalives take 5 s, and the manual allows a gateway 15 s more.
 LONG_PATIENCE_S = 20
 LOOK_EVERY_S = 0.05
+# The kernel delays the last ACK of a handshake for 200 ms, measured in ticks of up to 10 ms.
+DELAYED_ACK_S = 0.18
 CLONE_NEWNET = 0x40000000
 
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -151,8 +153,13 @@ class Play:
         connection.client.sock = sock
         # The greeting races with the client's next calls.
         connection.client.in_flight += self.is_greeting
-        connection.is_spoiled = call == "abandon" and not has_sent_only_syns(sock)
-        if code != 0 or call == "abandon":
+        if call == "abandon":
+            ack_due_at = time.monotonic() - seconds_since_last_ack(sock) + DELAYED_ACK_S
+            has_acknowledged = not has_sent_only_syns(sock)
+            connection.client.close("reset")
+            # This process can lose the CPU between the test and the reset.
+            connection.is_spoiled = has_acknowledged or time.monotonic() > ack_due_at
+        elif code != 0:
             connection.client.close("reset")
 
     def connection_with_reusable_port(self):

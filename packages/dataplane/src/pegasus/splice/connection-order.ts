@@ -31,6 +31,8 @@ interface Line {
   waitingOpens: number;
 }
 
+const CHECK_EVERY_MS = TIMERS.orderWaitMs / 2;
+
 export class ConnectionOrder {
   readonly #after: Clock["after"];
   readonly #lineByKey = new Map<string, Line>();
@@ -55,7 +57,7 @@ export class ConnectionOrder {
     line.waitingOpens += 1;
     this.#advance(key, line);
     if (!line.items.has(waiting)) return undefined;
-    this.#limitWait(key, line, waiting, TIMERS.orderWaitMs);
+    this.#limitWait(key, line, waiting, CHECK_EVERY_MS);
     return () => this.#remove(key, line, waiting);
   }
 
@@ -82,22 +84,34 @@ export class ConnectionOrder {
     if (takeOut(line, item)) this.#advance(key, line);
   }
 
-  /** Stops waiting for the ends that the server delays, and finally for all ends. */
-  #limitWait(key: string, line: Line, waiting: WaitingOpen, ageMs: number): void {
-    waiting.cancelTimer = this.#after(TIMERS.orderWaitMs, () => {
-      for (const item of line.items) {
-        if (item === waiting) break;
-        if (isOpen(item)) continue;
-        if (ageMs < TIMERS.orderWaitLongestMs && item.isWaitingForPath) break;
-        takeOut(line, item);
-      }
+  /**
+   * Stops waiting for the ends that the server delays, and finally for all ends. Every end waits for the server for a
+   * moment, so a delay counts only if two checks in a row find it.
+   * @param delayedBefore the end that the server delayed at the previous check.
+   */
+  #limitWait(key: string, line: Line, waiting: WaitingOpen, ageMs: number, delayedBefore?: ClosedConnection): void {
+    waiting.cancelTimer = this.#after(CHECK_EVERY_MS, () => {
+      const [first] = line.items;
+      const delayed = first === undefined || isOpen(first) || first.isWaitingForPath ? undefined : first;
+      const isOverdue = ageMs >= TIMERS.orderWaitLongestMs;
+      if (isOverdue || (delayed !== undefined && delayed === delayedBefore)) dropEnds(line, waiting, isOverdue);
       this.#advance(key, line);
-      if (line.items.has(waiting)) this.#limitWait(key, line, waiting, ageMs + TIMERS.orderWaitMs);
+      if (line.items.has(waiting)) this.#limitWait(key, line, waiting, ageMs + CHECK_EVERY_MS, delayed);
     });
   }
 }
 
 const isOpen = (item: ClosedConnection | WaitingOpen): item is WaitingOpen => "open" in item;
+
+/** Removes the ends before a waiting connection. Unless the wait is overdue, it stops at an end that the path delays. */
+function dropEnds(line: Line, waiting: WaitingOpen, isOverdue: boolean): void {
+  for (const item of line.items) {
+    if (item === waiting) return;
+    if (isOpen(item)) continue;
+    if (!isOverdue && item.isWaitingForPath) return;
+    takeOut(line, item);
+  }
+}
 
 /** Returns whether the item was in the line. */
 function takeOut(line: Line, item: ClosedConnection | WaitingOpen): boolean {

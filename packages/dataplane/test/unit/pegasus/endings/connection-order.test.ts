@@ -82,6 +82,23 @@ test("a slow path delays the next connection for longer, but not for ever", () =
   expect(opened).toEqual(["a"]);
 });
 
+test.each([1, 2, 3, 4].map((checks) => (checks * TIMERS.orderWaitMs) / 2))(
+  "an end that the path has delayed until just before %d ms keeps the later connections in order",
+  (ms) => {
+    const { time, opened, open, closed } = exit();
+    const slow = closed(true);
+    open("a");
+    const next = closed();
+    open("b");
+    time.run(ms - 1);
+    slow.deliver();
+    time.run(2);
+    expect(opened).toEqual(["a"]);
+    next.deliver();
+    expect(opened).toEqual(["a", "b"]);
+  },
+);
+
 test("a cancelled connection never opens", () => {
   const { time, opened, open, closed } = exit();
   const end = closed();
