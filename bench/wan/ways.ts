@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type CallQuality, qualityOf } from "../../examples/quickstart/lines/call.ts";
 import { call, download, mbitOf, PORT, requestMs } from "../dataplane/traffic.ts";
 import { attempt } from "../support/side-by-side.ts";
+import { startKcptun } from "./kcptun.ts";
 import { nameOf, suitsNeighbour, type WanLine } from "./lines.ts";
 import { GATEWAYS, SERVERS, setBuffers, type WanTestbed } from "./testbed.ts";
 
@@ -127,24 +128,14 @@ async function tunedBbr(trial: Trial): Promise<Measured> {
   }
 }
 
-/**
- * Runs kcptun between the gateways, with encryption like Arctic. Its window is twice the path's bandwidth-delay
- * product.
- */
 async function kcptun(trial: Trial): Promise<Measured> {
-  const { testbed, line } = trial;
-  const window = Math.ceil((2 * line.downMbit * line.roundTripMs * 1000) / (1_350 * 8)) + 32;
-  const flags = `--mode fast --crypt aes-128 --nocomp --datashard 0 --parityshard 0 --smuxbuf ${32 << 20}`;
-  const start = (host: "a" | "b", command: string) =>
-    testbed.world.start(host, ...`${command} ${flags} --sndwnd ${window} --rcvwnd ${window}`.split(" "));
   const entry = "10.72.1.1";
-  const exit = `${GATEWAYS.b}:29900`;
-  const ends = [
-    start("b", `kcptun-server --listen ${exit} --target ${SERVERS.cubic}:${PORT}`),
-    start("a", `kcptun-client --localaddr ${entry}:${PORT} --remoteaddr ${exit}`),
-  ];
+  const ends = await startKcptun(trial.testbed.world, trial.line, {
+    entry: { host: "a", listens: `${entry}:${PORT}` },
+    exit: { host: "b", address: GATEWAYS.b },
+    target: `${SERVERS.cubic}:${PORT}`,
+  });
   try {
-    for (const end of ends) await end.waitFor(/key derivation done/);
     return await besideCall(trial, entry, SERVERS.cubic);
   } finally {
     for (const end of ends) await end.end("SIGKILL");

@@ -56,6 +56,7 @@ export const benchPackages = {
   pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
   dashboard: ["chromium"],
   "team-scale": ["chromium"],
+  transfers: [...trafficPackages, "kcptun"],
   wan: [...trafficPackages, "kcptun"],
   office: [...trafficPackages, "samba", "smbclient"],
   mobile: trafficPackages,

@@ -1,8 +1,7 @@
 /** Builds one copy of the sites, and starts its player. */
 import { poll } from "@arctic/testkit/base/poll.ts";
-import { emulateLine, type Line } from "@arctic/testkit/hosts/emulated-line.ts";
 import { arcticGateways, plainRouters } from "@arctic/testkit/sites/gateways.ts";
-import { addressOf, GATEWAYS, type Sites, shell, UPLINKS, wireUp } from "@arctic/testkit/sites/sites.ts";
+import { addressOf, emulateUplink, GATEWAYS, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
 import type { Path } from "./paths.ts";
 import { NETWORKS, Player } from "./player.ts";
 import { parseSequence } from "./sequence.ts";
@@ -17,7 +16,7 @@ const GREETING = parseSequence("client connect write-tiny; server write-tiny");
 /** @param checkout a built checkout to run instead of this checkout. */
 export async function startPlayer(sites: Sites, path: Path, join: Join, checkout?: string): Promise<Player> {
   await wireUp(sites, 1);
-  if (path.line !== undefined) await replaceUplink(sites, path.line);
+  if (path.line !== undefined) await emulateUplink(sites, path.line);
   for (const gateway of GATEWAYS) {
     await shell(sites, MACHINES[gateway], `ip route add local ${NETWORKS[gateway]} dev lo`);
     await shell(sites, gateway, `ip route add ${NETWORKS[gateway]} via ${addressOf(MACHINES[gateway])}`);
@@ -33,14 +32,6 @@ export async function startPlayer(sites: Sites, path: Path, join: Join, checkout
   });
   await player.startBulkFlows();
   return player;
-}
-
-async function replaceUplink(sites: Sites, line: Line): Promise<void> {
-  await shell(sites, "wire", "ip link delete entry.eth0", "ip link delete wan-entry");
-  const site = { namespace: sites.name("entry"), link: "eth0", cidr: `${addressOf("entry")}/24` };
-  const far = { namespace: sites.name("wire"), link: "wan-entry", cidr: `${UPLINKS.entry}.1/24` };
-  await emulateLine(sites, "line", { site, far }, line);
-  await shell(sites, "entry", `ip route add default via ${UPLINKS.entry}.1`);
 }
 
 async function formCluster(sites: Sites, join: Join, checkout?: string): Promise<void> {

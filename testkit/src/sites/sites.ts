@@ -10,6 +10,7 @@ import { readdirSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { useCubic } from "../hosts/congestion-control.ts";
+import { type EmulatedLine, emulateLine, type Line } from "../hosts/emulated-line.ts";
 import { makeHosts, type World } from "../hosts/world.ts";
 
 export type Gateway = "entry" | "exit";
@@ -54,6 +55,16 @@ export async function wireUp(sites: Sites, pairs: number): Promise<void> {
       await plugIn(sites, machine);
     }),
   );
+}
+
+/** Replaces the entry's uplink with an emulated path. The sites need the place `line`. */
+export async function emulateUplink(sites: Sites, line: Line): Promise<EmulatedLine> {
+  await shell(sites, "wire", "ip link delete entry.eth0", "ip link delete wan-entry");
+  const site = { namespace: sites.name("entry"), link: "eth0", cidr: `${addressOf("entry")}/24` };
+  const far = { namespace: sites.name("wire"), link: "wan-entry", cidr: `${UPLINKS.entry}.1/24` };
+  const emulated = await emulateLine(sites, "line", { site, far }, line);
+  await shell(sites, "entry", `ip route add default via ${UPLINKS.entry}.1`);
+  return emulated;
 }
 
 /** The address of the interface with the default route: a gateway's uplink, or another machine's only interface. */
