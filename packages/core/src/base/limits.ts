@@ -133,6 +133,8 @@ export const backupPingEveryMs = 15 * SECOND_MS;
 export const yieldedPingEveryMs = 30 * SECOND_MS;
 /** How late the other peer's ping may be, beyond a round trip, before the yielding peer sends its own ping. */
 export const yieldSlackMs = 150;
+/** The idle time before a ping if the host watches the path. Only a peer that hangs needs this ping. */
+export const watchedPingAfterMs = 30 * SECOND_MS;
 /** The idle time before a ping on a metered link: to a watched peer, and to any other peer as a NAT keepalive. */
 export const meteredPingAfterMs = 100 * SECOND_MS;
 export const meteredKeepaliveAfterMs = 4 * MINUTE_MS;

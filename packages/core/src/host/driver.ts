@@ -51,6 +51,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   sync: false,
   probe: false,
   path_works: false,
+  paths_watched: false,
   wake: false,
   opened: false,
   dial_failed: false,

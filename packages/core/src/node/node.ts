@@ -207,6 +207,9 @@ export class Node implements ClusterNode {
       case "path_works":
         this.#dialer.pathWorks(input.peer);
         return {};
+      case "paths_watched":
+        this.#failureDetector.pathsWatched(input.peers);
+        return {};
       case "wake":
         return {};
       default:

@@ -80,6 +80,11 @@ export type Input =
    * backoff. The host limits how often it says so.
    */
   | { readonly type: "path_works"; readonly peer: PeerId }
+  /**
+   * The host watches the paths to exactly these peers by other means, and sends `probe` if a path fails. The node then
+   * pings these peers only after a long silence.
+   */
+  | { readonly type: "paths_watched"; readonly peers: readonly PeerId[] }
   /** The monotonic clock reached `wakeAt`. */
   | { readonly type: "wake" };
 

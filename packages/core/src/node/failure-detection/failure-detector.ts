@@ -37,13 +37,15 @@ interface Health {
  * Pings linked peers. A few watched peers are pinged often (SWIM's probes), and the others only if nothing arrives from
  * them. A peer that another member suspects is pinged at once. Four unanswered pings close the link, but never delete
  * any data. A silent link makes this peer ping its other links, so that it soon notices if it is cut off.
- * If two peers watch each other, the pings of one peer serve both. A metered link is pinged only after a long silence.
+ * If two peers watch each other, the pings of one peer serve both. A **quiet** link is pinged only after a long silence:
+ * either it is metered, or the host watches its path.
  */
 export class FailureDetector {
   readonly #state: NodeState;
   readonly #links: LinkLifecycle;
   readonly #activeView: ActiveView;
   readonly #reports: ReachabilityReports;
+  #watchedByHost: ReadonlySet<PeerId> = new Set();
   readonly #health = new PerLink(
     (link): Health => ({
       heardAt: this.#state.now.monotonic,
@@ -92,11 +94,17 @@ export class FailureDetector {
     }
   }
 
-  /** Asks for the hashes on metered links soon. Otherwise the status would show a difference until the next rare ping. */
+  /** Asks for the hashes on quiet links soon. Otherwise the status would show a difference until the next rare ping. */
   recordsChanged(): void {
     for (const link of this.#state.links.inUse())
-      if (this.#state.isMeteredLink(link) && this.#health.of(link).ping === undefined)
-        this.#checkWithin(link, LIMITS.pingEveryMs);
+      if (this.#isQuiet(link) && this.#health.of(link).ping === undefined) this.#checkWithin(link, LIMITS.pingEveryMs);
+  }
+
+  /** Takes the peers whose paths the host watches. The other peers get their usual pings again at once. */
+  pathsWatched(peers: readonly PeerId[]): void {
+    const before = this.#watchedByHost;
+    this.#watchedByHost = new Set(peers);
+    for (const peer of before) if (!this.#watchedByHost.has(peer)) this.probe(peer);
   }
 
   /** Pings a linked peer now, because another member or the host suspects it. */
@@ -121,7 +129,11 @@ export class FailureDetector {
     health.ping = undefined;
     health.answeredAt = now;
     const usualMs = this.#pingEveryMs(link) ?? this.#silenceMs();
-    this.#checkAfter(link, this.#state.isMeteredLink(link) ? LIMITS.pingEveryMs : usualMs);
+    this.#checkAfter(link, this.#isQuiet(link) ? LIMITS.pingEveryMs : usualMs);
+  }
+
+  #isQuiet(link: Link): boolean {
+    return this.#watchedByHost.has(link.peer) || this.#state.isMeteredLink(link);
   }
 
   /**
@@ -161,12 +173,13 @@ export class FailureDetector {
     const yields = self > link.peer;
     const isSame = (hashes: RegistryHashes | undefined): boolean =>
       DIGEST_GROUPS.every((group) => hashes?.[group] === registry.hashes[group]);
-    if (this.#state.isMeteredLink(link)) {
+    const isMetered = this.#state.isMeteredLink(link);
+    if (everyMs === undefined && !isMetered) return heardAt + this.#silenceMs();
+    if (everyMs === undefined || this.#isQuiet(link)) {
       if (!isSame(link.heartbeat?.hashes) && !isSame(askedWith)) return now.monotonic;
-      const silenceMs = everyMs === undefined ? LIMITS.meteredKeepaliveAfterMs : LIMITS.meteredPingAfterMs;
-      return heardAt + silenceMs + (yields ? LIMITS.pingEveryMs : 0);
+      const meteredMs = everyMs === undefined ? LIMITS.meteredKeepaliveAfterMs : LIMITS.meteredPingAfterMs;
+      return heardAt + (isMetered ? meteredMs : LIMITS.watchedPingAfterMs) + (yields ? LIMITS.pingEveryMs : 0);
     }
-    if (everyMs === undefined) return heardAt + this.#silenceMs();
     // Do not yield while the hashes differ, because only a pong brings the other side's hashes.
     if (!yields || !isSame(link.heartbeat?.hashes)) return now.monotonic;
     return Math.min(pingedAt + everyMs + rttMs + LIMITS.yieldSlackMs, answeredAt + LIMITS.yieldedPingEveryMs);
@@ -197,7 +210,7 @@ export class FailureDetector {
     else Object.assign(health.ping, { lastAt: now, tries: health.ping.tries + 1 });
     this.#state.outbox.send(link.id, { type: "ping", nonce: health.ping.nonce });
     const isMetered = this.#state.isMeteredLink(link);
-    if (isMetered) health.askedWith = this.#state.registry.hashes;
+    if (this.#isQuiet(link)) health.askedWith = this.#state.registry.hashes;
     const mayBeAsleep = isMetered && now - health.heardAt >= LIMITS.meteredPingAfterMs;
     const leastMs = mayBeAsleep ? LIMITS.meteredPingTimeoutMs : LIMITS.pingTimeoutMs;
     // A slow peer gets more time.

@@ -57,6 +57,41 @@ describe("two idle peers", () => {
   });
 });
 
+describe("two peers whose hosts watch the path", () => {
+  function watchedPair() {
+    const world = clusterOf({ alice: OPTIONS, bob: OPTIONS });
+    const { network, alice, bob } = world;
+    network.feed(alice, { type: "paths_watched", peers: [bob.id] });
+    network.feed(bob, { type: "paths_watched", peers: [alice.id] });
+    network.advance(2 * MINUTE_MS);
+    return world;
+  }
+
+  it("seldom ping, and stay linked", () => {
+    const { network, alice, bob } = watchedPair();
+    expect(messagesIn(network, HOUR_MS)("ping")).toBeLessThanOrEqual(HOUR_MS / LIMITS.watchedPingAfterMs);
+    expect([isLinked(alice, bob), isLinked(bob, alice)]).toEqual([true, true]);
+  });
+
+  it("notice a peer that hangs without their hosts' help", () => {
+    const { network, alice, bob } = watchedPair();
+    network.silence(alice, bob);
+    expect(msUntil(network, () => !isLinked(alice, bob) && !isLinked(bob, alice))).toBeLessThanOrEqual(
+      LIMITS.watchedPingAfterMs + USUAL_DETECTION_MS,
+    );
+  });
+
+  it.each([0, 1000, 10_000])("notice a failure as fast as ever, %i ms after the watch has ended", (afterMs) => {
+    const { network, alice, bob } = watchedPair();
+    for (const peer of [alice, bob]) network.feed(peer, { type: "paths_watched", peers: [] });
+    network.advance(afterMs);
+    network.silence(alice, bob);
+    expect(msUntil(network, () => !isLinked(alice, bob) && !isLinked(bob, alice))).toBeLessThanOrEqual(
+      USUAL_DETECTION_MS,
+    );
+  });
+});
+
 describe.each(["alice", "bob"] as const)("if %s alone is metered", (name) => {
   function meteredPair() {
     const world = clusterOf({ alice: OPTIONS, bob: OPTIONS });
