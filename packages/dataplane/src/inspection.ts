@@ -102,14 +102,14 @@ export async function inspectHost(
   options: DataplaneOptions,
   log: RecentLines,
 ): Promise<Inspection> {
-  const { state, runner, sysctls } = options;
+  const { state, sysctls } = options;
   const { plan } = dataplane;
   const host = await hostState(plan, options, dataplane.missingWireguard);
   const [modules, problems] = await Promise.all([dataplane.modules.findings(host.desired), findingsOf(host, options)]);
   const pegasus = await dataplane.pegasus.report();
   const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
   loops.push(...packetLoopFindings(options.setCounters));
-  const health = healthFindings(await readHostHealth(runner, sysctls, state.path));
+  const health = healthFindings(await readHostHealth(sysctls, state.path));
   const findings = [
     ...modules.map(rendered),
     ...problems,

@@ -1,9 +1,8 @@
-import { statfs } from "node:fs/promises";
+import { readFile, statfs } from "node:fs/promises";
 import { type Capability, fault } from "@arctic/core/faults";
 import koffi from "koffi";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import { missingCapabilities } from "../linux/prerequisites.ts";
-import type { Runner } from "../linux/runner.ts";
 import type { Sysctls } from "../linux/sysctl.ts";
 
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
@@ -51,9 +50,8 @@ function tableFindings(cause: "conntrack" | "neighbours", fill: HostHealth["neig
 }
 
 /** Reads the host's resources. `folder` contains the data plane's state. Never throws: unreadable values are undefined. */
-export async function readHostHealth(runner: Runner, sysctls: Sysctls, folder: string): Promise<HostHealth> {
+export async function readHostHealth(sysctls: Sysctls, folder: string): Promise<HostHealth> {
   const countTracked = () => sysctls.read("net/netfilter/nf_conntrack_count");
-  const countNeighbours = () => countLines(runner, ["ip", "-4", "neigh", "show"]);
   const disk = await statfs(folder).catch(() => undefined);
   return {
     trackedConnections: await fillOf(sysctls, "net/netfilter/nf_conntrack_max", countTracked),
@@ -70,9 +68,9 @@ async function fillOf(sysctls: Sysctls, limit: string, read: () => Promise<strin
   return most === undefined || count === undefined ? undefined : { count: Number(count), most: Number(most) };
 }
 
-async function countLines(runner: Runner, argv: readonly string[]): Promise<string | undefined> {
-  const { code, stdout } = await runner.run(argv);
-  return code === 0 ? String(stdout.split("\n").length - 1) : undefined;
+/** The table has one line of headings. */
+async function countNeighbours(): Promise<string> {
+  return String((await readFile("/proc/net/arp", "latin1")).trimEnd().split("\n").length - 1);
 }
 
 /** Larger than `struct timex` on any Linux. */

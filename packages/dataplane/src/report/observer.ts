@@ -47,10 +47,10 @@ export class Observer {
   }
 
   #healthFindings(): Promise<Finding[]> {
-    const { runner, setCounters, sysctls, state } = this.#options;
+    const { setCounters, sysctls, state } = this.#options;
     const read = async () => [
       ...packetLoopFindings(setCounters),
-      ...healthFindings(await readHostHealth(runner, sysctls, state.path)),
+      ...healthFindings(await readHostHealth(sysctls, state.path)),
     ];
     if (this.#health === undefined || performance.now() - this.#health.atMs > OBSERVER_TIMING.healthEveryMs)
       this.#health = { atMs: performance.now(), findings: read() };

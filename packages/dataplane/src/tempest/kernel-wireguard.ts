@@ -1,3 +1,5 @@
+import { HERE } from "../linux/namespace.ts";
+import { readWireguardPeers } from "../linux/netlink/wireguard-peers.ts";
 import { runOrThrow } from "../linux/runner.ts";
 import { mayBeOurs } from "../planning/host-links.ts";
 import { findLink, type Wireguard, type WireguardPlace } from "./wireguard.ts";
@@ -9,7 +11,7 @@ import {
   wireguardChanges,
 } from "./wireguard-changes.ts";
 
-/** The kernel's WireGuard, controlled by `wg`. The interface outlives this process. */
+/** The kernel's WireGuard, configured by `wg`. The interface outlives this process. */
 export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace): Wireguard {
   const runner = inner?.runner ?? onHost;
   /** Each peer's endpoint in this process's last configuration, by public key. */
@@ -42,13 +44,12 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
       planned = plannedEndpoints(config);
     },
     status: async () => {
-      try {
-        const { peers } = await readDevice();
-        return new Map(peers.map((peer) => [peer.publicKey, peer]));
-      } catch (error) {
-        if ((await findOwner()) === "arctic") throw error;
-        return new Map();
-      }
+      const peers = (inner?.within ?? HERE)(() => readWireguardPeers(name));
+      if (peers === undefined && (await findOwner()) === "arctic")
+        throw new Error(`the kernel does not list the peers of ${name}`);
+      return new Map(
+        peers?.map(({ publicKey, handshakeAtS, ...peer }) => [publicKey, { ...peer, ...handshakeOf(handshakeAtS) }]),
+      );
     },
     down: async () => {
       planned = undefined;
@@ -95,12 +96,16 @@ function peerFromDump(line: string): DevicePeer {
     publicKey: Buffer.from(publicKey, "base64").toString("base64url"),
     endpoint: endpoint === NONE ? undefined : endpoint,
     allowedIps: allowedIps === NONE ? [] : allowedIps.split(","),
-    handshakeAt: Number(handshakeAtS) === 0 ? undefined : Number(handshakeAtS) * 1000,
-    precisionMs: 1000,
+    ...handshakeOf(Number(handshakeAtS)),
     bytesIn: Number(bytesIn),
     bytesOut: Number(bytesOut),
     keepaliveS: keepaliveS === "off" ? 0 : Number(keepaliveS),
   };
 }
+
+const handshakeOf = (seconds: number) => ({
+  handshakeAt: seconds === 0 ? undefined : seconds * 1000,
+  precisionMs: 1000,
+});
 
 const base64FromKey = (key: string): string => Buffer.from(key, "base64url").toString("base64");

@@ -1,4 +1,5 @@
 import { KEEPALIVE_S } from "../base/timing/tempest.ts";
+import type { Within } from "../linux/namespace.ts";
 import { type Runner, runOrThrow } from "../linux/runner.ts";
 import { type HostLink, linksFromIp } from "../planning/host-links.ts";
 
@@ -14,7 +15,7 @@ export interface WireguardPlace {
   /** Runs programs in the host's namespace. */
   readonly runner: Runner;
   /** The namespace of the interface. Undefined for the host's namespace. */
-  readonly inner: { readonly runner: Runner; readonly path: string } | undefined;
+  readonly inner: { readonly runner: Runner; readonly path: string; readonly within: Within } | undefined;
 }
 
 /** A WireGuard interface, of the kernel or of `wireguard-go`. The reconciler sets its address, MTU, alias and state. */

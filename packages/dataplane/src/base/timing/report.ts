@@ -6,6 +6,6 @@ export const EXCESS_FAULTS_TIMING = {
 };
 
 export const OBSERVER_TIMING = {
-  /** How long to cache the host's health, because reading it runs several programs. */
+  /** How long to cache the host's health, because reading it takes several files. */
   healthEveryMs: 30_000,
 };

@@ -118,6 +118,13 @@ export function requestGeneric(family: number, command: number, body: Buffer): N
   return requestNetlink(NETLINK_GENERIC, family, NLM_F_REQUEST, Buffer.concat([genericHeader(command), body]));
 }
 
+/** Like {@link requestGeneric}, for a command that dumps. Returns the attributes of each message. */
+export function dumpGeneric(family: number, command: number, body: Buffer): Buffer[] | undefined {
+  const request = Buffer.concat([genericHeader(command), body]);
+  const messages = requestNetlink(NETLINK_GENERIC, family, NLM_F_REQUEST | NLM_F_DUMP, request);
+  return messages?.map((message) => message.body.subarray(GENERIC_HEADER_BYTES));
+}
+
 /** Encodes an attribute that contains others. */
 export const nested = (type: number, ...attributes: readonly Buffer[]): Buffer =>
   attribute(type | NLA_F_NESTED, Buffer.concat(attributes));
