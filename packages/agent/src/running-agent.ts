@@ -37,7 +37,7 @@ import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.t
 import { Notifier } from "./notifications/notifier.ts";
 import { followDataLinks } from "./peer/data-links.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
-import { watchMeteredPeers } from "./peer/metered-peers.ts";
+import { shareWatchOfPaths } from "./peer/quiet-paths.ts";
 import { SignInService } from "./sign-in/service/sign-in-service.ts";
 import { historyPath, linkHistoryPath, notificationsPath, signInPath, ticketsPath } from "./state/agent-files.ts";
 import { IntegrityScan } from "./state/integrity-scan.ts";
@@ -169,7 +169,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     const updateReport = reportStates(peer, dependencies, tickets);
     notifier.onFailureChange = updateReport;
     signIn.onFaultsChange = updateReport;
-    watchMeteredPeers(peer);
+    shareWatchOfPaths(peer);
     followDataLinks(peer, clock);
     linkHistory.start(peer);
     peer.start();

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
 import { ActivityMeter } from "./activity/activity-meter.ts";
 import type { ActivityReport } from "./activity/contract.ts";
+import { KnownRates } from "./activity/known-rates.ts";
 import { PathChecks } from "./activity/path-checks.ts";
 import { TunnelCounters } from "./activity/tunnel-counters.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
@@ -91,7 +92,10 @@ export class Dataplane {
     this.missingWireguard = found.missing;
     this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
-    const activity = new ActivityMeter(new TunnelCounters(inner?.within ?? HERE, inner?.setCounters));
+    const activity = new ActivityMeter(
+      new TunnelCounters(inner?.within ?? HERE, inner?.setCounters),
+      new KnownRates(state),
+    );
     this.#activity = activity;
     this.#tunnels = new Tunnels(options, found, {
       activity,
@@ -160,7 +164,8 @@ export class Dataplane {
   }
 
   get activity(): ActivityReport {
-    return { peers: this.#checks.counts, dropped_values: this.pegasus.running?.droppedValues?.() ?? 0 };
+    const dropped = this.pegasus.running?.droppedValues?.() ?? 0;
+    return { peers: this.#checks.counts, idle_peer_ids: [...this.#activity.idleIds], dropped_values: dropped };
   }
 
   /** The state in force. Undefined until the kernel has a plan. */
@@ -170,7 +175,7 @@ export class Dataplane {
 
   async start(): Promise<void> {
     const { runner, log } = this.#options;
-    await this.#tunnels.start();
+    await Promise.all([this.#tunnels.start(), this.#activity.rates.recall()]);
     await this.#options.uplinks?.start({
       tunnel: this.#tunnels.tempest,
       activity: this.#activity,
@@ -187,7 +192,7 @@ export class Dataplane {
       await this.pegasus.start({
         onExits: () => void this.#applyAgain("exits"),
         onLinks: (samples, traffic) => {
-          this.#activity.noteProxied(traffic, performance.now());
+          this.#activity.noteLinks(samples, traffic, performance.now());
           this.lossRepair?.noteLinks(samples);
           const yielding = this.#bulkYield.decide(samples, performance.now());
           if (yielding.length > 0) this.pegasus.running?.yieldToward?.(yielding);
@@ -202,7 +207,7 @@ export class Dataplane {
     this.#timer = setInterval(() => void this.#tick(), this.#options.reconcileEveryMs);
     this.#guard.start();
     this.#activity.start({
-      onResting: () =>
+      onStates: () =>
         void this.#queue.add(() => this.#applyPegasus(this.#plan)).catch(this.#failed("rest_not_followed")),
       onSilent: (peerId) => this.#doubt(peerId),
       onFailed: this.#failed("activity_not_measured"),
@@ -260,11 +265,10 @@ export class Dataplane {
     const drained = this.#queue.close();
     clearInterval(this.#timer);
     this.#guard.stop();
-    this.#activity.stop();
     this.#twins.stop();
     this.#tunnels.stopTimers();
     this.#limits.stop();
-    await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), drained]);
+    await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), this.#activity.stop(), drained]);
     await this.resolver.stop();
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
@@ -343,8 +347,7 @@ export class Dataplane {
 
   async #applyPegasus(plan: NetworkPlan): Promise<void> {
     const allocations = await this.#reconciler.allocationsFor(plan);
-    this.pegasus.exits.restingIds = this.#activity.restingIds;
-    await this.pegasus.apply(this.#twins.shared.amend(plan), allocations);
+    await this.pegasus.apply(this.#twins.shared.amend(plan), allocations, this.#activity);
   }
 
   /** Repairs what other programs changed, and refuses traffic if the agent has been silent for too long. */
@@ -366,7 +369,7 @@ export class Dataplane {
   async #repair(): Promise<void> {
     if (this.#stored.plan === undefined) return;
     await this.#stored.retry();
-    this.#reconciler.forgetObserved();
+    this.#reconciler.lookAgain();
     const { restored } = await this.#applyKernel(this.#plan);
     if (restored.length === 0) return;
     const reason = "these were missing in the kernel: another program removed them, or an interface came up";

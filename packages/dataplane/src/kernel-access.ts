@@ -23,7 +23,10 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
   return {
     runner: namespace === undefined ? createRunner() : runnerInside(createRunner(), namespace.path),
     generation: { read: () => within(generation.read), hasTable: (name) => within(() => generation.hasTable(name)) },
-    changeWatch: { hasChanged: () => within(changeWatch.hasChanged) },
+    changeWatch: {
+      hasChanged: () => within(changeWatch.hasChanged),
+      readUnreported: () => within(changeWatch.readUnreported),
+    },
     htbCounters: { read: (link) => within(() => htbCounters.read(link)) },
     setCounters: (table, set) => within(() => setCounters(table, set)),
     readTable: (name) => within(() => readTable(name)),

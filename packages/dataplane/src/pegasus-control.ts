@@ -9,7 +9,7 @@ import type { NetworkPlan } from "./contract/plan.ts";
 import { messageOf } from "./linux/log.ts";
 import type { PacketLog } from "./linux/netlink/packet-log.ts";
 import type { Pegasus, PegasusOptions, StartPegasus } from "./pegasus/contract.ts";
-import { initialExitStates, pegasusPlanFrom } from "./pegasus-plan.ts";
+import { initialExitStates, type KnownPaths, pegasusPlanFrom } from "./pegasus-plan.ts";
 import type { Allocations } from "./planning/allocation.ts";
 import type { HostAccess } from "./reconcile/reconciler.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
@@ -67,9 +67,9 @@ export class PegasusControl {
   }
 
   /** Sends the plan to Pegasus. A failure appears in {@link report}. */
-  async apply(plan: NetworkPlan, allocations: Allocations): Promise<void> {
+  async apply(plan: NetworkPlan, allocations: Allocations, paths: KnownPaths): Promise<void> {
     try {
-      await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options));
+      await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options, paths));
       this.#fault = undefined;
     } catch (error) {
       this.#fault = fault("pegasus_failed", { cause: "plan_refused", error: messageOf(error) });

@@ -1,3 +1,4 @@
+import type { ActivityMeter } from "./activity/activity-meter.ts";
 import type { ExitReports } from "./contract/exit-report.ts";
 import type { SiteReport } from "./contract/gateway-report.ts";
 import { type Leg, legsOf } from "./contract/legs.ts";
@@ -13,8 +14,6 @@ export interface ExitStates {
   reports: ExitReports;
   /** This host's own exit services whose networks it cannot reach. */
   lostServiceIds: ReadonlySet<string>;
-  /** The peers on metered paths with little or no traffic. */
-  restingIds?: ReadonlySet<string>;
   /** Until the host has been read, every address is assumed to be in one of its LANs. */
   site: SiteReport;
 }
@@ -24,6 +23,8 @@ export const initialExitStates = (): ExitStates => ({
   lostServiceIds: new Set(),
   site: { links: [], lans: ["0.0.0.0/0", "::/0"], port_forwards: [], faults: [] },
 });
+
+export type KnownPaths = Pick<ActivityMeter, "restingIds" | "idleIds" | "rates">;
 
 interface PegasusSettings {
   readonly host: HostConfig;
@@ -37,6 +38,7 @@ export function pegasusPlanFrom(
   allocations: Allocations,
   exits: ExitStates,
   { host, pegasusPort, uplinks }: PegasusSettings,
+  paths?: KnownPaths,
 ): PegasusPlan {
   return {
     peers: plan.peers.flatMap((peer) =>
@@ -50,7 +52,8 @@ export function pegasusPlanFrom(
               tlsFingerprint: peer.pegasus.tls_fingerprint,
               ...(peer.is_relay === true ? { isRelay: true } : {}),
               ...(isMeteredPath(plan, peer) ? { isMetered: true } : {}),
-              ...(exits.restingIds?.has(peer.peer_id) === true ? { isResting: true } : {}),
+              ...(paths?.restingIds.has(peer.peer_id) === true ? { isResting: true } : {}),
+              ...(paths?.idleIds.has(peer.peer_id) === true ? { isIdle: true } : {}),
               ...(peer.tunnel === undefined ? {} : { tunnelPort: peer.tunnel.port }),
               ...(peer.agent_endpoints === undefined ? {} : { sharedPorts: peer.agent_endpoints }),
               ...allocatedTo(peer.peer_id, allocations),
@@ -64,6 +67,7 @@ export function pegasusPlanFrom(
     ),
     access: plan.access,
     site: exits.site,
+    ...(paths === undefined ? {} : { knownRates: paths.rates.all }),
     cannotMap: !host.hasInnerNamespace,
     clusterPorts: [...new Set([...plan.agent_ports, pegasusPort, host.tunnelPort, host.capturePort])],
     isRelay: plan.is_relay === true,

@@ -4,7 +4,7 @@ import type { PeerId } from "@arctic/core";
 import type { Clock } from "../host/clock.ts";
 import { LinkHints, type PeerLinks } from "../network/link-hints.ts";
 import type { LocalPeer } from "./local-peer.ts";
-import { hasMeteredPath } from "./metered-peers.ts";
+import { hasMeteredPath } from "./quiet-paths.ts";
 import { isDown } from "./state-report.ts";
 
 /** Asks core to dial a peer to which a data link works, and to ping a peer whose data link has broken. */

@@ -6,6 +6,7 @@
 import { isTombstone, type Millis, type PeerId, type PeerView } from "@arctic/core";
 import { twinsOf } from "./gateway-record.ts";
 import type { LocalPeer } from "./local-peer.ts";
+import { hasMeteredPath } from "./quiet-paths.ts";
 import { isDown, STATE_REPORT, type StateReport } from "./state-report.ts";
 
 export interface Presence {
@@ -36,7 +37,7 @@ export function presenceOf(peer: LocalPeer): Presence {
   return presenceFrom({
     remote: peer.otherAgents().filter(({ peerId }) => !twins.has(peerId)),
     withoutAgent: stateReportOfPeer(peer, peer.identity.peerId)?.without_agent ?? [],
-    isMetered: (id) => peer.ownBody()?.is_metered === true || peer.bodyOf(id)?.is_metered === true,
+    isMetered: (id) => hasMeteredPath(peer, id),
     now: peer.clock.now(),
   });
 }

@@ -1,14 +1,17 @@
 import { ACTIVITY_METER_TIMING } from "../base/timing/activity.ts";
+import type { PathState } from "../base/timing/path-profiles.ts";
+import type { LinkSample } from "../contract/loss-repair.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import type { LinkTraffic } from "./contract.ts";
-import { PathActivity } from "./path-activity.ts";
+import type { KnownRates } from "./known-rates.ts";
+import { PathModel } from "./path-model.ts";
 import type { MaxAge, TunnelCounters } from "./tunnel-counters.ts";
 
-/** Feeds each peer's {@link PathActivity} with the tunnel's counters and the workers' reports, and acts on its changes. */
+/** Feeds each peer's {@link PathModel} with the tunnel's counters and the workers' reports, and acts on its changes. */
 
 export interface ActivityEvents {
-  /** {@link ActivityMeter.restingIds} has changed. */
-  onResting(): void;
+  /** {@link ActivityMeter.restingIds} or {@link ActivityMeter.idleIds} has changed. */
+  onStates(): void;
   /** The traffic from a metered peer is missing. */
   onSilent(peerId: string): void;
   onFailed(error: unknown): void;
@@ -19,14 +22,19 @@ const MAX_AGE: MaxAge = { leastMs: 150, perInterfaceMs: 5 };
 
 export class ActivityMeter {
   readonly counters: TunnelCounters;
+  readonly rates: KnownRates;
   /** The peers on metered paths with little or no traffic. The object stays the same until the set changes. */
   restingIds: ReadonlySet<string> = new Set();
-  #activityByPeer = new Map<string, PathActivity>();
+  /** The peers on other paths without traffic. */
+  idleIds: ReadonlySet<string> = new Set();
+  #idleChangedAt = Number.NEGATIVE_INFINITY;
+  #modelByPeer = new Map<string, PathModel>();
   #peerIdByFingerprint = new Map<string | undefined, string>();
   #readAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(counters: TunnelCounters) {
+  constructor(counters: TunnelCounters, rates: KnownRates) {
+    this.rates = rates;
     this.counters = counters;
   }
 
@@ -40,24 +48,27 @@ export class ActivityMeter {
     }, ACTIVITY_METER_TIMING.surveyEveryMs).unref();
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     clearInterval(this.#timer);
+    return this.rates.stop();
   }
 
   follow(plan: NetworkPlan): void {
-    const known = this.#activityByPeer;
-    this.#activityByPeer = new Map();
+    const known = this.#modelByPeer;
+    this.#modelByPeer = new Map();
     for (const peer of plan.peers) {
-      const activity = known.get(peer.peer_id) ?? new PathActivity();
+      const activity = known.get(peer.peer_id) ?? new PathModel();
       activity.isMetered = isMeteredPath(plan, peer);
-      this.#activityByPeer.set(peer.peer_id, activity);
+      activity.review(performance.now());
+      this.#modelByPeer.set(peer.peer_id, activity);
     }
     this.#peerIdByFingerprint = new Map(plan.peers.map(({ pegasus, peer_id }) => [pegasus?.tls_fingerprint, peer_id]));
+    this.rates.keepOnly((fingerprint) => this.#peerIdByFingerprint.has(fingerprint));
   }
 
   /** Undefined if the peer is not in the plan. */
-  of(peerId: string | undefined): PathActivity | undefined {
-    return peerId === undefined ? undefined : this.#activityByPeer.get(peerId);
+  of(peerId: string | undefined): PathModel | undefined {
+    return peerId === undefined ? undefined : this.#modelByPeer.get(peerId);
   }
 
   /** The peer in the plan that has this certificate. */
@@ -65,27 +76,39 @@ export class ActivityMeter {
     return this.#peerIdByFingerprint.get(fingerprint);
   }
 
-  noteProxied(reports: readonly LinkTraffic[], now: number): void {
+  noteLinks(samples: readonly LinkSample[], reports: readonly LinkTraffic[], now: number): void {
+    for (const sample of samples) this.rates.note(sample, now);
     for (const report of reports) this.of(this.peerIdOf(report.fingerprint))?.noteProxied(report, now);
   }
 
   /** Reads the tunnel's counters, unless they are fresh. Callers that cannot wait for the next survey call it. */
   refresh(now: number): void {
-    if (this.#activityByPeer.size === 0 || now - this.#readAt <= this.counters.limitMs(MAX_AGE)) return;
+    if (this.#modelByPeer.size === 0 || now - this.#readAt <= this.counters.limitMs(MAX_AGE)) return;
     this.#readAt = now;
-    for (const [peerId, activity] of this.#activityByPeer)
+    for (const [peerId, activity] of this.#modelByPeer)
       activity.noteTunnel(this.counters.get(peerId, MAX_AGE, now), now);
   }
 
   #survey(events: ActivityEvents, now: number): void {
     this.refresh(now);
-    const resting = new Set<string>();
-    for (const [peerId, activity] of this.#activityByPeer) {
-      if (activity.isResting(now)) resting.add(peerId);
+    for (const [peerId, activity] of this.#modelByPeer) {
+      activity.review(now);
       if (activity.takeCheck(now)) events.onSilent(peerId);
     }
-    if (resting.size === this.restingIds.size && [...resting].every((peerId) => this.restingIds.has(peerId))) return;
+    const resting = this.#idsIn("resting", this.restingIds);
+    const idle = this.#idsIn("idle", this.idleIds);
+    const mayChangeIdle =
+      now - this.#idleChangedAt >= ACTIVITY_METER_TIMING.idleChangeMsPerPeer * this.#modelByPeer.size;
+    if (resting === this.restingIds && (idle === this.idleIds || !mayChangeIdle)) return;
     this.restingIds = resting;
-    events.onResting();
+    this.idleIds = idle;
+    this.#idleChangedAt = now;
+    events.onStates();
+  }
+
+  /** Returns `before` if the same paths have this state. */
+  #idsIn(state: PathState, before: ReadonlySet<string>): ReadonlySet<string> {
+    const ids = [...this.#modelByPeer].flatMap(([peerId, model]) => (model.state === state ? peerId : []));
+    return ids.length === before.size && ids.every((peerId) => before.has(peerId)) ? before : new Set(ids);
   }
 }

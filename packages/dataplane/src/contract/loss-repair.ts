@@ -38,5 +38,7 @@ export const linkSampleSchema = z.object({
   baseMs: z.number().min(0),
   /** Whether the link had more to send than the path accepted. */
   isBacklogged: z.boolean(),
+  /** The worker's estimate of the path's rate from this address. `isLimit`: the path was full at that rate. */
+  rate: z.object({ localAddress: z.string().max(64), bytesPerMs: z.number().min(0), isLimit: z.boolean() }).optional(),
 });
 export type LinkSample = z.infer<typeof linkSampleSchema>;

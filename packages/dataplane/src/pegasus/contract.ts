@@ -1,4 +1,4 @@
-import type { LinkTraffic } from "../activity/contract.ts";
+import type { KnownRate, LinkTraffic } from "../activity/contract.ts";
 import type { Connects } from "../contract/connect-outcomes.ts";
 import type { ExcessClient } from "../contract/excess.ts";
 import type { ExitReport } from "../contract/exit-report.ts";
@@ -33,6 +33,8 @@ export interface PegasusPeer {
   readonly isMetered?: boolean;
   /** Whether the path is metered, and has little or no traffic. */
   readonly isResting?: boolean;
+  /** Whether the path is not metered, and has no traffic. */
+  readonly isIdle?: boolean;
   /** The peer's number in packet marks. */
   readonly index?: number;
   /** The loopback port to which the tunnel sends this peer's packets if UDP does not reach it. */
@@ -86,6 +88,8 @@ export interface PegasusPlan extends RouteTableInput {
   /** The destinations that the host's owner lets this exit reach. Absent if the owner set no restrictions. */
   readonly exitPolicy?: ExitPolicy;
   readonly site?: SiteReport;
+  /** What any worker has measured, before a restart too. */
+  readonly knownRates?: readonly KnownRate[];
 }
 
 export const NO_PLAN: PegasusPlan = { peers: [], services: [], clusterPorts: [] };

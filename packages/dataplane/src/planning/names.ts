@@ -120,3 +120,5 @@ export const UDP_TIMEOUT = "net/netfilter/nf_conntrack_udp_timeout";
 
 /** The HTB class of a service. `meta priority` selects it. */
 export const classId = (serviceIndex: number): string => `1:${serviceIndex.toString(16)}`;
+/** The `SO_PRIORITY` of a bulk link in the first round trip of a transfer. Queues treat it like the default. */
+export const TRANSFER_START_PRIORITY = 4;

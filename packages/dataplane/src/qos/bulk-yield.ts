@@ -4,7 +4,7 @@
  */
 
 import type { ActivityMeter } from "../activity/activity-meter.ts";
-import type { PathActivity } from "../activity/path-activity.ts";
+import type { PathModel } from "../activity/path-model.ts";
 import { BULK_YIELD_TIMING } from "../base/timing/qos.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 
@@ -12,7 +12,7 @@ type Sample = Pick<LinkSample, "fingerprint" | "carriesSmallFlows" | "isBacklogg
 
 export class BulkYield {
   readonly #meter: Pick<ActivityMeter, "of" | "peerIdOf" | "refresh">;
-  readonly #decidedAtByPath = new WeakMap<PathActivity, number>();
+  readonly #decidedAtByPath = new WeakMap<PathModel, number>();
 
   constructor(meter: Pick<ActivityMeter, "of" | "peerIdOf" | "refresh">) {
     this.#meter = meter;

@@ -63,6 +63,8 @@ export class NamespaceWriter {
   readonly #isInner: boolean;
   readonly #errorsByLine = new Map<string, string>();
   #observed: ObservedKernel | undefined;
+  /** The state that the kernel does not report, just before that observation. */
+  #unreported: string | undefined;
   /** The observation for whose interfaces RPS and GRO have been enabled. */
   #lastTuned: ObservedKernel | undefined;
   #isChangedSinceApply = false;
@@ -137,6 +139,7 @@ export class NamespaceWriter {
    */
   async observe(): Promise<ObservedKernel> {
     if (!this.#hasKernelChanged() && this.#observed !== undefined) return this.#observed;
+    this.#unreported = this.access.changeWatch.readUnreported?.();
     const observed = await observeKernel(this.access.runner);
     this.#observed = observed;
     return observed;
@@ -146,6 +149,14 @@ export class NamespaceWriter {
   forget(): void {
     this.#observed = undefined;
     this.#verifiedSysctls.clear();
+  }
+
+  /** Makes the next {@link apply} find the changes that the kernel does not report. It starts no program if there are none. */
+  lookAgain(): void {
+    this.#verifiedSysctls.clear();
+    this.#lastTuned = undefined;
+    if (this.#unreported === undefined || this.#unreported !== this.access.changeWatch.readUnreported?.())
+      this.forget();
   }
 
   /** Whether another program may have changed anything since the last {@link apply}. Fast. */

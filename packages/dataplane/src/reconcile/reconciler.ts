@@ -204,16 +204,16 @@ export class Reconciler {
   }
 
   /**
-   * Discards the cached observations, to find changes that the kernel does not report. No other program has a reason to
+   * Makes the next {@link apply} find changes that the kernel does not report. No other program has a reason to
    * write in the inner namespace, so it is read less often as its number of interfaces grows.
    */
-  forgetObserved(): void {
-    this.#host.forget();
+  lookAgain(): void {
+    this.#host.lookAgain();
     const links = this.#last?.desired.inner?.links.length ?? 0;
     if (links > FEW_LINKS && performance.now() - this.#innerForgottenAt < links * RECONCILER_TIMING.rereadMsPerLink)
       return;
     this.#innerForgottenAt = performance.now();
-    this.#inner.forget();
+    this.#inner.lookAgain();
   }
 
   /** Gives a limit's class another rate until the plan changes. */

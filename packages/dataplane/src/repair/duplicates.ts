@@ -2,7 +2,7 @@ import { checksumOf } from "../addresses/checksum.ts";
 import { familyOf } from "../gateway/uplink-routing.ts";
 import { FAMILY } from "../nftables/nft-objects.ts";
 import { HOST_MARK, markText } from "../planning/mark.ts";
-import { SMALL_FLOWS_PRIORITY, WORKER_UID } from "../planning/names.ts";
+import { SMALL_FLOWS_PRIORITY, TRANSFER_START_PRIORITY, WORKER_UID } from "../planning/names.ts";
 
 /**
  * Selects the packets to duplicate, and builds their duplicates. A duplicate is the encrypted packet itself, so the receiver needs
@@ -27,14 +27,19 @@ const WIREGUARD_DATA = "@th,64,8 4";
 /** A bare TCP acknowledgement is not longer than this. */
 const BARE_ACK_BYTES = 72;
 
-/** Returns the nftables rules that log the small packets to these addresses. */
+/** Returns the nftables rules that log the small packets to these addresses, and with a prefix the starts of transfers. */
 export function duplicationRules(addresses: readonly string[], tunnelPort: number, logGroup: number): string[] {
-  const log = `limit rate ${MOST_LOGGED} log group ${logGroup} queue-threshold 1`;
-  const link = `meta priority 0:${SMALL_FLOWS_PRIORITY} meta skuid ${WORKER_UID} meta l4proto tcp meta length > ${BARE_ACK_BYTES}`;
+  const log = (prefix = ""): string => `limit rate ${MOST_LOGGED} log ${prefix}group ${logGroup} queue-threshold 1`;
+  const link = (priority: number): string =>
+    `meta priority 0:${priority} meta skuid ${WORKER_UID} meta l4proto tcp meta length > ${BARE_ACK_BYTES}`;
   const tunnel = `udp sport ${tunnelPort} meta length <= ${SMALL_PACKET_BYTES} ${WIREGUARD_DATA}`;
   const rules = [...Map.groupBy(addresses, familyOf)].flatMap(([family, ofFamily]) => {
     const to = `${FAMILY[family].ip} daddr { ${ofFamily.join(", ")} }`;
-    return [`${link} ${to} ${log}`, `${tunnel} ${to} ${log}`];
+    return [
+      `${link(SMALL_FLOWS_PRIORITY)} ${to} ${log()}`,
+      `${link(TRANSFER_START_PRIORITY)} ${to} ${log('prefix "transfer" ')}`,
+      `${tunnel} ${to} ${log()}`,
+    ];
   });
   const reroute = `meta mark set meta mark & ${markText(~(DUPLICATE_MARK ^ HOST_MARK.ordinary) >>> 0)}`;
   return [`meta priority 0:${DUPLICATE_PRIORITY.toString(16)} ${reroute} return`, ...rules];
@@ -54,15 +59,24 @@ const TCP_AT = { sequence: 4, dataOffset: 12, flags: 13, checksum: 16 } as const
 const UDP_CHECKSUM_AT = 6;
 const FIN = 0x01;
 
+function layoutOf(packet: Buffer): { transportAt: number; protocol: number; dataAt: number } {
+  const transportAt = isIpv4(packet) ? ((packet[0] ?? 0) & 15) * 4 : IPV6_HEADER_BYTES;
+  const protocol = packet[isIpv4(packet) ? 9 : 6] ?? 0;
+  const headerBytes = protocol === TCP ? ((packet[transportAt + TCP_AT.dataOffset] ?? 0) >> 4) * 4 : UDP_HEADER_BYTES;
+  return { transportAt, protocol, dataAt: transportAt + headerBytes };
+}
+
+/** Whether a logged packet ends with a short segment. TCP sends only full segments while it has more data. */
+export const endsShort = (packet: Buffer, segmentBytes: number): boolean =>
+  (packet.length - layoutOf(packet).dataAt) % segmentBytes !== 0;
+
 /**
  * Returns a logged IP packet as it appears on the wire. The kernel leaves TCP segmentation and checksums to the network card, so
  * this function does both. A segment without data gets no duplicate.
  */
 export function duplicatesOf(packet: Buffer, segmentBytes: number): Buffer[] {
-  const transportAt = isIpv4(packet) ? ((packet[0] ?? 0) & 15) * 4 : IPV6_HEADER_BYTES;
-  const protocol = packet[isIpv4(packet) ? 9 : 6] ?? 0;
+  const { transportAt, protocol, dataAt } = layoutOf(packet);
   const isTcp = protocol === TCP;
-  const dataAt = transportAt + (isTcp ? ((packet[transportAt + TCP_AT.dataOffset] ?? 0) >> 4) * 4 : UDP_HEADER_BYTES);
   const step = isTcp ? segmentBytes : packet.length;
   const duplicates: Buffer[] = [];
   for (let from = dataAt; from < packet.length; from += step) {

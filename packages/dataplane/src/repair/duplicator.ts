@@ -2,13 +2,18 @@ import { addressFromBytes, type IpAddress } from "../addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW, SOL_SOCKET } from "../linux/libc.ts";
 import { openPacketLog, type PacketLog, receiveBatches } from "../linux/netlink/packet-log.ts";
 import { socketAddress } from "../pegasus/link/socket.ts";
-import { addressPairOf, DUPLICATE_MARK, DUPLICATE_PRIORITY, duplicatesOf } from "./duplicates.ts";
+import { addressPairOf, DUPLICATE_MARK, DUPLICATE_PRIORITY, duplicatesOf, endsShort } from "./duplicates.ts";
+import { TransferReplay } from "./transfer-replay.ts";
 
 /** Reads the packets that nftables logs, and sends their duplicates through raw sockets (raw(7)). */
 
 export interface DuplicatedPath {
   /** The TCP payload of a full-size packet. */
   readonly segmentBytes: number;
+  /** The round trip without a queue. */
+  readonly baseMs: number;
+  /** Returns whether a short transfer may be sent again now. */
+  admitReplay(now: number): boolean;
   /** Returns whether a packet of this size gets a duplicate. */
   admit(bytes: number, now: number): boolean;
   /** Called after each batch, with the bytes that the kernel has accepted. */
@@ -36,6 +41,9 @@ export class Duplicator {
   readonly #fdBySource = new Map<bigint, number>();
   readonly #routeByAddresses = new Map<string, Route | undefined>();
   readonly #batchBytesByPath = new Map<DuplicatedPath, number>();
+  /** The transfers of the last round trip, by their addresses. */
+  readonly #replayByAddresses = new Map<string, { readonly route: Route; readonly replay: TransferReplay }>();
+  #replayTimer: NodeJS.Timeout | undefined;
   #log: PacketLog | undefined;
   #delayMs = 0;
 
@@ -50,7 +58,7 @@ export class Duplicator {
     if (this.#log === undefined) return undefined;
     receiveBatches(this.#log.fd, {
       delayMs: () => this.#delayMs,
-      take: (packet) => this.#duplicate(packet),
+      take: (packet, isOfTransfer) => this.#take(packet, isOfTransfer),
       endBatch: () => this.#endBatch(),
     });
     return this.#log.group;
@@ -65,20 +73,31 @@ export class Duplicator {
   /** Closes the raw sockets. They are opened again when needed. */
   closeSockets(): void {
     this.#routeByAddresses.clear();
+    this.#replayByAddresses.clear();
     for (const fd of this.#fdBySource.values()) libc().close(fd);
     this.#fdBySource.clear();
   }
 
-  #duplicate(packet: Buffer): void {
+  #take(packet: Buffer, isOfTransfer: boolean): void {
     const addresses = addressPairOf(packet);
     const key = addresses.toString("latin1");
     if (!this.#routeByAddresses.has(key)) this.#routeByAddresses.set(key, this.#findRoute(addresses));
     const route = this.#routeByAddresses.get(key);
     if (route === undefined) return;
-    const { path, fd, to } = route;
     const now = performance.now();
+    if (!isOfTransfer) {
+      this.#send(route, packet, (bytes) => route.path.admit(bytes, now));
+      return;
+    }
+    const replay = this.#replayByAddresses.get(key)?.replay ?? new TransferReplay();
+    this.#replayByAddresses.set(key, { route, replay });
+    const { baseMs, segmentBytes } = route.path;
+    replay.hold({ packet: Buffer.from(packet), mayBeLast: endsShort(packet, segmentBytes), atMs: now }, baseMs);
+  }
+
+  #send({ path, fd, to }: Route, packet: Buffer, admit: (bytes: number) => boolean): void {
     for (const duplicate of duplicatesOf(packet, path.segmentBytes)) {
-      if (!path.admit(duplicate.length, now)) continue;
+      if (!admit(duplicate.length)) continue;
       if (libc().sendto(fd, duplicate, duplicate.length, 0, to, to.length) > 0)
         this.#batchBytesByPath.set(path, (this.#batchBytesByPath.get(path) ?? 0) + duplicate.length);
     }
@@ -86,8 +105,21 @@ export class Duplicator {
 
   #endBatch(): void {
     const now = performance.now();
+    this.#replay(now);
     for (const [path, bytes] of this.#batchBytesByPath) path.noteDuplicates(bytes, now);
     this.#batchBytesByPath.clear();
+  }
+
+  /** Sends the packets that are due, and schedules the next. */
+  #replay(now: number): void {
+    clearTimeout(this.#replayTimer);
+    let dueAt = Number.POSITIVE_INFINITY;
+    for (const [key, { route, replay }] of this.#replayByAddresses) {
+      for (const packet of replay.take(now)) this.#send(route, packet, () => route.path.admitReplay(now));
+      if (replay.isOver(now)) this.#replayByAddresses.delete(key);
+      dueAt = Math.min(dueAt, replay.dueAt);
+    }
+    if (Number.isFinite(dueAt)) this.#replayTimer = setTimeout(() => this.#endBatch(), dueAt - now).unref();
   }
 
   #findRoute(addresses: Buffer): Route | undefined {

@@ -1,11 +1,12 @@
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import type { InterfaceCounters } from "../activity/interface-counters.ts";
+import type { PathModel } from "../activity/path-model.ts";
 import type { MaxAge } from "../activity/tunnel-counters.ts";
 import { formatAddress, type IpAddress, parseSocketAddress } from "../addresses/cidr.ts";
 import { LOSS_REPAIR_TIMING } from "../base/timing/repair.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { LinkSample, PathRepair } from "../contract/loss-repair.ts";
-import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
+import type { NetworkPlan } from "../contract/plan.ts";
 import { REPAIR_HOOK } from "../gateway/ruleset/stages.ts";
 import { messageOf } from "../linux/log.ts";
 import type { HostConfig } from "../planning/host-info.ts";
@@ -16,7 +17,6 @@ import { QuickTable, type QuickTableAccess } from "../uplinks/quick-table.ts";
 import type { Uplinks } from "../uplinks/uplinks.ts";
 import { duplicationRules } from "./duplicates.ts";
 import { type DuplicatedPath, Duplicator } from "./duplicator.ts";
-import { LossCounter } from "./loss-counter.ts";
 import type { Probe } from "./path-loss.ts";
 import { sizeOf } from "./probe-history.ts";
 import { RepairedPath } from "./repaired-path.ts";
@@ -56,11 +56,8 @@ export class LossRepair {
   readonly #duplicator = new Duplicator({ pathOf: (source, destination) => this.#duplicatedPath(source, destination) });
   readonly #pathByAddress = new Map<string, Path>();
   readonly #duplicateBytesByPeer = new Map<string, number>();
-  readonly #counterByPeer = new Map<string, LossCounter>();
   #peerByFingerprint = new Map<string | undefined, Peer>();
   #peerIds: ReadonlySet<string> = new Set();
-  /** The paths to these peers get few probes and no duplicates. */
-  #meteredPeerIds: ReadonlySet<string> = new Set();
   #duplicatedAddresses: ReadonlySet<string> = new Set();
   #surveyedAt = 0;
   #timer: { readonly handle: NodeJS.Timeout; readonly dueAt: number } | undefined;
@@ -81,7 +78,6 @@ export class LossRepair {
     const peers = hasTraffic(plan) ? plan.peers : [];
     this.#peerByFingerprint = new Map(peers.map((peer) => [peer.pegasus?.tls_fingerprint, peer]));
     this.#peerIds = new Set(peers.map(({ peer_id }) => peer_id));
-    this.#meteredPeerIds = new Set(peers.filter((peer) => isMeteredPath(plan, peer)).map(({ peer_id }) => peer_id));
     if (peers.length === 0) await this.stop();
     else if (this.#timer === undefined) this.#tick();
   }
@@ -100,9 +96,11 @@ export class LossRepair {
       const path = this.#pathTo(peer.peer_id, { address: sample.address, port }, now);
       if (path === undefined) continue;
       path.repair.noteLink(sample, now);
-      // Duplicates mask the loss of a link that carries small flows.
-      const isMasked = sample.carriesSmallFlows && this.#duplicatedAddresses.has(path.to.address);
-      if (!isMasked) this.#counterOf(peer.peer_id).noteLink(sample);
+      // Duplicates mask a link's loss.
+      const isMasked = sample.carriesSmallFlows
+        ? this.#duplicatedAddresses.has(path.to.address)
+        : path.repair.hasJustReplayed(now);
+      if (!isMasked) this.#modelOf(peer.peer_id)?.loss.noteLink(sample);
       this.#probe(path, now);
     }
   }
@@ -116,8 +114,8 @@ export class LossRepair {
       const losses = counted.flatMap(({ repair }) => repair.loss.measured.loss ?? []);
       return {
         peer_id: peerId,
-        ...(losses.length === 0 || this.#meteredPeerIds.has(peerId) ? {} : { loss: Math.max(...losses) }),
-        packets: this.#counterOf(peerId).totals,
+        ...(losses.length === 0 || !this.#hasSpareBytes(peerId) ? {} : { loss: Math.max(...losses) }),
+        packets: this.#modelOf(peerId)?.loss.totals,
         is_repairing: busy.some(({ to }) => this.#duplicatedAddresses.has(to.address)),
         copy_bytes: this.#duplicateBytesByPeer.get(peerId) ?? 0,
         copy_bps: counted.reduce((sum, { repair }) => sum + repair.duplicateBitsPerSecond, 0),
@@ -160,7 +158,7 @@ export class LossRepair {
   #probe(path: Path, now: number): void {
     const { repair, peerId, to } = path;
     if (this.#pathByAddress.get(to.address) !== path || this.#options.uplinks.isBackup()) return;
-    if (this.#meteredPeerIds.has(peerId)) {
+    if (!this.#hasSpareBytes(peerId)) {
       if (repair.sparseProbes.take(now)) this.#send(path, repair.loss.extraProbe(now), true);
       this.#tickBy(repair.sparseProbes.dueAt(now), now);
     } else {
@@ -177,22 +175,25 @@ export class LossRepair {
     this.#options.uplinks.measure({ to, peerId, paddedBytes }, (counts) => {
       const now = performance.now();
       const span = repair.loss.receive({ number, delayMs: now - sentAt, counts }, tunnelSent, now);
-      if (span !== undefined) this.#counterOf(peerId).noteProbes(sizeOf(span), span.lost, now);
+      if (span !== undefined) this.#modelOf(peerId)?.loss.noteProbes(sizeOf(span), span.lost, now);
       if (tunnelSent !== undefined && counts !== undefined)
         repair.sparseProbes.noteMissing(tunnelSent - counts.tunnel, now);
       this.#probe(path, now);
     });
   }
 
-  #counterOf(peerId: string): LossCounter {
-    const counter = this.#counterByPeer.get(peerId) ?? new LossCounter();
-    this.#counterByPeer.set(peerId, counter);
-    return counter;
+  #modelOf(peerId: string): PathModel | undefined {
+    return this.#options.activity.of(peerId);
+  }
+
+  /** Other paths get few probes and no duplicates. */
+  #hasSpareBytes(peerId: string): boolean {
+    return this.#modelOf(peerId)?.profile.hasSpareBytes === true;
   }
 
   /** Whether the path's bytes cost money, because an end is metered or this host is on a backup uplink. */
   #isCostly({ peerId }: Path): boolean {
-    return this.#meteredPeerIds.has(peerId) || this.#options.uplinks.isBackup();
+    return !this.#hasSpareBytes(peerId) || this.#options.uplinks.isBackup();
   }
 
   #survey(now: number): void {
@@ -253,6 +254,8 @@ export class LossRepair {
     const { repair, peerId } = path;
     return {
       segmentBytes: repair.segmentBytes,
+      baseMs: repair.loss.measured.baseMs,
+      admitReplay: (now) => repair.admitReplay(now),
       admit: (bytes, now) => repair.admit(bytes, now),
       noteDuplicates: (bytes, now) => {
         repair.noteDuplicates(bytes);

@@ -1,4 +1,4 @@
-import type { PathActivity } from "../activity/path-activity.ts";
+import type { PathModel } from "../activity/path-model.ts";
 import { PROBE_BYTES, type ProbeBudget } from "../activity/probe-budget.ts";
 import { PATH_LOSS_TIMING } from "../base/timing/repair.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
@@ -89,7 +89,7 @@ export class PathLoss {
   /** Whether the tunnel's endpoint has this address. */
   carriesTunnel = false;
   /** The traffic with the peer, at all of its addresses. */
-  activity: PathActivity;
+  activity: PathModel;
   readonly #history = new ProbeHistory();
   readonly #headroom = new HeadroomTest();
   #phase: Phase = clean();
@@ -99,7 +99,7 @@ export class PathLoss {
   /** When a link to this address was last sampled, and last carried a download. */
   readonly #seenAt = { link: Number.NEGATIVE_INFINITY, download: Number.NEGATIVE_INFINITY };
 
-  constructor(activity: PathActivity) {
+  constructor(activity: PathModel) {
     this.activity = activity;
   }
 

@@ -1,4 +1,5 @@
-import type { PathActivity } from "../activity/path-activity.ts";
+import type { PathModel } from "../activity/path-model.ts";
+import { TRANSFER_REPLAY_TIMING } from "../base/timing/repair.ts";
 import { DuplicateBudget } from "./duplicate-budget.ts";
 import { type LinkMeasure, PathLoss } from "./path-loss.ts";
 import { SparseProbes } from "./sparse-probes.ts";
@@ -16,16 +17,17 @@ export class RepairedPath {
   #segmentBytes = 1_200;
   #sinceSurvey: { readonly at: number; downloadBytes: number; duplicateBytes: number };
   #duplicateBitsPerSecond = 0;
+  #replayedAt = Number.NEGATIVE_INFINITY;
 
   /** @param activity the traffic with the peer, at all of its addresses. */
-  constructor(activity: PathActivity, now: number) {
+  constructor(activity: PathModel, now: number) {
     this.loss = new PathLoss(activity);
     this.sparseProbes = new SparseProbes(activity);
     this.#sinceSurvey = { at: now, downloadBytes: 0, duplicateBytes: 0 };
   }
 
   /** Continues with another peer that has the same address. */
-  follow(activity: PathActivity): void {
+  follow(activity: PathModel): void {
     this.loss.activity = activity;
     this.sparseProbes = new SparseProbes(activity);
   }
@@ -73,6 +75,18 @@ export class RepairedPath {
   /** Accounts for a small sent packet of this size. Returns whether to duplicate the packet. */
   admit(bytes: number, now: number): boolean {
     return this.loss.needsDuplicates && this.#budget.admit(bytes, now);
+  }
+
+  /** Returns whether to send a packet of a short transfer again. */
+  admitReplay(now: number): boolean {
+    if (!this.loss.needsDuplicates || !this.#budget.hasHeadroom) return false;
+    this.#replayedAt = now;
+    return true;
+  }
+
+  /** Whether a replay may have hidden the losses of the bulk links. */
+  hasJustReplayed(now: number): boolean {
+    return now - this.#replayedAt < TRANSFER_REPLAY_TIMING.masksLossMs;
   }
 
   /** Records the bytes of duplicates that were sent. */

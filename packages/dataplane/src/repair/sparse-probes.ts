@@ -1,4 +1,4 @@
-import type { PathActivity } from "../activity/path-activity.ts";
+import type { PathModel } from "../activity/path-model.ts";
 import { SPARSE_PROBES_TIMING } from "../base/timing/repair.ts";
 import { TunnelLoss } from "./tunnel-loss.ts";
 
@@ -9,12 +9,12 @@ import { TunnelLoss } from "./tunnel-loss.ts";
  */
 
 export class SparseProbes {
-  readonly #activity: PathActivity;
+  readonly #activity: PathModel;
   readonly #deficit = new TunnelLoss();
   #sentAt = Number.NEGATIVE_INFINITY;
   #suspectedUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(activity: PathActivity) {
+  constructor(activity: PathModel) {
     this.#activity = activity;
   }
 

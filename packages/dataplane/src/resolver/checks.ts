@@ -2,6 +2,7 @@
 
 import { type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
+import { profileOf } from "../base/timing/path-profiles.ts";
 import { CHECKS_TIMING } from "../base/timing/resolver.ts";
 import { type PlanResolver, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import type { HostFaultCode } from "../contract/inspection.ts";
@@ -47,7 +48,7 @@ export function forwardingOf(plan: NetworkPlan, resolver: PlanResolver, reachesO
       return {
         server,
         canary: canaryIn(domain),
-        everyMs: isMetered ? CHECKS_TIMING.probeEveryMs.metered : CHECKS_TIMING.probeEveryMs.remote,
+        everyMs: profileOf({ isMetered }).dnsProbeEveryMs,
         faultOf: (outcome) => (outcome === "silent" ? down : outcome === "forwards" ? loop : undefined),
       };
     }),
@@ -68,7 +69,7 @@ export function takenPortChecks({ domain, forwards }: PlanResolver, taken: reado
     return {
       server: address,
       canary: canaryIn(domain),
-      everyMs: CHECKS_TIMING.probeEveryMs.local,
+      everyMs: CHECKS_TIMING.localProbeEveryMs,
       faultOf: (outcome) => (outcome === undefined || outcome === "forwards" ? undefined : found),
     };
   });
@@ -76,7 +77,7 @@ export function takenPortChecks({ domain, forwards }: PlanResolver, taken: reado
 
 /** The probes that find the host's resolvers that forward public names back to this resolver. */
 export function upstreamProbes(servers: readonly string[], canary: string, isMetered: boolean): Probe[] {
-  const everyMs = isMetered ? CHECKS_TIMING.probeEveryMs.metered : CHECKS_TIMING.probeEveryMs.remote;
+  const everyMs = profileOf({ isMetered }).dnsProbeEveryMs;
   return servers.map((server) => ({ server, canary, everyMs }));
 }
 

@@ -1,3 +1,4 @@
+import { type PathProfile, profileOf } from "../base/timing/path-profiles.ts";
 import { ENDPOINT_SEARCH_TIMING, HANDSHAKE_FRESH_MS } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../planning/desired.ts";
 import { endpointText, isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
@@ -24,7 +25,7 @@ interface Search {
   /** Whether this search may try all endpoints, even if many peers do not answer. */
   hasTurn: boolean;
   activity: Activity | undefined;
-  isMetered: boolean;
+  profile: PathProfile["tunnel"];
   /** How often all endpoints have failed since the peer last answered. */
   failedRounds: number;
   /** An absent peer gets no turn before this time, unless it shows a sign of life. */
@@ -65,7 +66,7 @@ export class EndpointSearch {
         this.#absent.delete(peer.peerId);
       } else if (now - known.begunAt > ENDPOINT_SEARCH_TIMING.searchMs && this.#absent.size === 0) known.begunAt = now;
       const search = this.#searchByPeer.get(peer.peerId);
-      if (search !== undefined) search.isMetered = peer.metered !== undefined;
+      if (search !== undefined) search.profile = profileOf({ isMetered: peer.metered !== undefined }).tunnel;
     }
   }
 
@@ -116,12 +117,14 @@ export class EndpointSearch {
     for (const [peerId, search] of due) {
       search.at = (search.at + 1) % search.endpoints.length;
       if (search.at === 0) search.failedRounds += 1;
-      const rests = search.isMetered && search.at === 0 && search.failedRounds > ENDPOINT_SEARCH_TIMING.directMs.length;
+      const { searchPauseMs } = search.profile;
+      const rests =
+        searchPauseMs > 0 && search.at === 0 && search.failedRounds > ENDPOINT_SEARCH_TIMING.directMs.length;
       if (!rests && (unanswered <= MAX_SEARCHES || (search.hasTurn && search.at > 0))) continue;
       Object.assign(search, {
         at: 0,
         hasTurn: false,
-        restsUntil: rests ? now + ENDPOINT_SEARCH_TIMING.meteredRestMs : 0,
+        restsUntil: rests ? now + searchPauseMs : 0,
       });
       this.#absent.add(peerId);
     }
@@ -193,7 +196,7 @@ function begin(endpoints: readonly WireguardEndpoint[], now: number, known: Sear
     isSettled: at >= 0,
     hasTurn: known !== undefined,
     activity: undefined,
-    isMetered: false,
+    profile: profileOf().tunnel,
     failedRounds: 0,
     restsUntil: 0,
   };
@@ -214,16 +217,13 @@ function inOrder({ endpoint, alternatives = [] }: DesiredTunnelPeer): WireguardE
 /** Whether a session exists and the peer answers the data sent over it. */
 function isAnswering(search: Search, status: WireguardPeerStatus | undefined, now: number): boolean {
   if (status?.handshakeAt === undefined) return false;
-  // WireGuard renews a session only when it has something to send, which is rare on an idle metered path.
-  if (!search.isMetered && now - status.handshakeAt >= HANDSHAKE_FRESH_MS) return false;
+  // WireGuard renews a session only when it has something to send, which is rare without keepalives.
+  if (search.profile.keepsAliveOverLinks && now - status.handshakeAt >= HANDSHAKE_FRESH_MS) return false;
   const { bytesIn, bytesOut } = status;
   const before = search.activity;
   const hasReceived = before === undefined || bytesIn !== before.bytesIn;
   const answeredBytes = hasReceived ? bytesOut : before.bytesOut;
   if (hasReceived || bytesOut - answeredBytes < UNANSWERED_BYTES)
     search.activity = { at: now, bytesIn, bytesOut: answeredBytes };
-  return (
-    now - (search.activity?.at ?? now) <
-    (search.isMetered ? ENDPOINT_SEARCH_TIMING.meteredSilentMs : ENDPOINT_SEARCH_TIMING.silentMs)
-  );
+  return now - (search.activity?.at ?? now) < search.profile.silentMs;
 }

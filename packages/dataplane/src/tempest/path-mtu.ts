@@ -1,3 +1,4 @@
+import { PATH_PROFILES, type ProbePace } from "../base/timing/path-profiles.ts";
 import { PATH_MTU_TIMING } from "../base/timing/tempest.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 
@@ -6,24 +7,6 @@ import { INNER_MTUS } from "../planning/tunnel.ts";
  * small probe shows whether the path works at all. Large probes cost ten times as much, so their frequency depends on
  * whether there is traffic that needs them. Pure: the caller sends the probes and supplies the time.
  */
-
-/** The intervals between the probes of a path without traffic, in milliseconds. */
-export interface IdlePace {
-  readonly smallMs: number;
-  readonly largeMs: number;
-}
-
-const HOUR_MS = 3_600_000;
-
-export const IDLE_PACES = {
-  /** `largeMs` is the PMTU_RAISE_TIMER of RFC 8899. */
-  usual: { smallMs: PATH_MTU_TIMING.probeEveryMs, largeMs: 600_000 },
-  /** A metered path that does not rest. */
-  meteredInUse: { smallMs: PATH_MTU_TIMING.probeEveryMs, largeMs: 12 * HOUR_MS },
-  metered: { smallMs: 105_000, largeMs: 12 * HOUR_MS },
-  /** The links have their own keepalives. */
-  meteredOverLinks: { smallMs: 900_000, largeMs: 12 * HOUR_MS },
-} as const satisfies Record<string, IdlePace>;
 
 /** Less traffic than this cannot contain a packet that is large enough for the MTU to matter. */
 const LARGE_BYTES = Math.min(...INNER_MTUS);
@@ -50,13 +33,14 @@ export class PathMtu {
   mtu: number = INNER_MTUS[0];
   /** When to call {@link advance}. */
   dueAt = 0;
-  #pace: IdlePace = IDLE_PACES.usual;
+  #pace = PATH_PROFILES.active.tunnel.probes;
   #answeredAt: number | undefined;
   /** The purpose of the round in progress. */
   #testing: "nothing" | "liveness" | "mtu" = "nothing";
   /** When a round last had an answer, and when a test of the MTU last ended. */
   #checkedAt = Number.NEGATIVE_INFINITY;
   #measuredAt = Number.NEGATIVE_INFINITY;
+  #peerProbedAt = Number.NEGATIVE_INFINITY;
   /** When the next MTU test is due. The test starts with the first round after that time. */
   #measureAt = 0;
   /** The largest probe answered in this round, and the largest probe answered since the first loss. */
@@ -86,9 +70,23 @@ export class PathMtu {
   }
 
   /** Sets the idle intervals. Shorter intervals apply at once, and longer intervals after the next round. */
-  setPace(pace: IdlePace): void {
+  setPace(pace: ProbePace): void {
     this.#pace = pace;
-    this.#probeBy(this.#checkedAt + pace.smallMs);
+    this.#probeBy(this.#nextRoundAt);
+  }
+
+  /** Records a small probe from the peer. Its answer keeps the NATs' mappings too, so it may replace the next round. */
+  notePeerProbe(now: number): void {
+    const wasDueAt = this.#nextRoundAt;
+    this.#peerProbedAt = now;
+    if (this.#testing === "nothing" && this.dueAt === wasDueAt) this.dueAt = this.#nextRoundAt;
+  }
+
+  /** When the next round is due on a path that works and has no traffic. */
+  get #nextRoundAt(): number {
+    const { smallMs, sharedMs = smallMs } = this.#pace;
+    const afterPeerAt = this.#peerProbedAt + smallMs + PATH_MTU_TIMING.sharedSlackMs;
+    return Math.max(this.#checkedAt + smallMs, Math.min(afterPeerAt, this.#checkedAt + sharedMs));
   }
 
   /** Records the number of bytes that users have sent through the tunnel within the last few seconds. */
@@ -135,7 +133,7 @@ export class PathMtu {
     }
     this.#checkedAt = now;
     if (tested === "liveness") {
-      this.dueAt = now + this.#pace.smallMs;
+      this.dueAt = this.#nextRoundAt;
       return false;
     }
     this.#bestBack = Math.max(this.#bestBack, this.#back);
@@ -148,7 +146,7 @@ export class PathMtu {
     this.#bestBack = SMALL;
     this.#measuredAt = now;
     this.#measureAt = now + this.#pace.largeMs;
-    this.dueAt = now + this.#pace.smallMs;
+    this.dueAt = this.#nextRoundAt;
     return isNarrow;
   }
 }

@@ -1,13 +1,14 @@
 import { createSocket, type Socket } from "node:dgram";
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
+import { PATH_PROFILES, profileOf } from "../base/timing/path-profiles.ts";
 import { PATH_PROBES_TIMING } from "../base/timing/tempest.ts";
 import type { Within } from "../linux/namespace.ts";
 import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";
 import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
 import { NFT_TABLE, PATH_PROBE_PORT } from "../planning/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../planning/tunnel.ts";
-import { IDLE_PACES, type IdlePace, PathMtu, SMALL } from "./path-mtu.ts";
+import { PathMtu, SMALL } from "./path-mtu.ts";
 import { MESSAGE_TYPE, offerMessage, parseMessage, SMALL_BYTES, smallMessage } from "./probes/messages.ts";
 import { Offers } from "./probes/offers.ts";
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
@@ -20,8 +21,8 @@ import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from ".
 export interface PathProbesOptions {
   /** Enters the namespace of the tunnel's interface. */
   readonly within: Within;
-  /** Without it, every path counts as idle. */
-  readonly activity?: Pick<ActivityMeter, "of" | "restingIds">;
+  /** Without it, no path has traffic. */
+  readonly activity?: Pick<ActivityMeter, "of">;
   /** Returns the peer's UDP endpoint, or undefined if it has none. */
   endpointOf(peerId: string): WireguardEndpoint | undefined;
   /** Called when a peer asks this host to check its side of the path. */
@@ -91,7 +92,8 @@ export class PathProbes {
     const reachable = new Set<string>();
     for (const peer of peers) {
       const status = statusOf(peer.peerId);
-      if (status?.handshakeAt === undefined) this.#pathByPeer.get(peer.peerId)?.setPace(IDLE_PACES.usual);
+      if (status?.handshakeAt === undefined)
+        this.#pathByPeer.get(peer.peerId)?.setPace(PATH_PROFILES.active.tunnel.probes);
       else {
         reachable.add(peer.peerId);
         this.#follow(peer, status);
@@ -144,9 +146,10 @@ export class PathProbes {
     if (isOverLinks(status.endpoint)) this.#overLinks.add(peer.peerId);
     const isNewPath = !this.#reachable.has(peer.peerId) || wasOverLinks !== isOverLinks(status.endpoint);
     if (isNewPath) path.restart();
-    const { activity } = this.#options;
-    path.setPace(paceFor(peer, status, activity?.restingIds.has(peer.peerId) ?? true));
-    const { tunnelBytesSent = 0, budget } = activity?.of(peer.peerId) ?? {};
+    const model = this.#options.activity?.of(peer.peerId);
+    const { tunnel } = model?.profile ?? profileOf({ isMetered: peer.metered !== undefined, isResting: true });
+    path.setPace(isOverLinks(status.endpoint) ? tunnel.probesOverLinks : tunnel.probes);
+    const { tunnelBytesSent = 0, budget } = model ?? {};
     if (budget?.hasCheck) path.noteTraffic(tunnelBytesSent - (this.#bytesSentByPath.get(path) ?? 0));
     this.#bytesSentByPath.set(path, tunnelBytesSent);
   }
@@ -184,6 +187,7 @@ export class PathProbes {
     if (type === "answer") this.#pathByPeer.get(peerId)?.receive(size, performance.now());
     else if (knownOffer === undefined) this.#send(Buffer.alloc(packet.length, MESSAGE_TYPE.answer), address);
     else this.#send(smallMessage("answer", this.offers.of(peerId)), address);
+    if (size === SMALL && type === "probe") this.#pathByPeer.get(peerId)?.notePeerProbe(performance.now());
     if (size === SMALL) this.#compareOffers(peerId, address, knownOffer);
     if (isAsking) this.#options.onAsked?.(peerId);
   }
@@ -225,10 +229,4 @@ export class PathProbes {
   #send(packet: Buffer, address: string): void {
     this.#socket?.send(packet, PATH_PROBE_PORT, address, () => {});
   }
-}
-
-function paceFor({ metered }: DesiredTunnelPeer, { endpoint }: WireguardPeerStatus, isResting: boolean): IdlePace {
-  if (metered === undefined) return IDLE_PACES.usual;
-  if (!isResting) return IDLE_PACES.meteredInUse;
-  return isOverLinks(endpoint) ? IDLE_PACES.meteredOverLinks : IDLE_PACES.metered;
 }

@@ -1,6 +1,7 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
+import { profileOf } from "../base/timing/path-profiles.ts";
 import { METERED_KEEPALIVE_S, TUNNEL_CONTROLLER_TIMING } from "../base/timing/tempest.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";
@@ -242,7 +243,7 @@ export class TunnelController {
   ): boolean {
     const before = this.#withoutKeepalive;
     const needsNone = ({ peerId, metered }: DesiredTunnelPeer): boolean => {
-      if (metered === undefined || moved.has(peerId)) return false;
+      if (profileOf({ isMetered: metered !== undefined }).tunnel.keepsAliveOverLinks || moved.has(peerId)) return false;
       const status = statusOf(peerId);
       return status?.handshakeAt !== undefined && isOverLinks(status.endpoint);
     };

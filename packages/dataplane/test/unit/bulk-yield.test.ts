@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PathActivity } from "../../src/activity/path-activity.ts";
+import { PathModel } from "../../src/activity/path-model.ts";
 import { BulkYield } from "../../src/qos/bulk-yield.ts";
 
 const download = { fingerprint: "hq", carriesSmallFlows: false, isBacklogged: true };
@@ -10,7 +10,7 @@ function yieldsAt(
   tunnelPackets: (nowMs: number) => number,
   others: (nowMs: number) => (typeof keystroke)[] = () => [],
 ) {
-  const paths: Record<string, PathActivity> = { hq: new PathActivity(), branch: new PathActivity() };
+  const paths: Record<string, PathModel> = { hq: new PathModel(), branch: new PathModel() };
   const bulk = new BulkYield({
     of: (peerId = "") => paths[peerId],
     peerIdOf: (fingerprint) => fingerprint,

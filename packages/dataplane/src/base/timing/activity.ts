@@ -6,11 +6,15 @@
 
 export const ACTIVITY_METER_TIMING = {
   surveyEveryMs: 500,
+  /** Each change of the idle paths changes Pegasus's whole plan, so the pause between changes grows with the peers. */
+  idleChangeMsPerPeer: 20,
 };
 
 export const PATH_ACTIVITY_TIMING = {
   /** A path counts as busy for this long after this host has sent the users' last packet. */
   busyMs: 3_000,
+  /** A path is idle after this long without users' traffic in either direction. */
+  idleMs: 45_000,
   /** Added to the time between two readings, this matches the usual interval of gossip's pings. */
   silenceMs: 2_500,
 };
@@ -23,4 +27,10 @@ export const PATH_CHECKS_TIMING = {
 export const PROBE_BUDGET_TIMING = {
   /** The time constants of the rates. A watch follows the slow rate, because starting and ending it changes the plan. */
   rateMs: { fast: 2_000, slow: 10_000 } as const,
+};
+
+export const KNOWN_RATES_TIMING = {
+  /** A transfer changes its path's rate for a few round trips. */
+  settleMs: 3_000,
+  saveEveryMs: 10_000,
 };

@@ -28,6 +28,23 @@ export const FLIGHT_METER_TIMING = {
   variationMs: 1000,
 };
 
+export const DELIVERY_METER_TIMING = {
+  /** A shorter measurement would mistake the burst of a token bucket for the path's rate. */
+  shortestSpanMs: 50,
+  /** A backlog that two samples this far apart have found counts as continuous. */
+  longestGapMs: 50,
+  noiseMs: 8,
+};
+
+export const CAREFUL_RESUME_TIMING = {
+  /** After a shorter pause, BBR continues with its model of the path. */
+  restMs: 1000,
+  /** A probe of a path without a queue costs a file a round trip, so such a path seldom gets one. */
+  shallowProbeEveryMs: 60_000,
+  /** On a shorter path, a retransmission arrives about as soon as a replay of the transfer. */
+  replayFromMs: 50,
+};
+
 export const RATE_LIMIT_TIMING = {
   /** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
   noiseMs: 8,
@@ -54,6 +71,6 @@ export const LIMITER_TIMING = {
 export const RECEIVE_BUFFER_TIMING = {
   /** Up to this round trip, the largest buffer carries several Gbit/s. */
   nearMs: 1,
-  /** With this value, the doubled buffer and the read that waits for the limiter together hold 50 ms of data. */
-  limitedQueueMs: 12.5,
+  /** With this value, the doubled buffer and the read that waits behind it together hold 50 ms of data. */
+  queueMs: 12.5,
 };

@@ -49,3 +49,10 @@ export const SPARSE_PROBES_TIMING = {
   probeEveryMs: { clean: 2_000, suspected: 100 } as const,
   suspectedForMs: 10_000,
 };
+
+export const TRANSFER_REPLAY_TIMING = {
+  /** A transfer has ended after this silence, which exceeds the delay of a batch of logged packets. */
+  leastSilenceMs: 15,
+  /** The peer's reports of a replay's packets arrive within this time. */
+  masksLossMs: 2_000,
+};

@@ -5,7 +5,8 @@
  */
 
 export const CHECKS_TIMING = {
-  probeEveryMs: { local: 5_000, remote: 30_000, metered: 3_600_000 } as const,
+  /** For a server at this site. The path's profile has the interval for other servers. */
+  localProbeEveryMs: 5_000,
 };
 
 export const DNSMASQ_GROUP_TIMING = {

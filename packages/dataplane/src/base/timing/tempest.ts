@@ -33,22 +33,19 @@ export const ENDPOINT_SEARCH_TIMING = {
    * More time would not help, because WireGuard replaces its handshake after five seconds.
    */
   directMs: [1_000, 2_500, 5_000] as const,
-  meteredRestMs: 60_000,
   /** The time allowed for a handshake over the links, which may still have to be dialled. */
   overLinksMs: 6_000,
   searchMs: 25_000,
   searchingPollMs: 200,
   settledPollMs: 3_000,
-  /** WireGuard answers data within ten seconds, if only with an empty packet. Handshakes and keepalives are not answered. */
-  silentMs: 12_000,
-  /** A metered peer that has a new address reveals it with its next keepalive, which needs the present session. */
-  meteredSilentMs: (METERED_KEEPALIVE_S + 4) * 1_000,
 };
 
 export const PATH_MTU_TIMING = {
   answerMs: 1_000,
-  /** The interval between probes while traffic flows. */
+  /** The interval between tests of the MTU while traffic flows. */
   probeEveryMs: 15_000,
+  /** How late the peer's next probe may be before this host sends its own probe. */
+  sharedSlackMs: 2_000,
   silentEveryMs: 3_000,
 };
 

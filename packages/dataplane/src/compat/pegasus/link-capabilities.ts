@@ -4,7 +4,7 @@
  */
 
 /** The supported versions, newest first. */
-export const LINK_VERSIONS = [6, 5, 4, 3, 2] as const;
+export const LINK_VERSIONS = [7, 6, 5, 4, 3, 2] as const;
 export type LinkVersion = (typeof LINK_VERSIONS)[number];
 
 export interface LinkCapabilities {
@@ -26,6 +26,8 @@ export interface LinkCapabilities {
   readonly announcesEnds: boolean;
   /** Since version 6: the exit can test a server without completing the handshake. */
   readonly testsHandshakes: boolean;
+  /** Since version 7: the frames NEED, EXTRA and PADDING. */
+  readonly followsPath: boolean;
 }
 
 export function capabilitiesOf(version: LinkVersion): LinkCapabilities {
@@ -39,5 +41,6 @@ export function capabilitiesOf(version: LinkVersion): LinkCapabilities {
     acceptsTunnelledTcp: version >= 5,
     announcesEnds: version >= 6,
     testsHandshakes: version >= 6,
+    followsPath: version >= 7,
   };
 }

@@ -109,7 +109,7 @@ export interface BatchReceiver {
   /** The longest time that a packet may wait for others. */
   delayMs(): number;
   /** Receives a packet, starting at its IP header. The bytes are valid only during the call. */
-  take(packet: Buffer): void;
+  take(packet: Buffer, hasPrefix: boolean): void;
   endBatch(): void;
 }
 
@@ -125,7 +125,8 @@ export function receiveBatches(fd: number, receiver: BatchReceiver): void {
       const packet = type === NFULNL_MSG_PACKET ? valueAt(body.subarray(NFGENMSG_BYTES), NFULA_PAYLOAD) : undefined;
       if (packet === undefined || packet.length === 0) continue;
       packets += 1;
-      receiver.take(packet);
+      // The prefix ends with a zero byte, even if it is empty.
+      receiver.take(packet, valueAt(body.subarray(NFGENMSG_BYTES), NFULA_PREFIX).length > 1);
     }
   };
   const readLater = (): void => {

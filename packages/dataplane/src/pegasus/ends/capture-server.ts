@@ -3,6 +3,7 @@ import type { Endpoint } from "../frames/frame.ts";
 import { listenTransparent } from "../link/socket.ts";
 import { prepareLanSocket, resetSocket } from "../splice/lan-socket.ts";
 import { Listener } from "../splice/listener.ts";
+import { startSmall } from "../splice/receive-buffer.ts";
 import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 
 /** The listeners to which the kernel delivers captured connections. */
@@ -84,6 +85,7 @@ async function listenUnlessMissing(endpoint: Endpoint): Promise<number | undefin
   try {
     return await listenTransparent(endpoint, BACKLOG, (fd) => {
       prepareLanSocket(fd);
+      startSmall(fd);
       keepFirstPackets(fd);
     });
   } catch (error) {

@@ -5,6 +5,8 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   readonly request: R;
   /** The maximum number of bytes to read for one `write`. It is small while the worker is short of memory. */
   readonly readBytes?: number;
+  /** The rate that this flow can expect of its path. 0 if the path has carried little yet, infinite if it cannot be measured. */
+  readonly bytesPerMs?: number;
   /** The memory of the bytes that wait for the reader or for a link. */
   readonly waitingBytes?: number;
   /** Sets the event handler. Call it once, in the turn of the event loop that created the flow. */

@@ -1,5 +1,5 @@
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
-import { encodeReturn } from "../frames/frame.ts";
+import { encodePadding, encodeReturn } from "../frames/frame.ts";
 import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import type { ChannelRole, MuxChannel } from "./scheduler.ts";
@@ -20,8 +20,12 @@ export interface PeerLink extends ByteSink {
   /** Whether the link has lost a packet in either direction. */
   readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;
+  /** The known rate of the link's path: 0 before the first measurement, and infinite if it cannot be measured. */
+  readonly bytesPerMs?: number;
   /** The maximum number of bytes to write at once. */
   readonly writeBytes: number;
+  /** The bytes that can leave without waiting for an acknowledgement. Default: infinite. */
+  readonly roomBytes?: number;
   /** Called if the link belongs to a channel that is not for bulk data. */
   carrySmallFlows?(): void;
   /** Counts the data of flows, without control frames. */
@@ -51,13 +55,23 @@ export const roleOf = (channel: number): ChannelRole =>
 const HEADER_ROOM_BYTES = 12;
 
 /**
- * TCP's slow start doubles the rate once per round trip. On a path at least this long, sending `WARM_UP_BYTES` in
- * advance saves the first download five round trips.
+ * Slow start enlarges the congestion window by each acknowledged byte, and Linux lets no socket begin with a larger
+ * window. So a new link on a long path sends padding until its window covers the path. If the path's rate is unknown,
+ * the padding saves the first download five round trips.
  */
-const LONG_PATH_MS = 200;
-const WARM_UP_BYTES = 512 * 1024;
-/** A RETURN of zero bytes, which has no effect. */
-const PADDING = encodeReturn(0);
+const WARM_UP = {
+  known: { fromMs: 20, products: 1.5, mostBytes: 16 * 1024 * 1024 },
+  unknown: { fromMs: 200, bytes: 512 * 1024 },
+} as const;
+const PADDING = encodePadding();
+/** A RETURN of zero bytes has no effect either. */
+const OLD_PADDING = encodeReturn(0);
+
+function warmUpBytes(baseRoundTripMs: number, productBytes: number): number {
+  const { known, unknown } = WARM_UP;
+  if (productBytes === 0) return baseRoundTripMs >= unknown.fromMs ? unknown.bytes : 0;
+  return baseRoundTripMs >= known.fromMs ? Math.min(known.mostBytes, known.products * productBytes) : 0;
+}
 
 /** A channel and its current carrier: its own link, another lane, or nothing. */
 export class Lane implements MuxChannel {
@@ -73,6 +87,10 @@ export class Lane implements MuxChannel {
   isSlow = false;
   /** When the link opened or last delivered bytes. */
   heardAt = Number.NEGATIVE_INFINITY;
+
+  /** The link gets padding until the channel has carried this many bytes. */
+  #warmAtBytes = 0;
+  #warmedAt = Number.NEGATIVE_INFINITY;
 
   constructor(number: number, options: ChannelOptions) {
     this.role = roleOf(number);
@@ -95,6 +113,19 @@ export class Lane implements MuxChannel {
     return ((this.carrier ?? this).link?.writeBytes ?? 0) - HEADER_ROOM_BYTES;
   }
 
+  get roomBytes(): number {
+    return (this.carrier ?? this).link?.roomBytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  get bytesPerMs(): number {
+    return (this.carrier ?? this).link?.bytesPerMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The bandwidth-delay product of the link's path. 0 if it is unknown. */
+  get productBytes(): number {
+    return Number.isFinite(this.bytesPerMs) ? this.bytesPerMs * this.baseRoundTripMs : 0;
+  }
+
   get patienceMs(): number {
     return TIMERS.lineSilentMs + 3 * this.roundTripMs;
   }
@@ -111,14 +142,13 @@ export class Lane implements MuxChannel {
     (this.carrier ?? this).link?.traffic?.addReceived(bytes);
   }
 
-  /** Writes padding if a bulk channel on a long path is idle and has not carried much yet. */
+  /** Writes padding if the channel is idle, and its new link has not carried enough yet. */
   warmUp(): void {
-    const isCold = this.role === "bulk" && this.channel.written < WARM_UP_BYTES;
-    const takesPadding = this.link?.capabilities.hasSegments !== false;
-    if (!isCold || !this.isReady || !takesPadding || this.baseRoundTripMs < LONG_PATH_MS) return;
-    const room = Math.min(this.writeBytes, WARM_UP_BYTES - this.channel.written);
-    const bytes = Math.ceil(room / PADDING.length) * PADDING.length;
-    this.write([Buffer.alloc(bytes, PADDING)], bytes);
+    const room = Math.min(this.writeBytes, this.#warmAtBytes - this.channel.written);
+    if (room <= 0 || !this.isReady) return;
+    const frame = this.link?.capabilities.followsPath === true ? PADDING : OLD_PADDING;
+    const bytes = Math.ceil(room / frame.length) * frame.length;
+    this.write([Buffer.alloc(bytes, frame)], bytes);
   }
 
   measure(): void {
@@ -139,8 +169,17 @@ export class Lane implements MuxChannel {
     this.baseRoundTripMs = Number.POSITIVE_INFINITY;
     this.measure();
     this.heardAt = this.#clock.nowMs();
+    this.#planWarmUp(link.capabilities);
     // Another link may have delivered more bytes since the other side reported `received`.
     this.channel.join(link, link.capabilities.hasSegments ? Math.max(received, this.channel.acknowledged) : received);
+  }
+
+  #planWarmUp({ hasSegments, followsPath }: LinkCapabilities): void {
+    const now = this.#clock.nowMs();
+    const isDue = this.role === "bulk" && hasSegments && now - this.#warmedAt >= TIMERS.warmUpEveryMs;
+    const bytes = isDue ? warmUpBytes(this.baseRoundTripMs, followsPath ? this.productBytes : 0) : 0;
+    this.#warmAtBytes = this.channel.written + bytes;
+    if (bytes > 0) this.#warmedAt = now;
   }
 
   /** Sends the unacknowledged bytes, and all further bytes, over another lane's link. */

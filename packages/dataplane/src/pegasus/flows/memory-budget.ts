@@ -65,6 +65,18 @@ export class MemoryBudget {
   }
 
   /**
+   * The memory that fast, long paths may use for windows above the usual size. It is used up well before memory is short.
+   */
+  get surplusBytes(): number {
+    return Math.max(0, (3 / 8) * this.#halfBytes - this.#receivedBytes);
+  }
+
+  /** The part of {@link surplusBytes} that no pool has been promised. */
+  get unpromisedSurplusBytes(): number {
+    return Math.max(0, this.surplusBytes - this.#promisedBytes);
+  }
+
+  /**
    * The window of a new flow. It falls faster than the free memory, so that thousands of stalled flows still leave some
    * memory free.
    */

@@ -9,13 +9,17 @@ import {
   SENT_DATA_BYTES,
   type Windows,
 } from "../frames/frame.ts";
+import { Burst } from "./burst.ts";
+import type { CreditPool } from "./credit-pool.ts";
 import type { Flow, FlowHandler } from "./flow.ts";
+import * as TIMERS from "./timers.ts";
 import { ReceiveWindow, SendWindow } from "./window.ts";
 
 /** The state of one flow in a mux: its queues, its windows and its ends. */
 
 /** The mux's interface for its flows. */
 export interface FlowMux {
+  readonly pool: Pick<CreditPool, "peerExtraWindow" | "mostExtraWindow">;
   /** The flow may have something to send. */
   wake(flow: MuxFlow): void;
   accept(flow: MuxFlow): void;
@@ -34,28 +38,15 @@ export interface FlowMux {
   isBacklogged(): boolean;
   nowMs(): number;
   roundTripMs(): number;
+  /** See {@link Flow.bytesPerMs}. */
+  bytesPerMs(): number;
 }
 
 const NO_REPORT: EndpointReport = { presence: "present", sendsKeepalives: false };
 
-const QUEUE_HIGH_BYTES = 4 * SENT_DATA_BYTES;
-const QUEUE_LOW_BYTES = 64 * 1024;
+/** The bounds of a flow's queue. A waiting writer continues when a quarter of the queue is left. */
+const QUEUE_BYTES = { least: 16 * 1024, most: 4 * SENT_DATA_BYTES } as const;
 const BACKLOGGED_READ_BYTES = 8 * 1024;
-/**
- * A flow becomes bulk if its current burst plus its queue exceed this size. The burst's size decays by {@link
- * BULK_BYTES_PER_MS} per millisecond.
- */
-const BULK_BYTES = 64 * 1024;
-const BULK_BYTES_PER_MS = 100;
-/** A message up to this size fits the window of a link that is mostly idle. */
-const SHORT_MESSAGE_BYTES = 4 * 1024;
-/**
- * A burst ends if the flow has had nothing to send for half a round trip, or for this long. Such a pause means that the
- * sender was waiting for a request.
- */
-const PAUSE_MS = 30;
-/** If a flow was bulk within this time, its small writes count as part of the transfer, not as interactive. */
-const AFTER_BULK_MS = 5000;
 
 /** A flow on a mux. The mux calls the methods that are not in {@link Flow}. */
 export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
@@ -81,10 +72,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #isReset = false;
   #isKnownToPeer: boolean;
   #sentBytes = 0;
-  /** Size of the current burst. */
-  #burstBytes = 0;
-  #burstAt = 0;
-  #bulkAt = Number.NEGATIVE_INFINITY;
+  readonly #burst = new Burst();
   /** Offset up to which the handler has received all data. */
   #receivedBytes = 0;
   /** Offset at which the other side ended its direction. */
@@ -130,12 +118,28 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   }
 
   get readBytes(): number {
-    return this.#mux.isBacklogged() ? BACKLOGGED_READ_BYTES : QUEUE_HIGH_BYTES;
+    return this.#mux.isBacklogged() ? BACKLOGGED_READ_BYTES : QUEUE_BYTES.most;
+  }
+
+  get bytesPerMs(): number {
+    return this.#mux.bytesPerMs();
+  }
+
+  get #queueLimit(): number {
+    if (this.#mux.isBacklogged()) return 1;
+    // The tunnel's packets are dropped if they find the queue full, because their sender cannot wait.
+    if ("type" in this.request) return QUEUE_BYTES.most;
+    return Math.min(QUEUE_BYTES.most, Math.max(QUEUE_BYTES.least, this.bytesPerMs * TIMERS.flowQueueMs));
+  }
+
+  /** A flow that the other side does not know yet uses the first channel, which a large window would clog. */
+  get #extraWindow(): number {
+    return this.#isKnownToPeer ? this.#mux.pool.peerExtraWindow : 0;
   }
 
   /** Queued bytes that the send window allows. */
   get sendableBytes(): number {
-    return Math.min(this.#queue.length, this.sendWindow.available);
+    return Math.min(this.#queue.length, this.sendWindow.availableWith(this.#extraWindow));
   }
 
   /**
@@ -143,17 +147,26 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
    * can overtake the OPEN.
    */
   get isBulk(): boolean {
-    return this.#isKnownToPeer && this.#burstBytes + this.#queue.length > BULK_BYTES;
+    return this.#isKnownToPeer && this.#burst.isBulk(this.#queue.length);
+  }
+
+  /** Whether the flow has more to send than a short message, and could send it as bulk data. */
+  get mayBecomeBulk(): boolean {
+    return this.#isKnownToPeer && !this.#burst.isShortMessage(this.#queue.length);
+  }
+
+  becomeBulk(): void {
+    this.#burst.promote();
   }
 
   /** Whether the flow may use a message channel. Its first bytes must stay behind its OPEN or ACCEPT. */
   get hasShortMessage(): boolean {
-    return this.#isKnownToPeer && this.#sentBytes > 0 && this.#burstBytes + this.#queue.length <= SHORT_MESSAGE_BYTES;
+    return this.#isKnownToPeer && this.#sentBytes > 0 && this.#burst.isShortMessage(this.#queue.length);
   }
 
   /** Whether a user is likely to be waiting for the data that the flow sent last. */
   get isInteractive(): boolean {
-    return this.#sentBytes > 0 && this.#burstAt - this.#bulkAt > AFTER_BULK_MS;
+    return this.#sentBytes > 0 && this.#burst.isInteractive;
   }
 
   get sentBytes(): number {
@@ -186,14 +199,12 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
       giveBack();
       return true;
     }
-    const pauseMs = Math.min(PAUSE_MS, this.#mux.roundTripMs() / 2);
-    if (this.#queue.length === 0 && this.#burstBytes > 0 && this.#mux.nowMs() - this.#burstAt > pauseMs)
-      this.#burstBytes = 0;
+    if (this.#queue.length === 0) this.#burst.resume(this.#mux.nowMs(), this.#mux.roundTripMs());
     const { heldBytes } = this.#queue;
     this.#queue.push({ bytes, giveBack });
     this.#mux.queued(this.#queue.heldBytes - heldBytes);
     this.#mux.wake(this);
-    const room = this.#mux.isBacklogged() ? 1 : Math.min(QUEUE_HIGH_BYTES, this.sendWindow.available);
+    const room = Math.min(this.#queueLimit, this.sendWindow.availableWith(this.#extraWindow));
     this.#isWriterWaiting = this.#queue.length >= room;
     return !this.#isWriterWaiting;
   }
@@ -256,12 +267,10 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const { heldBytes } = this.#queue;
     this.#queue.shift(most, take);
     this.#mux.queued(this.#queue.heldBytes - heldBytes);
-    this.sendWindow.spend(most);
+    this.sendWindow.spend(most, this.#extraWindow);
     this.#sentBytes += most;
-    const now = this.#mux.nowMs();
-    this.#burstBytes = Math.max(0, this.#burstBytes - (now - this.#burstAt) * BULK_BYTES_PER_MS) + most;
-    this.#burstAt = now;
-    if (this.isBulk) this.#bulkAt = now;
+    this.#burst.noteSent(most, this.#mux.nowMs());
+    if (this.isBulk) this.#burst.noteBulk();
   }
 
   finSent(): void {
@@ -270,7 +279,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
 
   /** Calls `writable` if a writer waits and the queue is short again. The mux calls this after each write. */
   notifyWritable(): void {
-    if (!this.#isWriterWaiting || this.#queue.length > (this.#mux.isBacklogged() ? 0 : QUEUE_LOW_BYTES)) return;
+    if (!this.#isWriterWaiting || this.#queue.length > this.#queueLimit / 4) return;
     this.#isWriterWaiting = false;
     this.#handler?.writable();
   }
@@ -291,7 +300,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     const isNew = offset >= this.#receivedBytes && this.#outOfOrder?.has(offset) !== true;
     if (!isNew || offset + bytes.length > (this.#endsAt ?? Number.POSITIVE_INFINITY))
       throw new ProtocolError("DATA is repeated or follows FIN");
-    this.receiveWindow.receive(bytes.length);
+    this.receiveWindow.receive(bytes.length, this.#mux.pool.mostExtraWindow);
     if (this.#isReset) return;
     this.#mux.buffered(bytes.length);
     if (offset === this.#receivedBytes) this.#passOn(piece);

@@ -25,6 +25,7 @@ import { CreditPool } from "./credit-pool.ts";
 import type { Flow } from "./flow.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import { type FlowMux, MuxFlow } from "./mux-flow.ts";
+import { PathShare } from "./path-share.ts";
 import { type MuxChannel, Scheduler } from "./scheduler.ts";
 
 /**
@@ -37,6 +38,8 @@ import { type MuxChannel, Scheduler } from "./scheduler.ts";
 export interface MuxOptions extends Clock {
   /** Round-trip time of the path to the other side; 0 if it is not known yet. */
   readonly roundTripMs: () => number;
+  /** The rate of the paths to the other side. Default: unknown, which counts as infinite. */
+  readonly bytesPerMs?: () => number;
   /** Shared by all sessions of the worker. */
   readonly memory: MemoryBudget;
   /**
@@ -72,7 +75,8 @@ const MIN_ROUND_TRIP_MS = 2;
 
 export class Mux {
   readonly #options: MuxOptions;
-  readonly #flowMux: FlowMux = this.#createFlowMux();
+  readonly #flowMux: FlowMux;
+  readonly #share = new PathShare();
   readonly #flowsById = new Map<number, MuxFlow>();
   readonly #pool: CreditPool;
   readonly #scheduler: Scheduler;
@@ -89,9 +93,11 @@ export class Mux {
       memory,
       nowMs,
       roundTripMs: () => this.#roundTripMs,
+      hasFlows: () => this.#flowsById.size > 0,
       send: (frame) => this.#scheduler.sendControl(frame),
     });
     this.#scheduler = new Scheduler({ defer, onStuck, pool: this.#pool, onOver: (flow) => this.#forget(flow) });
+    this.#flowMux = this.#createFlowMux();
   }
 
   /** The memory of the bytes that wait for readers or for a link. */
@@ -147,13 +153,18 @@ export class Mux {
     this.#pool.returnUnused();
   }
 
+  /** Asks the other side for the windows that a path with this bandwidth-delay product needs. */
+  announceNeed(productBytes: number): void {
+    if (this.#capabilities?.followsPath === true) this.#pool.announceNeed(productBytes);
+  }
+
   /** Opens a flow. Its data may follow at once, up to its initial window. */
   open<R extends FlowRequest>(request: R): Flow<R> {
     this.#highestId += 1;
     const { windows } = this.#pool;
     const flow = new MuxFlow(this.#highestId, request, this.#flowMux, false, windows);
-    this.#flowsById.set(flow.id, flow);
     this.#scheduler.sendOpen(encodeOpen(flow.id, request, windows));
+    this.#add(flow);
     return flow;
   }
 
@@ -172,6 +183,7 @@ export class Mux {
     if (this.#isClosed) return;
     switch (frame.type) {
       case "ack":
+      case "padding":
         return;
       case "goaway":
         this.#options.onGoaway?.();
@@ -191,6 +203,12 @@ export class Mux {
         return;
       case "return":
         this.#pool.takeBack(frame.bytes);
+        return;
+      case "need":
+        this.#pool.receiveNeed(frame.bytes);
+        return;
+      case "extra":
+        this.#pool.peerExtraWindow = frame.bytes;
         return;
       case "open":
         this.#receiveOpen(frame);
@@ -238,7 +256,7 @@ export class Mux {
     this.#highestId = flowId;
     if (this.#flowsById.size >= 2 * MAX_FLOWS) throw new ProtocolError("too many flows are half-closed");
     const flow = new MuxFlow(flowId, request, this.#flowMux, true, windows);
-    this.#flowsById.set(flowId, flow);
+    this.#add(flow);
     if (this.#flowsById.size > MAX_FLOWS) flow.reset("overloaded");
     else onOpen(flow);
   }
@@ -312,6 +330,11 @@ export class Mux {
     this.#flowMux.reset(flow, code);
   }
 
+  #add(flow: MuxFlow): void {
+    this.#flowsById.set(flow.id, flow);
+    if (this.#pool.isNeeded) this.#pool.refill();
+  }
+
   #forget(flow: MuxFlow): void {
     this.#flowsById.delete(flow.id);
     this.#scheduler.dequeue(flow);
@@ -319,11 +342,14 @@ export class Mux {
   }
 
   #createFlowMux(): FlowMux {
+    const { bytesPerMs = () => Number.POSITIVE_INFINITY, nowMs } = this.#options;
     return {
+      pool: this.#pool,
+      bytesPerMs: () => this.#share.of(bytesPerMs(), this.#scheduler.waitingTransfers, nowMs()),
       wake: (flow) => this.#scheduler.wake(flow),
       accept: (flow) => this.#scheduler.sendDelayed(encodeAccept(flow.id)),
       credit: ({ id, receiveWindow: window }, outOfOrderBytes) => {
-        const { memory, nowMs } = this.#options;
+        const { memory } = this.#options;
         const now = nowMs();
         const bytes = window.credit(outOfOrderBytes, now, this.#roundTripMs, memory.largestWindow(window, now));
         if (bytes === 0) return;
@@ -352,7 +378,7 @@ export class Mux {
         this.#options.memory.addReceived(bytes);
         if (bytes > 0 && !this.#pool.isUsed && this.#options.memory.isExceeded) this.#resetLargestFlow();
       },
-      nowMs: () => this.#options.nowMs(),
+      nowMs,
       roundTripMs: () => this.#roundTripMs,
       isBacklogged: () => this.#options.memory.isBacklogged,
     };

@@ -1,3 +1,4 @@
+import { SHORTEST_PATH_MS } from "../../base/timing/pegasus.ts";
 import { keep, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import { ByteQueue } from "../buffers/byte-queue.ts";
 import { encodeDataHeader, encodeFin, SENT_DATA_BYTES } from "../frames/frame.ts";
@@ -24,6 +25,8 @@ export interface MuxChannel {
   readonly roundTripMs?: number;
   /** The maximum number of bytes to write at once. */
   readonly writeBytes: number;
+  /** The bytes that can leave without waiting for an acknowledgement. Reading it takes a system call. */
+  readonly roomBytes?: number;
   /** Copies the pieces and sends them in order. `bytes` is their total length. */
   write(pieces: readonly Buffer[], bytes: number): void;
   /** Called after a write with data of flows. `isInteractive`: one of the flows is interactive. */
@@ -69,6 +72,11 @@ export class Scheduler {
     if (channel.role === "first") this.#first = channel;
     if (channel.role === "bulk") this.#bulkChannels.push(channel);
     this.#queueByChannel.set(channel, channel.role === "bulk" ? this.#bulkFlows : new Set());
+  }
+
+  /** The number of flows that wait for a bulk channel. */
+  get waitingTransfers(): number {
+    return this.#bulkFlows.size;
   }
 
   /** The number of flows that have sent a short message since the last call. */
@@ -121,12 +129,21 @@ export class Scheduler {
   }
 
   #channelFor(flow: MuxFlow): MuxChannel | "bulk" | undefined {
+    if (!flow.isBulk && flow.mayBecomeBulk && this.#isBulkSooner(flow.sendableBytes)) flow.becomeBulk();
     if (flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp)) return "bulk";
     if (!flow.hasShortMessage) return this.#first;
     if (this.#messageSenders.size < MOST_COUNTED_SENDERS) this.#messageSenders.add(flow.id);
     // Keep a flow on the same channel, so that its next packet reveals the loss of its previous packet.
     const channels = this.#messageChannels;
     return channels.length === 0 ? this.#first : channels[flow.id % channels.length];
+  }
+
+  /** Whether these bytes would wait a round trip for the first channel's congestion window, while a bulk channel is free. */
+  #isBulkSooner(bytes: number): boolean {
+    const first = this.#first;
+    if (this.#bulkFlows.size > 0 || (first?.roundTripMs ?? 0) < SHORTEST_PATH_MS) return false;
+    const hasRoom = (channel: MuxChannel | undefined): boolean => (channel?.roomBytes ?? bytes) >= bytes;
+    return !hasRoom(first) && this.#bulkChannels.some((channel) => channel.isReady && hasRoom(channel));
   }
 
   dequeue(flow: MuxFlow): void {

@@ -1,3 +1,4 @@
+import { PATH_PROFILES, type PathProfile } from "../../base/timing/path-profiles.ts";
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { type OpenRequest, ProtocolError } from "../frames/frame.ts";
 import { segmentReader } from "./channel.ts";
@@ -16,14 +17,14 @@ import * as TIMERS from "./timers.ts";
  */
 
 export interface SessionOptions
-  extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds" | "isResting"> {
+  extends Pick<MuxOptions, "memory" | "onOpen" | "onGoaway" | "onAbort" | "lostServiceIds"> {
   /** A random id, chosen by the dialling side. */
   readonly id: string;
   readonly clock: Clock;
   /** Whether the session is long-lived, so that warming up its links is worthwhile. */
   readonly isKept?: boolean;
-  /** Whether either end pays for each byte. The session then sends no padding. */
-  readonly isMetered?: () => boolean;
+  /** Default: the profile of an active path. */
+  readonly profile?: () => PathProfile;
   /** Called if many flows send short messages over a lossy path, with the number of message channels that they need. */
   readonly onCrowded?: (channels: number) => void;
   /** @param lost the connections that were open, and have been reset on this side. */
@@ -48,7 +49,7 @@ export class Session {
   #watchedFrom: number | undefined;
   #cancelEnd: (() => void) | undefined;
   #cancelWatch: (() => void) | undefined;
-  #cancelReturn: (() => void) | undefined;
+  #cancelReview: (() => void) | undefined;
   #roundTripMs = 0;
   #measuredAt = Number.NEGATIVE_INFINITY;
   #lostServiceIds: readonly string[] = [];
@@ -65,6 +66,8 @@ export class Session {
       after: options.clock.after,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
+      bytesPerMs: () => this.#bytesPerMs,
+      isResting: () => this.#isResting,
       checkPath: (nowMs, withinMs) => this.#checkPath(nowMs, withinMs),
       onStuck: () => this.close("the other side does not read its control frames"),
       onPong: (serviceIds) => {
@@ -129,6 +132,7 @@ export class Session {
     this.#cancelEnd = undefined;
     if (at > 1 && lane.role === "bulk" && usesSeveralUplinks && this.#watchedFrom === undefined) this.#beginWatching();
     this.#rearrange();
+    this.#announceNeed();
     const receive: Receiver = hasSegments
       ? segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes))
       : (chunk) => lane.channel.receive(chunk);
@@ -150,7 +154,7 @@ export class Session {
   close(reason: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    for (const cancel of [this.#cancelEnd, this.#cancelWatch, this.#cancelReturn]) cancel?.();
+    for (const cancel of [this.#cancelEnd, this.#cancelWatch, this.#cancelReview]) cancel?.();
     const lost = this.mux.connections;
     this.mux.close();
     for (const lane of this.#lanes) {
@@ -166,7 +170,7 @@ export class Session {
    */
   #checkPath(nowMs: number, withinMs: number): boolean {
     if (this.#pingedAt > this.#receivedAt) return nowMs - this.#pingedAt < TIMERS.silenceMs + 3 * this.#roundTripMs;
-    if (this.isUp && this.#options.isResting?.() === true) return true;
+    if (this.isUp && this.#isResting) return true;
     if (nowMs - this.#receivedAt >= (this.isUp ? withinMs : TIMERS.silenceMs)) {
       this.#pingedAt = nowMs;
       this.mux.ping();
@@ -178,13 +182,30 @@ export class Session {
   #begin(capabilities: LinkCapabilities): LinkCapabilities {
     if (capabilities.hasSegments) for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
     this.mux.begin(capabilities);
-    if (capabilities.poolsCredit) this.#returnCredit();
+    if (capabilities.poolsCredit) this.#reviewCredit();
     return capabilities;
   }
 
-  #returnCredit(): void {
-    this.#cancelReturn = this.#options.clock.after(TIMERS.returnCreditEveryMs, () => this.#returnCredit());
+  get #isResting(): boolean {
+    return this.#options.profile?.() === PATH_PROFILES.resting;
+  }
+
+  /** The rate of the bulk channels together, or of the first channel while it carries the bulk data. */
+  get #bytesPerMs(): number {
+    let sum: number | undefined;
+    for (const lane of this.#lanes) if (lane.role === "bulk" && lane.isUp) sum = (sum ?? 0) + lane.bytesPerMs;
+    return sum ?? this.#first.bytesPerMs;
+  }
+
+  #reviewCredit(): void {
+    this.#cancelReview = this.#options.clock.after(TIMERS.reviewCreditEveryMs, () => this.#reviewCredit());
+    this.#announceNeed();
     this.mux.returnUnusedCredit();
+  }
+
+  #announceNeed(): void {
+    const bulk = this.#lanes.filter(({ role, isUp }) => role === "bulk" && isUp);
+    if (bulk.length > 0) this.mux.announceNeed(bulk.reduce((sum, lane) => sum + lane.productBytes, 0));
   }
 
   #beginWatching(): void {
@@ -301,7 +322,7 @@ export class Session {
       },
       onReady: () => {
         this.mux.resume(lane);
-        if (this.#options.isKept === true && this.#options.isMetered?.() !== true) lane.warmUp();
+        if (this.#options.isKept === true && this.#options.profile?.().hasSpareBytes !== false) lane.warmUp();
       },
       onWaiting: () => this.#watchSoon(),
     });

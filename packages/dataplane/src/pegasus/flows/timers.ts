@@ -1,5 +1,5 @@
 // Pegasus's timeouts, intervals and delays, read as `TIMERS.name`. Thresholds for a path's round trip are defined next
-// to their algorithms.
+// to their algorithms. The intervals that depend on a path's state are in base/timing/path-profiles.ts.
 
 // Sessions and their channels.
 /** A session ends after this time without a link. */
@@ -10,7 +10,13 @@ export const ackDelayMs = 3000;
 export const fewBytesAckDelayMs = 30_000;
 export const delayedWriteMs = 2;
 export const measureRoundTripEveryMs = 200;
-export const returnCreditEveryMs = 2000;
+/** How often a session returns unused credit, and tells the other side which window its path needs. */
+export const reviewCreditEveryMs = 2000;
+/** A flow's queue holds the bytes that its share of the path carries in this time. */
+export const flowQueueMs = 25;
+export const sharePeriodMs = 1000;
+/** A channel sends padding over at most one new link in this time. */
+export const warmUpEveryMs = 10 * 60_000;
 /** A flow's window counts against the memory budget for this long after its last credit. */
 export const windowBusyMs = 1000;
 /** With several uplinks: how soon data is acknowledged, and how often the links are checked. */
@@ -35,17 +41,13 @@ export const acceptHandshakeMs = 5000;
 export const prefaceReplyMs = 4000;
 /** How long a worker waits for its parent's help with a socket. The link then gets the host's usual buffers. */
 export const linkSocketWaitMs = 1000;
-export const linkKeepAliveMs = 5000;
-/** The shortest and the longest silence before a keepalive on a link that only has to keep its mapping in NATs. */
-export const natKeepAliveMs = 15_000;
+/** A link that fails sooner says nothing about its path. */
+export const linkSettledMs = 5000;
+/** The longest silence before a keepalive on a link that only has to keep its mapping in NATs. */
 export const natKeepAliveLongestMs = 240_000;
 /** The silence before a keepalive at the accepting end, which only has to notice eventually that the link is gone. */
 export const acceptedKeepAliveMs = 900_000;
-/**
- * On a resting metered path: the silence before the first keepalive of the watched link, and the time between
- * unanswered keepalives.
- */
-export const meteredKeepAliveMs = 95_000;
+/** The time between unanswered keepalives. */
 export const keepAliveRetryMs = 1000;
 export const slowKeepAliveRetryMs = 4000;
 /**
@@ -67,22 +69,14 @@ export const nextAddressMs = 250;
 /** The link port gets this head start, because a link through the agent is slower. */
 export const sharedPortAfterMs = 600;
 export const redialFirstMs = 200;
-export const redialLongestMs = 10_000;
 /** The longest delay while flows wait for a link. */
 export const redialUrgentMs = 1000;
 /** How soon a sleeping link is dialled when a flow waits for it. */
 export const redialWakeMs = 100;
-export const meteredRedialLongestMs = 45_000;
 export const dialBetterLinkEveryMs = 20_000;
-/** On a metered path, `dialBetterLinkEveryMs` grows up to this interval. */
-export const meteredBetterLinkLongestMs = 30 * 60_000;
 /** A reverse dial waits this long, because the peer's own dial usually succeeds sooner. */
 export const reverseDialFirstMs = 300;
 export const reverseDialLongestMs = 30_000;
-/**
- * A peer that comes back online and cannot dial waits at most this long for a reverse dial, if the retry budget allows.
- */
-export const reverseRetryLongestMs = 4000;
 /** The longest interval between the reverse links that are dialled to find the peer's other workers. */
 export const reverseOfferLongestMs = 1000;
 /** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
@@ -101,8 +95,6 @@ export const stunGatherMs = 300;
 export const stunAnswerMs = 3000;
 export const punchAskEveryMs = 100;
 export const punchOfferFirstMs = 5000;
-export const punchOfferLongestMs = 60_000;
-export const meteredPunchOfferLongestMs = 60 * 60_000;
 export const punchRenewEveryMs = 1000;
 export const punchProvenMs = 5000;
 /** Limits a peer's requests to punch, so that it cannot make this host flood the addresses that it names. */

@@ -23,12 +23,18 @@ export class SendWindow {
 
   /** Bytes that may be sent now. */
   get available(): number {
-    return this.isHeld ? 0 : this.#available;
+    return this.availableWith(0);
+  }
+
+  /** Bytes that may be sent now, if the receiver allows `extraBytes` beyond the credit. */
+  availableWith(extraBytes: number): number {
+    return this.isHeld ? 0 : Math.max(0, this.#available + extraBytes);
   }
 
   /** @throws RangeError if `bytes` exceeds the available credit, which is a bug in the caller. */
-  spend(bytes: number): void {
-    if (bytes > this.#available) throw new RangeError(`${bytes} bytes sent on a credit of ${this.#available}`);
+  spend(bytes: number, extraBytes = 0): void {
+    if (bytes > this.#available + extraBytes)
+      throw new RangeError(`${bytes} bytes sent on a credit of ${this.#available}`);
     this.#available -= bytes;
   }
 
@@ -42,7 +48,7 @@ export class SendWindow {
 
 export class ReceiveWindow {
   #size: number;
-  /** Credit for bytes that have not arrived yet. */
+  /** Credit for bytes that have not arrived yet. Negative if the sender has used an extra window. */
   #granted: number;
   #buffered = 0;
   /** When the last quarter of the window was complete, and the bytes that have arrived since. */
@@ -69,9 +75,9 @@ export class ReceiveWindow {
     return this.#size;
   }
 
-  /** @throws ProtocolError if the sender exceeds its credit. */
-  receive(bytes: number): void {
-    if (bytes > this.#granted) throw new ProtocolError("DATA exceeds its credit");
+  /** @throws ProtocolError if the sender exceeds its credit by more than `extraBytes`. */
+  receive(bytes: number, extraBytes = 0): void {
+    if (bytes > this.#granted + extraBytes) throw new ProtocolError("DATA exceeds its credit");
     this.#granted -= bytes;
     this.#buffered += bytes;
     this.#arrived += bytes;

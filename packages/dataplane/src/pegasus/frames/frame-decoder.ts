@@ -8,6 +8,7 @@ import {
   HEADER_BYTES,
   INITIAL_WINDOW_BYTES,
   MAX_DATA_BYTES,
+  MAX_PADDING_BYTES,
   MAX_PONG_SERVICES,
   MIN_WINDOW_BYTES,
   OFFSET_BYTES,
@@ -27,7 +28,9 @@ const MAX_OPEN_BYTES = 128;
 const SERVICE_ID_BYTES = 30;
 /** The types of frames that have no flow id. */
 const SESSION_TYPES: ReadonlySet<number> = new Set(
-  (["ack", "goaway", "ping", "pong", "pool", "return", "abort"] as const).map((name) => TYPES[name]),
+  (["ack", "goaway", "ping", "pong", "pool", "return", "abort", "need", "extra", "padding"] as const).map(
+    (name) => TYPES[name],
+  ),
 );
 const codesByNumber: ReadonlyMap<number, ResetCode> = new Map(
   Object.entries(RESET_CODES).map(([code, number]) => [number, code as ResetCode]),
@@ -114,7 +117,11 @@ function payloadBounds(type: number): readonly [number, number] {
       return [POOL_BYTES, POOL_BYTES];
     case TYPES.credit:
     case TYPES.return:
+    case TYPES.need:
+    case TYPES.extra:
       return [4, 4];
+    case TYPES.padding:
+      return [0, MAX_PADDING_BYTES];
     case TYPES.reset:
     case TYPES.ending:
       return [1, 1];
@@ -162,6 +169,12 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
       return { type: "pool", bytes: payload.readUInt32BE(0), startWindow: decodeWindow(payload, 4) };
     case TYPES.return:
       return { type: "return", bytes: payload.readUInt32BE(0) };
+    case TYPES.need:
+      return { type: "need", bytes: payload.readUInt32BE(0) };
+    case TYPES.extra:
+      return { type: "extra", bytes: payload.readUInt32BE(0) };
+    case TYPES.padding:
+      return { type: "padding" };
     case TYPES.accept:
       return { type: "accept", flowId };
     case TYPES.hold:

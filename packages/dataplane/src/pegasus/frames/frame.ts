@@ -55,6 +55,11 @@ export type Frame =
   | ({ readonly type: "pool" } & PoolGrant)
   /** The sender returns unused credit of the pool. */
   | { readonly type: "return"; readonly bytes: number }
+  /** The window that fills the sender's path. */
+  | { readonly type: "need"; readonly bytes: number }
+  /** From now on, each accepted flow may exceed its credit by this many bytes. */
+  | { readonly type: "extra"; readonly bytes: number }
+  | { readonly type: "padding" }
   /** A connection of an earlier session was lost, and the receiver's end may not know it. The flow id is 0. */
   | { readonly type: "abort"; readonly request: OpenRequest }
   | ({ readonly type: "endpoint"; readonly flowId: number } & EndpointReport)
@@ -98,6 +103,8 @@ export const FIN_BYTES = OFFSET_BYTES + 1;
 export const MAX_DATA_BYTES = 64 * 1024;
 /** Four frames of this size plus a segment header just fit into 256 KiB, so they fill whole TLS records. */
 export const SENT_DATA_BYTES = MAX_DATA_BYTES - 19;
+/** The decoder copies a frame that arrives in parts, so padding comes in small frames. */
+export const MAX_PADDING_BYTES = 4 * 1024;
 export const MAX_PONG_SERVICES = 1000;
 
 export const TYPES = {
@@ -118,6 +125,9 @@ export const TYPES = {
   endpoint: 15,
   abort: 16,
   ending: 17,
+  need: 18,
+  extra: 19,
+  padding: 20,
 } as const;
 
 export function encodeAck(received: number): Buffer {
@@ -166,9 +176,19 @@ export function encodePool({ bytes, startWindow }: PoolGrant): Buffer {
 }
 
 export function encodeReturn(bytes: number): Buffer {
-  const frame = header(TYPES.return, 0, 4, 4);
-  frame.writeUInt32BE(bytes, HEADER_BYTES);
-  return frame;
+  return withAmount(TYPES.return, 0, bytes);
+}
+
+export function encodeNeed(bytes: number): Buffer {
+  return withAmount(TYPES.need, 0, bytes);
+}
+
+export function encodeExtra(bytes: number): Buffer {
+  return withAmount(TYPES.extra, 0, bytes);
+}
+
+export function encodePadding(): Buffer {
+  return header(TYPES.padding, 0, MAX_PADDING_BYTES, MAX_PADDING_BYTES).fill(0, HEADER_BYTES);
 }
 
 export function encodeAccept(flowId: number): Buffer {
@@ -180,9 +200,7 @@ export function encodeHold(flowId: number): Buffer {
 }
 
 export function encodeCredit(flowId: number, bytes: number): Buffer {
-  const frame = header(TYPES.credit, flowId, 4, 4);
-  frame.writeUInt32BE(bytes, HEADER_BYTES);
-  return frame;
+  return withAmount(TYPES.credit, flowId, bytes);
 }
 
 export function encodeFin(flowId: number, offset: number, isBroken = false): Buffer {
@@ -223,6 +241,12 @@ function writeHeader(frame: Buffer, type: number, flowId: number, length: number
   frame.writeUInt8(type, 0);
   frame.writeUIntBE(length, 1, 3);
   frame.writeUIntBE(flowId, 4, 6);
+  return frame;
+}
+
+function withAmount(type: number, flowId: number, bytes: number): Buffer {
+  const frame = header(type, flowId, 4, 4);
+  frame.writeUInt32BE(bytes, HEADER_BYTES);
   return frame;
 }
 

@@ -4,7 +4,7 @@ import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
 import { fdOf } from "./node-internals.ts";
 import { SocketKeepalive } from "./socket-keepalive.ts";
-import { TlsLink } from "./tls-link.ts";
+import { isForwardedByAgent, TlsLink } from "./tls-link.ts";
 
 /** The TLS handshake of a link: its settings, and what it proves. */
 
@@ -43,6 +43,7 @@ export function authenticatedSocketOf(socket: TLSSocket, where: string): Authent
     keepalive,
     fingerprint,
     where,
+    ...(kind === "reverse" && isForwardedByAgent(socket) ? { isShared: true } : {}),
     open: (handlers) => new TlsLink({ ...handlers, socket, fingerprint, keepalive }),
     hold: (onClosed) => void socket.once("close", onClosed),
     close: () => void socket.destroy(),

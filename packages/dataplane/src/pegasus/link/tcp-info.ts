@@ -1,13 +1,13 @@
 import type net from "node:net";
 import { libc } from "../../linux/libc.ts";
 import type { FlightSample } from "./congestion/flight-meter.ts";
-import type { PathModel, PathSample } from "./congestion/rate-limit.ts";
+import type { BbrModel, PathSample } from "./congestion/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";
 
 /** Reads the kernel's measurements of a TCP connection (tcp(7)). */
 
 /** Reads struct tcp_bbr_info. Undefined if the connection has ended or does not use BBR. */
-export function modelOf(socket: net.Socket): PathModel | undefined {
+export function modelOf(socket: net.Socket): BbrModel | undefined {
   const fd = fdOf(socket);
   infoLength.writeUInt32LE(info.length);
   if (fd === undefined || libc().getsockopt(fd, IPPROTO_TCP, TCP_CC_INFO, info, infoLength) !== 0) return undefined;
@@ -29,6 +29,10 @@ export interface PathMeasure extends PathSample, FlightSample {
   /** Whether the other side has acknowledged everything. */
   readonly isIdle: boolean;
   readonly unsentBytes: number;
+  /** The segments that were retransmitted, or wait for their retransmission. */
+  readonly lostSegments: number;
+  /** The congestion window. */
+  readonly windowBytes: number;
   /** The time since the last data was sent, and the retransmission timeout. */
   readonly silentMs: number;
   readonly timeoutMs: number;
@@ -52,10 +56,12 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
     deliveredPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
     lostShare: info.readUInt32LE(LOST_AT) / Math.max(FEWEST_PACKETS, info.readUInt32LE(UNACKED_AT)),
+    lostSegments: info.readUInt32LE(RESENT_AT) + info.readUInt32LE(LOST_AT) - info.readUInt32LE(RETRANSMITTING_AT),
     isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
     leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
     unsentBytes: info.readUInt32LE(NOTSENT_AT),
     segmentBytes: info.readUInt32LE(MSS_AT),
+    windowBytes: info.readUInt32LE(WINDOW_AT) * info.readUInt32LE(MSS_AT),
     inFlightBytes: (info.readUInt32LE(UNACKED_AT) - notOnPath) * info.readUInt32LE(MSS_AT),
     sentBytes: info.readUIntLE(BYTES_SENT_AT, 6) - info.readUIntLE(BYTES_RESENT_AT, 6),
     acknowledgedBytes: info.readUIntLE(BYTES_ACKED_AT, 6),
@@ -82,6 +88,7 @@ const LOST_AT = 32;
 const RETRANSMITTING_AT = 36;
 const LAST_SENT_AT = 44;
 const RTT_AT = 68;
+const WINDOW_AT = 80;
 const RESENT_AT = 100;
 const PACING_AT = 104;
 const BYTES_ACKED_AT = 120;

@@ -9,13 +9,14 @@ import { ProtocolError } from "../frames/frame.ts";
 import type { LinkHandlers } from "../peers/network.ts";
 import { BurstAllowance } from "./congestion/burst-allowance.ts";
 import { FlightGate } from "./congestion/flight-gate.ts";
-import { RateLimit } from "./congestion/rate-limit.ts";
-import { StaleEstimate } from "./congestion/stale-estimate.ts";
+import type { PathRate } from "./congestion/path-rate.ts";
+import { LinkPacing } from "./link-pacing.ts";
 import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
-import { limitRate, limitUnsent, setPriority, tuneLinkSocket, withoutPacing } from "./socket.ts";
+import { pathRateOf } from "./path-rates.ts";
+import { limitUnsent, setPriority, tuneLinkSocket, withoutPacing } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
-import { measurePath, modelOf, type PathMeasure } from "./tcp-info.ts";
+import { measurePath, type PathMeasure } from "./tcp-info.ts";
 
 /** An authenticated TLS connection between two Pegasus workers, and its settings. */
 
@@ -54,6 +55,7 @@ export class TlsLink implements PeerLink {
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
   readonly isRelayed: boolean;
   readonly traffic: TrafficCounter;
+  readonly #isIndirect: boolean;
   readonly #options: LinkOptions;
   readonly #socket: TLSSocket;
   #preface: Buffer = Buffer.alloc(0);
@@ -61,11 +63,10 @@ export class TlsLink implements PeerLink {
   #unsentBytes = 0;
   #writeBytes = MIN_UNSENT_BYTES / 2;
   #adaptedAt = 0;
-  readonly #rateLimit = new RateLimit();
-  readonly #staleEstimate = new StaleEstimate();
+  /** Both are undefined if the kernel knows nothing of the path. */
+  readonly #rate: PathRate | undefined;
+  readonly #pacing: LinkPacing | undefined;
   readonly #gate = new FlightGate(() => measurePath(this.#socket));
-  /** Runs while the rate is limited. */
-  #limitTimer: NodeJS.Timeout | undefined;
   /** Present if the link carries small flows. */
   #bursts: BurstAllowance | undefined;
   #leastRoundTripMs = 0;
@@ -82,19 +83,24 @@ export class TlsLink implements PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
+    this.#isIndirect = this.isRelayed || isForwardedByAgent(options.socket);
     const version = LINK_VERSIONS.find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`));
     this.capabilities = capabilitiesOf(version ?? LINK_VERSIONS[0]);
     this.localAddress = withoutMapping(options.socket.localAddress);
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;
+    this.#rate = this.#findRate();
+    this.#pacing = this.#rate && new LinkPacing(this.#socket, this.#rate);
     this.#listen();
+  }
+
+  get bytesPerMs(): number {
+    return this.#rate?.bytesPerMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Round-trip time of the path, as the kernel measured it. */
   get roundTripMs(): number {
-    // The agent forwards links from its own port to the loopback address.
-    const isIndirect = this.isRelayed || this.localAddress === "127.0.0.1";
-    return isIndirect ? TLS_LINK_TIMING.indirectRoundTripMs : (measurePath(this.#socket)?.roundTripMs ?? 0);
+    return this.#isIndirect ? TLS_LINK_TIMING.indirectRoundTripMs : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
 
   get segments(): PathMeasure["segments"] {
@@ -111,9 +117,16 @@ export class TlsLink implements PeerLink {
     return Math.min(this.#writeBytes, this.#gate.roomBytes);
   }
 
+  /** Leaves one segment to the headers of TLS and of the frames. */
+  get roomBytes(): number {
+    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
+    if (path === undefined) return Number.POSITIVE_INFINITY;
+    return path.unsentBytes > 0 ? 0 : path.windowBytes - path.inFlightBytes - path.segmentBytes;
+  }
+
   /** Calls `written` when the link can accept the next write. The bytes must not change until then. */
   write(bytes: Buffer, written: () => void = () => {}): void {
-    if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt();
+    if (performance.now() - this.#adaptedAt > TIMERS.adaptLinkEveryMs) this.#adapt(bytes.length);
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
     this.#options.keepalive?.beforeWrite();
@@ -128,6 +141,7 @@ export class TlsLink implements PeerLink {
 
   carrySmallFlows(): void {
     this.#bursts = new BurstAllowance();
+    if (this.#pacing !== undefined) this.#pacing.isBulk = false;
     setPriority(this.#socket, SMALL_FLOWS_PRIORITY);
   }
 
@@ -137,7 +151,7 @@ export class TlsLink implements PeerLink {
 
   /** Undefined if the kernel knows nothing of the path. */
   takeSample(): LinkSample | undefined {
-    const path = this.localAddress === "127.0.0.1" ? undefined : measurePath(this.#socket);
+    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
     if (path?.isIdle !== false) busyLinks.delete(this);
     if (path === undefined || this.remoteAddress === undefined) return undefined;
     const { bytes, isBacklogged } = this.#sampled;
@@ -149,9 +163,10 @@ export class TlsLink implements PeerLink {
       duplicated: path.duplicatedSegments,
     };
     this.#counted = counted;
+    const rate = this.#rate;
     return {
       fingerprint: this.fingerprint,
-      address: this.remoteAddress.replace(/%.*/, ""),
+      address: withoutZone(this.remoteAddress),
       bytes,
       roundTripMs: path.roundTripMs,
       baseMs: path.leastRoundTripMs,
@@ -161,6 +176,7 @@ export class TlsLink implements PeerLink {
       resent: Math.max(0, counted.resent - before.resent),
       duplicated: Math.max(0, counted.duplicated - before.duplicated),
       isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#gate.isHolding,
+      rate: rate && { localAddress: this.localAddress ?? "", bytesPerMs: rate.bytesPerMs, isLimit: rate.isLimit },
     };
   }
 
@@ -196,13 +212,13 @@ export class TlsLink implements PeerLink {
   }
 
   /** Sizes the kernel's unsent data so that the link keeps sending if a busy host schedules this process late. */
-  #adapt(): void {
+  #adapt(writeBytes: number): void {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
     this.#leastRoundTripMs = path.leastRoundTripMs;
     this.#sampled.isBacklogged ||= path.unsentBytes > 0;
-    this.#limitRate(path);
+    this.#pacing?.adapt(path, this.#adaptedAt, writeBytes);
     const ms = Math.min(TLS_LINK_TIMING.maxUnsentMs, Math.max(TLS_LINK_TIMING.minUnsentMs, path.roundTripMs));
     const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;
@@ -211,21 +227,13 @@ export class TlsLink implements PeerLink {
     limitUnsent(this.#socket, bytes);
   }
 
-  #limitRate(path: PathMeasure): void {
-    // Limit a link of small flows only if it has a backlog. BBR's rate for it only reflects the flows' demand, and a
-    // queue that a download builds must not slow these flows.
-    const isLimited = this.#bursts === undefined ? !path.isIdle : path.unsentBytes >= MIN_UNSENT_BYTES;
-    const model = isLimited ? modelOf(this.#socket) : undefined;
-    const isWaiting = this.#bursts === undefined && path.unsentBytes > 0;
-    if (model && isWaiting && this.#staleEstimate.needsRestart(model, path, this.#adaptedAt))
-      // The switch to another algorithm and back restarts BBR.
-      withoutPacing(this.#socket, () => {});
-    const limit = model && this.#rateLimit.next(model, path, this.#adaptedAt);
-    if (limit !== undefined || this.#limitTimer !== undefined) limitRate(this.#socket, limit);
-    clearTimeout(this.#limitTimer);
-    // Keep adapting on a timer, because a slow link writes too rarely to notice BBR's next probe.
-    this.#limitTimer =
-      limit === undefined ? undefined : setTimeout(() => this.#adapt(), TIMERS.adaptLinkEveryMs).unref();
+  #findRate(): PathRate | undefined {
+    const { fingerprint, localAddress, remoteAddress } = this;
+    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
+    if (path === undefined || localAddress === undefined || remoteAddress === undefined) return undefined;
+    const rate = pathRateOf({ fingerprint, localAddress, address: withoutZone(remoteAddress) });
+    rate.confirm(path.leastRoundTripMs);
+    return rate;
   }
 
   #receive(chunk: Buffer): void {
@@ -247,6 +255,12 @@ export class TlsLink implements PeerLink {
     if (bytes.length > prefaceBytes) this.#receive(bytes.subarray(prefaceBytes));
   }
 }
+
+/** The agent forwards links from its own port to the loopback address. */
+export const isForwardedByAgent = ({ localAddress }: TLSSocket): boolean =>
+  withoutMapping(localAddress) === "127.0.0.1";
+
+const withoutZone = (address: string): string => address.replace(/%.*/, "");
 
 /** A dual-stack listener reports IPv4 addresses as IPv4-mapped IPv6 addresses. Returns the plain form. */
 const withoutMapping = (address: string | undefined): string | undefined => address?.replace(/^::ffff:(?=\d+\.)/, "");

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import { type PathProfile, profileOf } from "../../base/timing/path-profiles.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { type Endpoint, formatEndpoint } from "../frames/frame.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";
@@ -29,8 +30,7 @@ export interface HolePunchOptions {
   readonly stunServers: () => readonly Endpoint[];
   /** The tunnel's port at each address that the peer has announced. */
   readonly announced: () => readonly Endpoint[];
-  /** Whether either end pays for each byte. Failed searches are then repeated with a longer backoff. */
-  readonly isMetered?: () => boolean;
+  readonly profile?: () => PathProfile;
   /** Sends a message to the peer over the links. */
   readonly signal: (message: Buffer) => void;
 }
@@ -73,7 +73,7 @@ export class HolePunch {
     const now = performance.now();
     if (now < this.#offerAgainAt) return;
     this.#offerAgainAt = now + this.#offerAgainMs;
-    const longestMs = this.#options.isMetered?.() ? TIMERS.meteredPunchOfferLongestMs : TIMERS.punchOfferLongestMs;
+    const longestMs = (this.#options.profile?.() ?? profileOf()).links.punchLongestMs;
     this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, longestMs);
     this.#gatherCandidates((own) => {
       this.#offeredAt = performance.now();

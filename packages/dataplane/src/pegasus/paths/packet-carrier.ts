@@ -1,3 +1,4 @@
+import type { PathProfile } from "../../base/timing/path-profiles.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { Endpoint } from "../frames/frame.ts";
@@ -29,7 +30,7 @@ export interface PacketCarrierOptions {
     readonly socket: TunnelSocket;
     readonly stunServers: () => readonly Endpoint[];
     readonly announced: () => readonly Endpoint[];
-    readonly isMetered?: () => boolean;
+    readonly profile?: () => PathProfile;
   };
 }
 

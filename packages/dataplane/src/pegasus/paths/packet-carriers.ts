@@ -1,4 +1,5 @@
 import { parseAddress } from "../../addresses/cidr.ts";
+import { profileOf } from "../../base/timing/path-profiles.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import * as TIMERS from "../flows/timers.ts";
@@ -57,7 +58,7 @@ export class PacketCarriers {
   #carrier(peerId: string, port: number, tunnelPort: number): PacketCarrier {
     const socket = this.#socket;
     const announced = () => endpointsOf(this.#peersById.get(peerId));
-    const isMetered = () => this.#peersById.get(peerId)?.isMetered === true;
+    const profile = () => profileOf(this.#peersById.get(peerId));
     const stunServers = () =>
       [...this.#peersById.values()].filter((peer) => peer.isRelay === true).flatMap(endpointsOf);
     return new PacketCarrier({
@@ -69,7 +70,7 @@ export class PacketCarriers {
         // These dials use the retry budget, because the tunnel searches for absent peers continuously.
         else links.whenUp(TIMERS.packetLinkWaitMs, take, true);
       },
-      ...(socket === undefined ? {} : { direct: { socket, announced, stunServers, isMetered } }),
+      ...(socket === undefined ? {} : { direct: { socket, announced, stunServers, profile } }),
     });
   }
 

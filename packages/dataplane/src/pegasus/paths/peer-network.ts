@@ -1,4 +1,5 @@
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
+import { profileOf } from "../../base/timing/path-profiles.ts";
 import {
   type LinkAlert,
   NO_PLAN,
@@ -76,15 +77,13 @@ export class PeerNetwork {
     const { worker, workers, memory } = options;
     const network = this.#withKeepalives(systemNetwork(options.identity));
     this.#network = network;
-    const isMetered = (fingerprint: string) => this.#peersByFingerprint.get(fingerprint)?.isMetered === true;
-    const isResting = (fingerprint: string) => this.#peersByFingerprint.get(fingerprint)?.isResting === true;
+    const profileFor = (fingerprint: string) => profileOf(this.#peersByFingerprint.get(fingerprint));
     this.#keepalives = new Keepalives({
       clock: network.clock,
       workers,
       // The first worker has links to all peers of services, but another worker may serve the clients of a relay.
       isWatcher: () => worker === 0 || (this.#plan.isRelay === true && worker === RELAY_WORKER % workers),
-      isMetered,
-      isResting,
+      profileFor,
       onFailed: (fingerprint) => this.#alert({ fingerprint, cause: "link_failed" }),
     });
     this.#waitingClients = new WaitingClients(network.clock, (peerId) => {
@@ -99,8 +98,7 @@ export class PeerNetwork {
       hasFormerWorkers: () => options.hasFormerWorkers(),
       lostServiceIds: (fingerprint) => this.#lostServiceIds(fingerprint),
       isKnown: (fingerprint) => this.#peersByFingerprint.has(fingerprint),
-      isMetered,
-      isResting,
+      profileFor,
       onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
       onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
       onReverse: (connection) => this.#links.offer(connection),

@@ -1,3 +1,4 @@
+import { PATH_PROFILES, type PathProfile } from "../../base/timing/path-profiles.ts";
 import type { Clock } from "../flows/clock.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket, Keepalive, KeepalivePace } from "./network.ts";
@@ -16,9 +17,7 @@ export interface KeepalivesOptions {
   readonly workers: number;
   /** Whether this worker watches the paths for its host. */
   isWatcher(): boolean;
-  isMetered(fingerprint: string): boolean;
-  /** Whether the path is metered and has had no traffic recently. */
-  isResting(fingerprint: string): boolean;
+  profileFor(fingerprint: string): PathProfile;
   /**
    * Called when a link to the peer has failed. The callback passes the failure on to {@link Keepalives.check} in all
    * workers.
@@ -34,7 +33,7 @@ interface Tracked {
 
 /** Gives up after {@link TIMERS.linkUserTimeoutMs} of silence. */
 export const WATCHED_PACE: KeepalivePace = {
-  idleMs: TIMERS.linkKeepAliveMs,
+  idleMs: PATH_PROFILES.active.links.watchMs,
   retryMs: TIMERS.keepAliveRetryMs,
   probes: 3,
 };
@@ -66,7 +65,7 @@ export class Keepalives {
       if (links.size === 0) this.#linksByPeer.delete(fingerprint);
       this.#assign(fingerprint);
       // Ignore the failure of a new link, because a peer resets the new links that it does not need.
-      if (hasFailed && clock.nowMs() - addedAt >= TIMERS.linkKeepAliveMs) onFailed(fingerprint);
+      if (hasFailed && clock.nowMs() - addedAt >= TIMERS.linkSettledMs) onFailed(fingerprint);
     });
     this.#assign(fingerprint);
   }
@@ -101,12 +100,12 @@ export class Keepalives {
 
   #paceOf(fingerprint: string, link: Tracked, onPath: readonly Tracked[]): KeepalivePace {
     if (this.#checked.has(fingerprint)) return WATCHED_PACE;
+    const { watchMs, isPatient, keepMappingMs } = this.#options.profileFor(fingerprint).links;
     if (link === onPath[0] && this.#options.isWatcher())
-      return this.#options.isResting(fingerprint) ? patientPace(TIMERS.meteredKeepAliveMs) : WATCHED_PACE;
+      return isPatient ? patientPace(watchMs) : { ...WATCHED_PACE, idleMs: watchMs };
     if (!link.isDialled) return patientPace(TIMERS.acceptedKeepAliveMs);
-    if (this.#options.isMetered(fingerprint)) return patientPace(TIMERS.natKeepAliveLongestMs);
-    // Together, these links cost no more than the watched link.
-    const sharedMs = TIMERS.linkKeepAliveMs * onPath.length * this.#options.workers;
-    return patientPace(Math.min(TIMERS.natKeepAliveLongestMs, Math.max(TIMERS.natKeepAliveMs, sharedMs)));
+    // Together, these links cost no more than the watched link of an active path.
+    const sharedMs = WATCHED_PACE.idleMs * onPath.length * this.#options.workers;
+    return patientPace(Math.min(TIMERS.natKeepAliveLongestMs, Math.max(keepMappingMs, sharedMs)));
   }
 }

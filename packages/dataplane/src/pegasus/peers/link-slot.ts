@@ -1,3 +1,4 @@
+import { profileOf } from "../../base/timing/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
@@ -19,6 +20,10 @@ export const isSameUplink = (one: PegasusUplink | undefined, other: PegasusUplin
 /** Whether a better link may replace this one. */
 export const isReplaceable = (slot: LinkSlot): boolean =>
   slot.state === "up" && (slot.isOutdated || slot.socket.relayId !== undefined || slot.socket.isShared === true);
+
+/** Whether this connection is better than the slot's link. A second link through an agent's port is not. */
+export const improves = (socket: AuthenticatedSocket, slot: LinkSlot): boolean =>
+  slot.state === "up" && isReplaceable(slot) && (slot.isOutdated || !socket.isShared || !slot.socket.isShared);
 
 export const isDown = (slot: LinkSlot | undefined): boolean => slot?.state === "sleeping" || slot?.state === "dialling";
 
@@ -91,7 +96,7 @@ export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][num
 
 /** @param random from 0 to 1. */
 export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: boolean, random: number): number {
-  const longestMs = peer.isMetered === true ? TIMERS.meteredRedialLongestMs : TIMERS.redialLongestMs;
+  const longestMs = profileOf(peer).links.redialLongestMs;
   const fullMs = Math.min(
     isAwaited ? TIMERS.redialUrgentMs : longestMs,
     TIMERS.redialFirstMs * 2 ** Math.min(failures, 10),
@@ -104,6 +109,5 @@ export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: bo
  * attempts before the latest attempt.
  */
 export function betterLinkDelayMs(peer: PegasusPeer, failures: number): number {
-  if (peer.isMetered !== true) return TIMERS.dialBetterLinkEveryMs;
-  return Math.min(TIMERS.meteredBetterLinkLongestMs, TIMERS.dialBetterLinkEveryMs * 4 ** failures);
+  return Math.min(profileOf(peer).links.betterLinkLongestMs, TIMERS.dialBetterLinkEveryMs * 4 ** failures);
 }

@@ -1,3 +1,4 @@
+import { profileOf } from "../../base/timing/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
@@ -11,6 +12,7 @@ import {
   betterLinkDelayMs,
   endSlot,
   hasLink,
+  improves,
   isDown,
   isReplaceable,
   isSameUplink,
@@ -205,8 +207,7 @@ export class PeerLinks {
       clock: this.#clock,
       memory: this.#options.memory,
       isKept: this.#options.isKept === true,
-      isMetered: () => this.#peer.isMetered === true,
-      isResting: () => this.#peer.isResting === true,
+      profile: () => profileOf(this.#peer),
       onGoaway: () => this.#options.onGoaway?.(),
       onCrowded: (channels) => {
         this.#messageChannels = Math.max(this.#messageChannels, channels);
@@ -266,7 +267,7 @@ export class PeerLinks {
     const isFree = ({ state }: LinkSlot, at: number) =>
       state === "unused" && !this.#uplinkBySlot[at] && roleOf(at) === "bulk";
     const isLine = socket.kind === "line" && this.#hasJoined && this.#usesSeveralUplinks;
-    const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : isReplaceable);
+    const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : (slot) => improves(socket, slot));
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;
     if (isDown(slot)) endSlot(slot, "");

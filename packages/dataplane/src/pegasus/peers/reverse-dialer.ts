@@ -1,3 +1,4 @@
+import { profileOf } from "../../base/timing/path-profiles.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { dialPeer } from "./dial.ts";
@@ -146,7 +147,7 @@ export class ReverseDialer {
       this.#retryIn(betterLinkDelayMs(peer, this.#relayedFailures));
       this.#relayedFailures += 1;
     } else if (this.#isUnneeded) this.#offered();
-    else this.#retryIn(this.#backOff(peer.isMetered ? TIMERS.meteredRedialLongestMs : TIMERS.reverseRetryLongestMs));
+    else this.#retryIn(this.#backOff(profileOf(peer).links.reverseRedialLongestMs));
   }
 
   #used({ worker, isResumed }: Preface): void {

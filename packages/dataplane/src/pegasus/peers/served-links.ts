@@ -1,3 +1,4 @@
+import { type PathProfile, profileOf } from "../../base/timing/path-profiles.ts";
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
@@ -27,10 +28,7 @@ export interface ServedLinksOptions {
   hasFormerWorkers(): boolean;
   /** Whether a peer in the plan has this certificate. */
   isKnown(fingerprint: string): boolean;
-  /** Whether either end pays for the bytes between this host and that peer. */
-  isMetered?(fingerprint: string): boolean;
-  /** Whether the path to that peer is metered and has little traffic. */
-  isResting?(fingerprint: string): boolean;
+  profileFor?(fingerprint: string): PathProfile;
   /** @param fingerprint the certificate fingerprint of the peer that opened the flow. */
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has lost a connection that it had opened in an earlier session. */
@@ -223,8 +221,7 @@ export class ServedLinks {
     const session: Session = new Session({
       id: sessionId,
       isKept,
-      isMetered: () => this.#options.isMetered?.(fingerprint) === true,
-      isResting: () => this.#options.isResting?.(fingerprint) === true,
+      profile: () => this.#options.profileFor?.(fingerprint) ?? profileOf(),
       clock: this.#options.clock,
       memory: this.#options.memory,
       onOpen: (flow) => this.#options.onOpen(flow, fingerprint),

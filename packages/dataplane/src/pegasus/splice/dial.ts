@@ -22,6 +22,7 @@ export type DialSource = (take: (socket: number | SocketError) => void) => void;
 export interface DialHandler {
   /** Whether the dial must outlast its timeout. It then continues until the kernel gives up. */
   readonly mustKeepDialling?: boolean;
+  beforeConnect?(fd: number): void;
   /**
    * Takes over the descriptor and its watch.
    * @param events the descriptor's present events.
@@ -87,6 +88,7 @@ export class ServerDial implements Polled {
     // From here on, closing sends a reset. The server may accept before this process hears of it.
     prepareLanSocket(fd);
     this.#target.prepare?.(fd);
+    this.#handler.beforeConnect?.(fd);
     const address = socketAddress(this.#target.server);
     const error = libc().connect(fd, address, address.length) === 0 ? undefined : lastErrorName();
     if (error !== undefined && error !== "EINPROGRESS") {

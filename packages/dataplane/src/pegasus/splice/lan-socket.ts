@@ -145,10 +145,10 @@ function readInfo(fd: number): boolean {
 const optionBytes = Buffer.alloc(4);
 const optionLength = Buffer.alloc(4);
 
-/** Sets an option whose value is an integer. */
-export function setOption(fd: number, level: number, name: number, value: number): void {
+/** Sets an option whose value is an integer. Returns whether the kernel has accepted it. */
+export function setOption(fd: number, level: number, name: number, value: number): boolean {
   optionBytes.writeInt32LE(value);
-  libc().setsockopt(fd, level, name, optionBytes, optionBytes.length);
+  return libc().setsockopt(fd, level, name, optionBytes, optionBytes.length) === 0;
 }
 
 /** struct linger. With a time of 0, the kernel drops unsent data and sends a reset. */

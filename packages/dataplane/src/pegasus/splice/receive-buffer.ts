@@ -3,7 +3,9 @@ import { libc, SOL_SOCKET } from "../../linux/libc.ts";
 import { minRoundTripMs, setOption } from "./lan-socket.ts";
 
 /**
- * Bounds the kernel's receive buffer of a connection to a client or a server.
+ * Fits the kernel's receive buffer of a connection to a client or a server to the rate at which its bytes can leave. A
+ * sender enlarges its own buffer with every window that it is offered, and would finish long before its data has crossed
+ * a slow path. So a connection starts with a small window.
  *
  * The buffer's free space backs the window that TCP has advertised, so it must not be taken away (RFC 9293, section 3.8.6).
  * Otherwise the kernel drops data inside the window while the reader pauses. The sender then backs off exponentially, and stays
@@ -11,26 +13,26 @@ import { minRoundTripMs, setOption } from "./lan-socket.ts";
  */
 export class ReceiveBuffer {
   readonly #fd: number;
-  #limitBps = 0;
+  /** The rate for which the size was chosen. Undefined while the buffer has its first size. */
+  #bytesPerMs: number | undefined;
   #readBytes = 0;
   /** The SO_RCVBUF value that the buffer still has to shrink to. */
   #shrinkTo: number | undefined;
 
-  /**
-   * Create it before the first read of a connected socket, because reads make the kernel enlarge the buffer.
-   * @param limitBps 0 if there is no limit.
-   */
-  constructor(fd: number, limitBps: number) {
+  /** Create it before the first read of a connected socket, because reads make the kernel enlarge the buffer. */
+  constructor(fd: number, bytesPerMs: number) {
     this.#fd = fd;
-    this.#chooseSize(limitBps);
+    if (isSlow(bytesPerMs)) this.#chooseSize(bytesPerMs);
   }
 
-  /** Chooses the size again if the limit has changed, and once when the round trip is better known. */
-  afterRead(bytes: number, limitBps: number): void {
+  /** Chooses the size again if the rate has changed, and once when the round trip is better known. */
+  afterRead(bytes: number, bytesPerMs: number): void {
     const wasShort = this.#readBytes <= SHORT_FLOW_BYTES;
     this.#readBytes += bytes;
-    const hasLimitChanged = Math.abs(limitBps - this.#limitBps) > this.#limitBps / 4;
-    if (hasLimitChanged || (wasShort && this.#readBytes > SHORT_FLOW_BYTES)) this.#chooseSize(limitBps);
+    if (this.#readBytes < MIN_RECEIVE_BYTES) return;
+    const rate = Math.min(bytesPerMs, FULL_SIZE_BYTES_PER_MS);
+    const hasChanged = this.#bytesPerMs === undefined || Math.abs(rate - this.#bytesPerMs) > this.#bytesPerMs / 4;
+    if (hasChanged || (wasShort && this.#readBytes > SHORT_FLOW_BYTES)) this.#chooseSize(rate);
   }
 
   /** Shrinks a buffer that is too large. The caller must then read from the socket, with room for `readBytes`. */
@@ -47,13 +49,13 @@ export class ReceiveBuffer {
     if (bytes === this.#shrinkTo) this.#shrinkTo = undefined;
   }
 
-  #chooseSize(limitBps: number): void {
-    this.#limitBps = limitBps;
+  #chooseSize(bytesPerMs: number): void {
+    this.#bytesPerMs = bytesPerMs;
     this.#shrinkTo = undefined;
     const fd = this.#fd;
     const roundTripMs = minRoundTripMs(fd);
     if (roundTripMs === undefined) return;
-    const bytes = receiveBufferBytes(roundTripMs, limitBps);
+    const bytes = receiveBufferBytes(roundTripMs, bytesPerMs);
     if (bytes === undefined) {
       setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
       return;
@@ -62,10 +64,37 @@ export class ReceiveBuffer {
     const safeBytes = Math.max(bytes, Math.ceil(memoryOf(fd).size / 2));
     if (safeBytes <= MAX_RECEIVE_BYTES) setOption(fd, SOL_SOCKET, SO_RCVBUF, safeBytes);
     else setOption(fd, SOL_SOCKET, SO_BUF_LOCK, SOCK_RCVBUF_LOCK);
+    // The window stays below the first buffer's size until its clamp is raised too.
+    setOption(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, 2 * safeBytes);
     if (safeBytes > bytes) this.#shrinkTo = bytes;
   }
 }
 
+/**
+ * Gives a listener, or a socket that has not connected yet, a small first window. Does nothing before Linux 5.14, where
+ * the window could never grow beyond 64 KiB afterwards.
+ */
+export function startSmall(fd: number): void {
+  canUnlock ??= setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
+  if (!canUnlock) return;
+  setOption(fd, SOL_SOCKET, SO_RCVBUF, FIRST_RECEIVE_BYTES);
+  // With a locked buffer, the handshake would choose the smallest window scale.
+  setOption(fd, SOL_SOCKET, SO_BUF_LOCK, 0);
+}
+
+/** The rate for which {@link ReceiveBuffer} sizes a buffer: the flow's share of its path, or its service's limit. */
+export function drainRateOf(pathBytesPerMs = Number.POSITIVE_INFINITY, limitBps = 0): number {
+  const ofPath = Math.max(pathBytesPerMs, FIRST_RECEIVE_BYTES / RECEIVE_BUFFER_TIMING.queueMs);
+  return limitBps > 0 ? Math.min(ofPath, limitBps / 8000) : ofPath;
+}
+
+/** Whether a connection at this rate needs less than the largest buffer. */
+export const isSlow = (bytesPerMs: number): boolean => bytesPerMs < FULL_SIZE_BYTES_PER_MS;
+
+let canUnlock: boolean | undefined;
+
+/** Room for TCP's initial window of ten segments (RFC 6928). */
+const FIRST_RECEIVE_BYTES = 16 * 1024;
 /**
  * Until this many bytes are read, the size is based on the handshake's round trip, which may include the time for ARP.
  */
@@ -75,14 +104,16 @@ const MAX_PACKET_BYTES = 64 * 1024;
 /** The largest size that Linux allows by default (`rmem_max`). Linux doubles each size for its own bookkeeping. */
 const MAX_RECEIVE_BYTES = 208 * 1024;
 const MIN_RECEIVE_BYTES = 4 * 1024;
+/** From this rate on, the rate does not limit the buffer. */
+const FULL_SIZE_BYTES_PER_MS = MAX_RECEIVE_BYTES / RECEIVE_BUFFER_TIMING.queueMs;
 
 /**
  * The buffer size that a sender needs to keep its rate. Anything more would only add queueing delay. Undefined for a
  * distant, fast sender, whose buffer the kernel has to tune.
  */
-function receiveBufferBytes(roundTripMs: number, limitBps: number): number | undefined {
-  const forLimit = Math.ceil((limitBps / 8000) * (RECEIVE_BUFFER_TIMING.limitedQueueMs + 2 * roundTripMs));
-  if (limitBps > 0 && forLimit <= MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forLimit);
+function receiveBufferBytes(roundTripMs: number, bytesPerMs: number): number | undefined {
+  const forRate = Math.ceil(bytesPerMs * (RECEIVE_BUFFER_TIMING.queueMs + 2 * roundTripMs));
+  if (forRate < MAX_RECEIVE_BYTES) return Math.max(MIN_RECEIVE_BYTES, forRate);
   return roundTripMs <= RECEIVE_BUFFER_TIMING.nearMs ? MAX_RECEIVE_BYTES : undefined;
 }
 
@@ -97,6 +128,8 @@ function memoryOf(fd: number): { readonly used: number; readonly size: number } 
 const memory = Buffer.alloc(8);
 const memoryLength = Buffer.alloc(4);
 
+const IPPROTO_TCP = 6;
+const TCP_WINDOW_CLAMP = 10;
 const SO_RCVBUF = 8;
 const SO_MEMINFO = 55;
 /** Since Linux 5.14. */

@@ -13,7 +13,7 @@ import { type Delivery, Ending, type EndingConnection, type Outcome } from "./en
 import { closeSocket, resetSocket, sampleDelivery } from "./lan-socket.ts";
 import { type Limiter, Pacer } from "./limiter.ts";
 import { EVENTS, type Polled, watchDescriptor } from "./poller.ts";
-import { ReceiveBuffer } from "./receive-buffer.ts";
+import { drainRateOf, isSlow, ReceiveBuffer, startSmall } from "./receive-buffer.ts";
 import { endOf, readPiece, writePieces } from "./socket-io.ts";
 
 /**
@@ -108,6 +108,10 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   /** A client that has sent its bytes and closed would never learn that they were lost. */
   get mustKeepDialling(): boolean {
     return this.#leaveOrder !== undefined && this.#unwritten.length > 0;
+  }
+
+  beforeConnect(fd: number): void {
+    if (isSlow(this.#drainRate)) startSmall(fd);
   }
 
   /** Resets both the TCP connection and the flow at once, and drops the bytes that wait. */
@@ -227,6 +231,10 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
     this.#release(outcome === "closed" ? undefined : "cancelled");
   }
 
+  get #drainRate(): number {
+    return drainRateOf(this.#flow.bytesPerMs, this.#limit.bitsPerSecond);
+  }
+
   #dialInTurn(target: DialTarget): void {
     const { request } = this.#flow;
     const dial = (): void => {
@@ -240,7 +248,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   #start(fd: number): void {
     this.#fd = fd;
     this.#watched = this.#endpoint?.watch.add(fd, this.#flow, this.#endpoint.host);
-    this.#receiveBuffer = new ReceiveBuffer(fd, this.#limit.bitsPerSecond);
+    this.#receiveBuffer = new ReceiveBuffer(fd, this.#drainRate);
     try {
       watchDescriptor(fd, this);
     } catch (error) {
@@ -283,7 +291,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
     } else {
       this.#isReadable = piece.bytes.length === most || this.#mustReadToEnd;
       this.#watched?.afterRead();
-      this.#receiveBuffer?.afterRead(piece.bytes.length, this.#limit.bitsPerSecond);
+      this.#receiveBuffer?.afterRead(piece.bytes.length, this.#drainRate);
       this.#take(piece);
       // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
       this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;

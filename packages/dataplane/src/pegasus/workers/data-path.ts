@@ -14,6 +14,7 @@ import { MAX_BUDGET_BYTES, MemoryBudget } from "../flows/memory-budget.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { OpenRequest } from "../frames/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
+import { adoptPathRates } from "../link/path-rates.ts";
 import { systemClock } from "../link/system-network.ts";
 import { EndpointWatch } from "../liveness/endpoint-watch.ts";
 import { HalfOpenResets } from "../liveness/half-open-resets.ts";
@@ -129,6 +130,7 @@ export class DataPath {
     this.#exit.apply(plan);
     for (const service of plan.services) this.#limitOf(service).setRate(service.limitBps);
     this.#limited = plan.services.filter((service) => !this.#limitOf(service).isUnlimited);
+    adoptPathRates(plan.knownRates ?? []);
     this.#network?.apply(plan);
     this.#watchExits(plan);
     await this.#entry.apply(plan);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { PathActivity } from "../../../src/activity/path-activity.ts";
 import { PathChecks } from "../../../src/activity/path-checks.ts";
+import { PathModel } from "../../../src/activity/path-model.ts";
 import { WaitingClients } from "../../../src/pegasus/liveness/waiting-clients.ts";
 import { randomFrom, Time } from "../pegasus/lines/simulated-network.ts";
 
@@ -14,7 +14,7 @@ type Traffic = (nowMs: number) => { sent?: number; received?: number; bytes?: nu
 
 /** Plays tunnelled traffic, and reads the activity as the data plane does. */
 function play(traffic: Traffic, durationMs: number, isMetered = true) {
-  const activity = new PathActivity();
+  const activity = new PathModel();
   activity.isMetered = isMetered;
   const counters = { bytesIn: 0, bytesOut: 0, packetsIn: 0, packetsOut: 0 };
   const seen = { userBytes: 0, watchedMs: 0, fastMs: 0, checksAt: [] as number[] };

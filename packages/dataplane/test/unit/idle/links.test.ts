@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { profileOf } from "../../../src/base/timing/path-profiles.ts";
 import type { PegasusPeer } from "../../../src/pegasus/contract.ts";
 import * as TIMERS from "../../../src/pegasus/flows/timers.ts";
 import { ExitWatch } from "../../../src/pegasus/paths/exit-watch.ts";
@@ -16,7 +17,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 
 describe("the keepalives of links", () => {
   /** A host whose workers each have two dialled and two accepted links on each path to one peer. */
-  function hostWith(workers: number, isMetered: boolean, paths = ["a"]) {
+  function hostWith(workers: number, isMetered: boolean, paths = ["a"], isIdle = false) {
     const time = new Time();
     let isResting = isMetered;
     const all = Array.from({ length: workers }, (_, worker) => {
@@ -27,8 +28,7 @@ describe("the keepalives of links", () => {
         clock: time,
         workers,
         isWatcher: () => worker === 0,
-        isMetered: () => isMetered,
-        isResting: () => isResting,
+        profileFor: () => profileOf({ isMetered, isResting, isIdle }),
         onFailed,
       });
     });
@@ -53,7 +53,7 @@ describe("the keepalives of links", () => {
 
   test.each([1, 2, 4, 16])("of %i workers cost at most twice as much as those of one link", (workers) => {
     const perMs = hostWith(workers, false).links.reduce((sum, { pace }) => sum + 1 / pace.idleMs, 0);
-    expect(perMs).toBeLessThanOrEqual(2 / TIMERS.linkKeepAliveMs);
+    expect(perMs).toBeLessThanOrEqual(2 / WATCHED_PACE.idleMs);
   });
 
   test.each([
@@ -79,7 +79,15 @@ describe("the keepalives of links", () => {
   test("watch a metered path closely when traffic begins", () => {
     const { links, wake } = hostWith(4, true);
     wake();
-    expect(links.filter(({ pace }) => pace === WATCHED_PACE)).toHaveLength(1);
+    expect(links.filter(({ pace }) => detectionMs(pace) === detectionMs(WATCHED_PACE))).toHaveLength(1);
+  });
+
+  test("of an idle path cost less than half, and still keep a mapping that lasts for a minute", () => {
+    const costOf = (isIdle: boolean) =>
+      hostWith(1, false, ["a"], isIdle).links.reduce((sum, { pace }) => sum + 1 / pace.idleMs, 0);
+    expect(costOf(true)).toBeLessThan(costOf(false) / 2);
+    const dialled = hostWith(1, false, ["a"], true).links.slice(0, 2);
+    expect(dialled.filter(({ pace }) => pace.idleMs >= MINUTE_MS)).toEqual([]);
   });
 
   test("ignore a new link that the peer resets", () => {

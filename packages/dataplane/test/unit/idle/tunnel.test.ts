@@ -1,11 +1,49 @@
 import { describe, expect, test } from "vitest";
+import { PATH_PROFILES, type ProbePace } from "../../../src/base/timing/path-profiles.ts";
 import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
 import { EndpointSearch } from "../../../src/tempest/endpoint-search.ts";
-import { IDLE_PACES, type IdlePace, PathMtu, SMALL } from "../../../src/tempest/path-mtu.ts";
+import { PathMtu, SMALL } from "../../../src/tempest/path-mtu.ts";
 import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 
+const IDLE_PACES = {
+  usual: PATH_PROFILES.active.tunnel.probes,
+  meteredInUse: PATH_PROFILES.metered.tunnel.probes,
+  metered: PATH_PROFILES.resting.tunnel.probes,
+  meteredOverLinks: PATH_PROFILES.resting.tunnel.probesOverLinks,
+};
+
+describe.each([0, 300, 7000, 14_900])("two hosts on an idle path, whose probes begin %i ms apart", (offsetMs) => {
+  /** Returns the times of all small probes. */
+  function probe(untilMs: number, deadFromMs = untilMs) {
+    const hosts = [new PathMtu(), new PathMtu()] as const;
+    const sentAt: number[] = [];
+    for (let now = 0; now < untilMs; now += 100)
+      for (const [at, host] of hosts.entries()) {
+        if (now < at * offsetMs) continue;
+        host.setPace(PATH_PROFILES.idle.tunnel.probes);
+        for (const size of host.advance(now).sizes) {
+          if (size === SMALL) sentAt.push(now);
+          if (now >= deadFromMs) continue;
+          if (size === SMALL) hosts[1 - at]?.notePeerProbe(now);
+          host.receive(size, now);
+        }
+      }
+    return { hosts, sentAt };
+  }
+
+  test("share one series of probes, which keeps a mapping that lasts for 20 s", () => {
+    const { sentAt } = probe(3_600_000);
+    expect(sentAt.length).toBeLessThan(1.3 * 240);
+    expect(Math.max(...sentAt.map((at, index) => at - (sentAt[index - 1] ?? at)))).toBeLessThan(20_000);
+  });
+
+  test("both notice a failure within 25 s", () => {
+    expect(probe(625_000, 600_000).hosts.map(({ answeredAt }) => answeredAt)).toEqual([undefined, undefined]);
+  });
+});
+
 describe("the probes of a tunnel", () => {
-  function pathWith(pace: IdlePace) {
+  function pathWith(pace: ProbePace) {
     const path = new PathMtu();
     const wire = { largest: 1500, roundTripS: 0, userBytes: 0, wasNarrow: false };
     const answers: { readonly size: number; readonly second: number }[] = [];

@@ -8,10 +8,13 @@ import {
   encodeDataHeader,
   encodeEnding,
   encodeEndpoint,
+  encodeExtra,
   encodeFin,
   encodeGoaway,
   encodeHold,
+  encodeNeed,
   encodeOpen,
+  encodePadding,
   encodePing,
   encodePong,
   encodePool,
@@ -55,6 +58,12 @@ const encode = (frame: Frame): Buffer => {
       return encodePool(frame);
     case "return":
       return encodeReturn(frame.bytes);
+    case "need":
+      return encodeNeed(frame.bytes);
+    case "extra":
+      return encodeExtra(frame.bytes);
+    case "padding":
+      return encodePadding();
     case "abort":
       return encodeAbort(frame.request);
     case "endpoint":
@@ -97,6 +106,9 @@ describe("frames", () => {
     const sent: Frame[] = [
       { type: "ack", received: 2 ** 40 },
       { type: "goaway" },
+      { type: "need", bytes: 11_250_000 },
+      { type: "padding" },
+      { type: "extra", bytes: 0 },
       { type: "open", flowId: 1, request: request("10.71.1.2", "10.71.3.2") },
       {
         type: "open",

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { PathActivity } from "../../../src/activity/path-activity.ts";
-import { LossCounter } from "../../../src/repair/loss-counter.ts";
+import { LossCounter } from "../../../src/activity/loss-counter.ts";
+import { PathModel } from "../../../src/activity/path-model.ts";
 import { SparseProbes } from "../../../src/repair/sparse-probes.ts";
 
 test("a retransmission that the peer receives twice is not a loss in this direction", () => {
@@ -26,7 +26,7 @@ test.each([
 describe("the probes of a metered path", () => {
   /** Returns the number of probes in a minute in which the tunnel sends this many packets a second. */
   function probesPerMinute(packetsPerSecond: number, lostShare: number): number {
-    const activity = new PathActivity();
+    const activity = new PathModel();
     const probes = new SparseProbes(activity);
     let count = 0;
     for (let now = 0; now < 60_000; now += 50) {

@@ -1,4 +1,4 @@
-import { PathActivity } from "../../../src/activity/path-activity.ts";
+import { PathModel } from "../../../src/activity/path-model.ts";
 import { RepairedPath } from "../../../src/repair/repaired-path.ts";
 import { randomFrom } from "../pegasus/lines/simulated-network.ts";
 
@@ -59,7 +59,7 @@ const TCP_HEADER_BYTES = 60;
 const SMALL_PACKET_BYTES = 1_000;
 
 export class SimulatedPath {
-  readonly #activity = new PathActivity();
+  readonly #activity = new PathModel();
   readonly path = new RepairedPath(this.#activity, 0);
   readonly #seed: number;
   readonly #hasRepair: boolean;

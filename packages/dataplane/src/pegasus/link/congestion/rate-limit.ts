@@ -6,7 +6,7 @@
 import { RATE_LIMIT_TIMING } from "../../../base/timing/pegasus.ts";
 
 /** BBR's view of a path. */
-export interface PathModel {
+export interface BbrModel {
   readonly bytesPerMs: number;
   readonly leastRoundTripMs: number;
   /**
@@ -41,7 +41,7 @@ export class RateLimit {
   #overflow: { bytesPerMs: number; readonly untilMs: number } | undefined;
 
   /** Returns the rate limit in bytes per millisecond. Undefined if BBR may choose the rate. */
-  next(model: PathModel, sample: PathSample, nowMs: number): number | undefined {
+  next(model: BbrModel, sample: PathSample, nowMs: number): number | undefined {
     const { leastRoundTripMs, gain } = model;
     const { roundTripMs } = sample;
     const isQueued = roundTripMs - leastRoundTripMs > RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;

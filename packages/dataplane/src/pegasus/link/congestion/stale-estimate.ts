@@ -4,7 +4,7 @@
  * doubles the estimate in each round trip. Pure.
  */
 
-import type { PathModel } from "./rate-limit.ts";
+import type { BbrModel } from "./rate-limit.ts";
 
 /** The estimate is suspect below this share of the link's best rate. */
 const SUSPECT_SHARE = 0.4;
@@ -30,7 +30,7 @@ export class StaleEstimate {
   #restartedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Call it while data waits for the path. Returns true if BBR should restart now. */
-  needsRestart(model: PathModel, { roundTripMs, leastRoundTripMs }: RoundTrips, nowMs: number): boolean {
+  needsRestart(model: BbrModel, { roundTripMs, leastRoundTripMs }: RoundTrips, nowMs: number): boolean {
     this.#bestBytesPerMs = Math.max(this.#bestBytesPerMs, model.bytesPerMs);
     const isSuspect = model.gain <= PROBING_GAIN && model.bytesPerMs < SUSPECT_SHARE * this.#bestBytesPerMs;
     const isCalm = roundTripMs <= CALM_FACTOR * model.leastRoundTripMs;

@@ -1,4 +1,5 @@
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import { profileOf } from "../../../../src/base/timing/path-profiles.ts";
 import { LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
@@ -169,8 +170,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     hasFormerWorkers: () => false,
     isKnown: () => true,
     onReverse: () => {},
-    isMetered: () => isMetered,
-    isResting: () => options.isResting === true,
+    profileFor: () => profileOf(options),
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
     onAbort: ({ source }) => aborted.atExit.push(source.port),
     onLost: () => {

@@ -1,11 +1,15 @@
 import { PATH_ACTIVITY_TIMING } from "../base/timing/activity.ts";
+import { PATH_PROFILES, type PathProfile, type PathState } from "../base/timing/path-profiles.ts";
 import type { LinkTraffic } from "./contract.ts";
 import type { InterfaceCounters } from "./interface-counters.ts";
+import { LossCounter } from "./loss-counter.ts";
 import { type Earnings, ProbeBudget } from "./probe-budget.ts";
 
 /**
- * The users' traffic between this host and one peer. Every probe and every decision that depends on whether a path is
- * in use reads it here. Arctic's own probes and keepalives do not count. Pure: the caller supplies the time.
+ * The model of the path to one peer: the users' traffic, the state that follows from it, and the loss.
+ * Links and probes submit their samples here, and take their intervals from the state's profile. known-rates.ts has the
+ * rate and the round trip, which differ between the addresses of a peer. Arctic's own probes and keepalives are not traffic. Pure: the
+ * caller supplies the time.
  */
 
 /** The headers that a frame of the tunnel's interface gets, and that a report of proxied data stands for at least. */
@@ -20,8 +24,9 @@ const WATCH_BYTES_PER_MS = { start: 2, end: 1 } as const;
 /** A check sends a keepalive on each link, a probe through the tunnel and a ping between the agents, from both ends. */
 const CHECK_BYTES = 3_000;
 
-export class PathActivity {
+export class PathModel {
   readonly budget = new ProbeBudget();
+  readonly loss = new LossCounter();
   /** Whether either end pays for the bytes on this path. */
   isMetered = false;
   /** The bytes that users have sent through the tunnel, with their headers. */
@@ -34,6 +39,26 @@ export class PathActivity {
   #isWatched = false;
   /** Since when traffic from the peer has been expected and has not arrived. */
   #silentSince: number | undefined;
+
+  #state: PathState | undefined;
+  #usedAt: number | undefined;
+
+  /** The state at the last call of {@link review}. */
+  get state(): PathState {
+    return this.#state ?? (this.isMetered ? "resting" : "active");
+  }
+
+  get profile(): PathProfile {
+    return PATH_PROFILES[this.state];
+  }
+
+  /** Updates the state. A new path counts as used, because its links and its tunnel have yet to settle. */
+  review(now: number): PathState {
+    this.#usedAt ??= now;
+    if (this.isMetered) this.#state = this.isResting(now) ? "resting" : "metered";
+    else this.#state = now - this.#usedAt < PATH_ACTIVITY_TIMING.idleMs ? "active" : "idle";
+    return this.#state;
+  }
 
   /** Takes the counters of the tunnel's interface, or undefined if it does not exist. The counters may start anew. */
   noteTunnel(counters: InterfaceCounters | undefined, now: number): void {
@@ -83,6 +108,7 @@ export class PathActivity {
   #note(earnings: Earnings, events: number, now: number): void {
     const { carrier, sent, received } = earnings;
     if (sent + received === 0) return;
+    this.#usedAt = now;
     this.budget.earn(earnings, this.isMetered, now);
     if (sent > 0) this.#sentAt[carrier] = now;
     const added = Array.from({ length: Math.min(events, INTERACTIVE.events) }, () => now);
