@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
+import { measureIdleSite } from "./dataplane/idle-site.ts";
 import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import {
   bulkContender,
@@ -14,18 +15,18 @@ import {
 } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
-import { limited, type Row, report, row } from "./support/report.ts";
+import { limited, type Row, report, row, withBaseline } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
 /**
  * Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, with idle flows, and on the
- * paths of `wan`.
+ * paths of `wan`. The part `site` needs a release that has networks, so it runs only on request.
  */
 
-const PARTS = { lan, idle, wan } as const;
+const PARTS = { lan, idle, site, wan } as const;
 const { values } = parseFlags({
   options: {
-    part: { type: "string", multiple: true, default: Object.keys(PARTS) },
+    part: { type: "string", multiple: true, default: ["lan", "idle", "wan"] },
     rounds: { type: "string", default: "5" },
     /** The number of idle flows, and how long their CPU time is measured. Pegasus probes each flow once a minute. */
     flows: { type: "string", default: "10000" },
@@ -104,6 +105,19 @@ async function idle(): Promise<Row[]> {
     cpuRow("both gateways' processes", "cpuPercent"),
     limited(`${name}: CPU use above the release`, "% of a CPU", ours.cpuPercent - release.cpuPercent, 2),
     cpuRow("the whole machine", "machineCpuPercent"),
+  ];
+}
+
+async function site(open: Open): Promise<Row[]> {
+  process.env.ARCTIC_TEST_BUILT = "1";
+  const seconds = 2 * numberFlag("seconds", values.seconds, 1);
+  const [ours, release] = await Promise.all([
+    measureIdleSite(open, seconds),
+    measureIdleSite(open, seconds, releaseCheckout()),
+  ]);
+  return [
+    withBaseline(limited("an idle site: traffic in a month", "MB", ours.monthlyMb, 300), "release", release.monthlyMb),
+    row("an idle site: CPU time", "% of a CPU", ours.cpuPercent, "release", release.cpuPercent, { atMost: 0.5 }),
   ];
 }
 

@@ -23,7 +23,7 @@ const BRANCH_PC = "10.71.3.10";
 const METERED = ["ARCTIC_METERED=on"] as const;
 const PING_EVERY_S = 30;
 const BRANCHES = [
-  { name: "an idle site", title: "by default", agentSettings: [], isPinged: false, maxMb: 1_000 },
+  { name: "an idle site", title: "by default", agentSettings: [], isPinged: false, maxMb: 300 },
   {
     name: "an idle metered site",
     title: "with `ARCTIC_METERED=on`",

@@ -3,7 +3,7 @@ import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
 import { ActivityMeter } from "./activity/activity-meter.ts";
 import type { ActivityReport } from "./activity/contract.ts";
 import { KnownRates } from "./activity/known-rates.ts";
-import { PathChecks } from "./activity/path-checks.ts";
+import { PathWatch } from "./activity/path-watch.ts";
 import { TunnelCounters } from "./activity/tunnel-counters.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "./contract/inspection.ts";
@@ -68,10 +68,7 @@ export class Dataplane {
   /** The plan in force. */
   #plan = EMPTY_PLAN;
   readonly #activity: ActivityMeter;
-  readonly #checks = new PathChecks({
-    checkLinks: (peerId) => this.pegasus.checkLinks(this.#plan, peerId),
-    askPeer: (peerId) => this.#tunnels.tempest.ask(peerId),
-  });
+  readonly #paths: PathWatch;
   readonly #queue = new OperationQueue();
   readonly #expiry = new ExpiryTimer(() => void (this.#queue.isClosed || this.#tick()));
   #timer: NodeJS.Timeout | undefined;
@@ -97,10 +94,14 @@ export class Dataplane {
       new KnownRates(state),
     );
     this.#activity = activity;
+    this.#paths = new PathWatch(activity, {
+      checkLinks: (peerId) => this.pegasus.checkLinks(this.#plan, peerId),
+      askPeer: (peerId) => this.#tunnels.tempest.ask(peerId),
+    });
     this.#tunnels = new Tunnels(options, found, {
       activity,
-      onAsked: (peerId) => this.#checks.check(peerId, "peer_asks", performance.now()),
-      onMoved: (peerId) => this.#doubt(peerId),
+      onAsked: (peerId) => this.#paths.check(peerId, "peer_asks"),
+      onMoved: (peerId) => this.#paths.check(peerId),
       onChange: () => void (this.#queue.isClosed || this.#tick()),
       onPollDue: () => this.#queue.add(() => this.#pollTunnel()).catch(this.#failed("tunnel_key_failed")),
     });
@@ -132,6 +133,7 @@ export class Dataplane {
       // Ignore changes during an operation, because the data plane makes them itself.
       mayHaveChanged: () => this.#isIdle && this.#reconciler.mayHaveChanged(),
       isUrgent: () => this.#isIdle && this.#reconciler.isTableMissing(),
+      isSiteIdle: () => activity.isSiteIdle,
       repair: () => this.#tick(),
     });
     this.#limits = new BandwidthAllocator({
@@ -164,8 +166,7 @@ export class Dataplane {
   }
 
   get activity(): ActivityReport {
-    const dropped = this.pegasus.running?.droppedValues?.() ?? 0;
-    return { peers: this.#checks.counts, idle_peer_ids: [...this.#activity.idleIds], dropped_values: dropped };
+    return { ...this.#paths.report, dropped_values: this.pegasus.running?.droppedValues?.() ?? 0 };
   }
 
   /** The state in force. Undefined until the kernel has a plan. */
@@ -197,7 +198,7 @@ export class Dataplane {
           const yielding = this.#bulkYield.decide(samples, performance.now());
           if (yielding.length > 0) this.pegasus.running?.yieldToward?.(yielding);
         },
-        onDoubt: (fingerprint) => this.#doubt(this.#activity.peerIdOf(fingerprint)),
+        onDoubt: (fingerprint) => this.#paths.check(this.#activity.peerIdOf(fingerprint)),
         onFormerWorkerEnded: () => void this.#tick(),
       });
     };
@@ -209,13 +210,17 @@ export class Dataplane {
     this.#activity.start({
       onStates: () =>
         void this.#queue.add(() => this.#applyPegasus(this.#plan)).catch(this.#failed("rest_not_followed")),
-      onSilent: (peerId) => this.#doubt(peerId),
+      onSilent: (peerId) => this.#paths.check(peerId),
       onFailed: this.#failed("activity_not_measured"),
     });
   }
 
   get #isIdle(): boolean {
-    return this.#queue.isIdle && (hasTraffic(this.#plan) || (this.#options.uplinks?.ranking.length ?? 0) > 0);
+    return this.#queue.isIdle && (hasTraffic(this.#plan) || this.#hasUplinks);
+  }
+
+  get #hasUplinks(): boolean {
+    return (this.#options.uplinks?.ranking.length ?? 0) > 0;
   }
 
   apply(plan: NetworkPlan): Promise<Observation> {
@@ -285,8 +290,7 @@ export class Dataplane {
   async #makeCurrent(wanted: NetworkPlan, startPegasus?: () => Promise<void>): Promise<Observation> {
     const plan = withoutExpired(wanted);
     this.#expiry.follow(plan);
-    this.#activity.follow(plan);
-    this.#checks.keepOnly((peerId) => this.#activity.of(peerId) !== undefined);
+    this.#activity.follow(plan, this.#hasUplinks);
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
     await this.#applyPegasus(plan);
     this.#plan = plan;
@@ -309,7 +313,7 @@ export class Dataplane {
       if (hasChanged || startPegasus !== undefined) await this.#applyPegasus(plan);
     });
     this.#lastApply = applying;
-    const report = await applying;
+    const report = await applying.finally(() => this.#paths.noteChange());
     this.#lastRepairFailure.clear();
     const { hostInfo, desired } = report;
     this.#desired = desired;
@@ -387,10 +391,6 @@ export class Dataplane {
   async #pollTunnel(): Promise<void> {
     await this.#tunnels.tempest.poll();
     if (this.#reconciler.havePathsChanged()) await this.#applyKernel(this.#plan);
-  }
-
-  #doubt(peerId: string | undefined): void {
-    if (peerId !== undefined) this.#checks.check(peerId, "own_doubt", performance.now());
   }
 
   /** Returns a handler that logs the failure of background work. */

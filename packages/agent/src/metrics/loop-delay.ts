@@ -9,7 +9,8 @@ export interface LoopDelays {
 }
 
 const WINDOW_MS = 60_000;
-const RESOLUTION_MS = 10;
+/** Each tick wakes the process. A delay is measured from the first tick that it holds up. */
+const RESOLUTION_MS = 50;
 
 /** Measures the delay of the event loop over the last one to two minutes. */
 export class LoopWatch {

@@ -66,6 +66,8 @@ export interface TrafficPath {
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
 const POLL_EVERY_MS = 1_000;
+/** While the data plane reports an idle site without events, the other reports are read this often. */
+const IDLE_POLL_EVERY_MS = 5_000;
 /**
  * A plan and an observation list every service, so the pauses grow with the plan to keep the cost per second constant.
  */
@@ -102,6 +104,8 @@ export class DataplaneSync {
   #appliedAtMs = 0;
   /** When to read the state of the services again, by the monotonic clock. */
   #pollAtMs = 0;
+  /** Until when a round may end early if the site is still idle. A change of the registry resets it. */
+  #idleUntilMs = 0;
   #failures = 0;
   #isStopped = false;
   /** When the next round is due, by the monotonic clock. */
@@ -200,6 +204,7 @@ export class DataplaneSync {
 
   /** Call this after the registry changes. The new plan is applied after a short debounce. */
   changed(): void {
+    this.#idleUntilMs = 0;
     if (this.#link !== undefined)
       this.#scheduleWithin(Math.max(DEBOUNCE_MS, this.#planned.length * DEBOUNCE_MS_PER_SERVICE));
   }
@@ -232,6 +237,8 @@ export class DataplaneSync {
     const link = this.#link;
     if (link === undefined) return;
     const { clock } = this.#options;
+    if (await this.#isStillIdle(link)) return this.#scheduleWithin(this.#pollEveryMs);
+    this.#idleUntilMs = clock.elapsedMs() + IDLE_POLL_EVERY_MS;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
       const wanted = this.#options.plan();
@@ -253,6 +260,14 @@ export class DataplaneSync {
     }
     this.#pollAtMs = clock.elapsedMs() + this.#pollEveryMs - DEBOUNCE_MS;
     this.#scheduleWithin(this.#pollEveryMs);
+  }
+
+  async #isStillIdle(link: DataplaneLink): Promise<boolean> {
+    const revision = this.activity?.idle_revision;
+    const mayBeIdle = () => this.#options.clock.elapsedMs() < this.#idleUntilMs;
+    if (revision === undefined || !mayBeIdle()) return false;
+    this.activity = await link.activity?.().catch(() => undefined);
+    return this.activity?.idle_revision === revision && mayBeIdle();
   }
 
   get #capabilities(): DataplaneCapabilities {
@@ -315,6 +330,7 @@ export class DataplaneSync {
 
   #lost(): void {
     this.#link = undefined;
+    this.#idleUntilMs = 0;
     this.#observationById.clear();
     this.#linkByPeer.clear();
     this.#repairByPeer.clear();

@@ -30,6 +30,7 @@ export class ActivityMeter {
   #idleChangedAt = Number.NEGATIVE_INFINITY;
   #modelByPeer = new Map<string, PathModel>();
   #peerIdByFingerprint = new Map<string | undefined, string>();
+  #hasOnlyPaths = false;
   #readAt = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
@@ -38,22 +39,30 @@ export class ActivityMeter {
     this.counters = counters;
   }
 
+  /** Whether all paths are idle, and no devices or uplinks have traffic or failures that the paths would not show. */
+  get isSiteIdle(): boolean {
+    return this.#hasOnlyPaths && this.idleIds.size > 0 && this.idleIds.size === this.#modelByPeer.size;
+  }
+
   start(events: ActivityEvents): void {
-    this.#timer = setInterval(() => {
+    const everyMs = ACTIVITY_METER_TIMING[this.isSiteIdle ? "idleSurveyEveryMs" : "surveyEveryMs"];
+    this.#timer = setTimeout(() => {
       try {
         this.#survey(events, performance.now());
       } catch (error) {
         events.onFailed(error);
       }
-    }, ACTIVITY_METER_TIMING.surveyEveryMs).unref();
+      this.start(events);
+    }, everyMs).unref();
   }
 
   stop(): Promise<void> {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
     return this.rates.stop();
   }
 
-  follow(plan: NetworkPlan): void {
+  follow(plan: NetworkPlan, hasUplinks: boolean): void {
+    this.#hasOnlyPaths = plan.access?.devices === undefined && !hasUplinks;
     const known = this.#modelByPeer;
     this.#modelByPeer = new Map();
     for (const peer of plan.peers) {

@@ -16,6 +16,11 @@ export const activityReportSchema = z.object({
   peers: z.array(z.object({ peer_id: z.string(), checks: z.int().min(0) })),
   /** The peers whose paths are idle. The data plane's links watch these paths, so the agent need not. */
   idle_peer_ids: z.array(z.string()).optional(),
+  /**
+   * Present while the whole site is idle. It changes with every event that may change a report, so the agent can read
+   * the other reports less often.
+   */
+  idle_revision: z.int().optional(),
   /** The implausible values that the data plane has dropped from its workers' reports since it started. */
   dropped_values: z.int().min(0),
 });

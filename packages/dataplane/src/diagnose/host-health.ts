@@ -76,10 +76,12 @@ async function countNeighbours(): Promise<string> {
 /** Larger than `struct timex` on any Linux. */
 const TIMEX_BYTES = 256;
 const TIME_ERROR = 5;
+let adjtimex: ((buffer: Buffer) => number) | undefined;
 
 /** Whether a time service synchronizes the kernel's clock (adjtimex(2)). Undefined if the call fails. */
 function isClockSynchronized(): boolean | undefined {
+  adjtimex ??= koffi.load(null).func("int adjtimex(void *buffer)");
   // With no mode set, the call only reads.
-  const state = koffi.load(null).func("int adjtimex(void *buffer)")(Buffer.alloc(TIMEX_BYTES)) as number;
+  const state = adjtimex(Buffer.alloc(TIMEX_BYTES));
   return state < 0 ? undefined : state !== TIME_ERROR;
 }

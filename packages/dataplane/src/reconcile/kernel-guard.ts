@@ -6,6 +6,7 @@ export interface KernelGuardOptions {
   readonly mayHaveChanged: () => boolean;
   /** Whether the repair must start at once. */
   readonly isUrgent: () => boolean;
+  readonly isSiteIdle?: () => boolean;
   readonly repair: () => Promise<void>;
 }
 
@@ -21,8 +22,8 @@ export class KernelGuard {
   }
 
   start(): void {
-    if (!this.#isStopped)
-      this.#timer = setTimeout(() => void this.#check().finally(() => this.start()), KERNEL_GUARD_TIMING.checkEveryMs);
+    const everyMs = KERNEL_GUARD_TIMING[this.#options.isSiteIdle?.() ? "idleCheckEveryMs" : "checkEveryMs"];
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#check().finally(() => this.start()), everyMs);
   }
 
   stop(): void {

@@ -6,6 +6,7 @@
 
 export const ACTIVITY_METER_TIMING = {
   surveyEveryMs: 500,
+  idleSurveyEveryMs: 1_000,
   /** Each change of the idle paths changes Pegasus's whole plan, so the pause between changes grows with the peers. */
   idleChangeMsPerPeer: 20,
 };

@@ -18,6 +18,8 @@ export const CHANGES_TIMING = {
 
 export const KERNEL_GUARD_TIMING = {
   checkEveryMs: 100,
+  /** While the whole site is idle, no connection waits for the repair. */
+  idleCheckEveryMs: 500,
   /**
    * The longest pause between repairs. If other programs change the kernel constantly, the pauses limit repairs to a
    * tenth of the time, up to this maximum.

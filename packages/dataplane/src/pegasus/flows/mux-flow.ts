@@ -125,8 +125,10 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#mux.bytesPerMs();
   }
 
+  /** A short queue is below any limit, and needs no look at the path. */
   get #queueLimit(): number {
     if (this.#mux.isBacklogged()) return 1;
+    if (this.#queue.length < QUEUE_BYTES.least / 4) return QUEUE_BYTES.least;
     // The tunnel's packets are dropped if they find the queue full, because their sender cannot wait.
     if ("type" in this.request) return QUEUE_BYTES.most;
     return Math.min(QUEUE_BYTES.most, Math.max(QUEUE_BYTES.least, this.bytesPerMs * TIMERS.flowQueueMs));

@@ -169,6 +169,9 @@ export const workerSteadyMs = 10_000;
 export const workerStopGraceMs = 2000;
 export const workerCountsEveryMs = 1000;
 export const reportUseEveryMs = 100;
+/** The interval of a worker's reports after `workerIdleMs` without a flow. */
+export const idleReportEveryMs = 500;
+export const workerIdleMs = 30_000;
 export const shareRatesEveryMs = 100;
 /** How long a worker without a parent waits for the next data plane. */
 export const successorWaitMs = 30_000;

@@ -13,24 +13,30 @@ import { minRoundTripMs, setOption } from "./lan-socket.ts";
  */
 export class ReceiveBuffer {
   readonly #fd: number;
+  readonly #drainRate: () => number;
   /** The rate for which the size was chosen. Undefined while the buffer has its first size. */
   #bytesPerMs: number | undefined;
   #readBytes = 0;
   /** The SO_RCVBUF value that the buffer still has to shrink to. */
   #shrinkTo: number | undefined;
 
-  /** Create it before the first read of a connected socket, because reads make the kernel enlarge the buffer. */
-  constructor(fd: number, bytesPerMs: number) {
+  /** @param drainRate see {@link drainRateOf}. */
+  constructor(fd: number, drainRate: () => number) {
     this.#fd = fd;
-    if (isSlow(bytesPerMs)) this.#chooseSize(bytesPerMs);
+    this.#drainRate = drainRate;
   }
 
-  /** Chooses the size again if the rate has changed, and once when the round trip is better known. */
-  afterRead(bytes: number, bytesPerMs: number): void {
+  /** The most to read now. A larger read would make the kernel enlarge a buffer whose size is not chosen yet. */
+  get readBytes(): number {
+    return this.#bytesPerMs === undefined ? UNTUNED_BYTES - this.#readBytes : Number.POSITIVE_INFINITY;
+  }
+
+  /** Chooses the size after the first few kilobytes, when the round trip is better known, and if the rate has changed. */
+  afterRead(bytes: number): void {
     const wasShort = this.#readBytes <= SHORT_FLOW_BYTES;
     this.#readBytes += bytes;
-    if (this.#readBytes < MIN_RECEIVE_BYTES) return;
-    const rate = Math.min(bytesPerMs, FULL_SIZE_BYTES_PER_MS);
+    if (this.#readBytes < UNTUNED_BYTES) return;
+    const rate = Math.min(this.#drainRate(), FULL_SIZE_BYTES_PER_MS);
     const hasChanged = this.#bytesPerMs === undefined || Math.abs(rate - this.#bytesPerMs) > this.#bytesPerMs / 4;
     if (hasChanged || (wasShort && this.#readBytes > SHORT_FLOW_BYTES)) this.#chooseSize(rate);
   }
@@ -95,6 +101,8 @@ let canUnlock: boolean | undefined;
 
 /** Room for TCP's initial window of ten segments (RFC 6928). */
 const FIRST_RECEIVE_BYTES = 16 * 1024;
+/** The kernel's tuning begins after about ten segments. Most connections end before, and need no system call here. */
+const UNTUNED_BYTES = 8 * 1024;
 /**
  * Until this many bytes are read, the size is based on the handshake's round trip, which may include the time for ARP.
  */

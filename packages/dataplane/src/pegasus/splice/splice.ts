@@ -248,7 +248,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   #start(fd: number): void {
     this.#fd = fd;
     this.#watched = this.#endpoint?.watch.add(fd, this.#flow, this.#endpoint.host);
-    this.#receiveBuffer = new ReceiveBuffer(fd, this.#drainRate);
+    this.#receiveBuffer = new ReceiveBuffer(fd, () => this.#drainRate);
     try {
       watchDescriptor(fd, this);
     } catch (error) {
@@ -282,7 +282,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
   /** Reads once, so that a fast sender does not starve the other connections. */
   #read(): void {
     if (!this.#isReadable || this.#isPaused || !this.#ending.isReading) return;
-    const most = this.#flow.readBytes ?? READ_BYTES;
+    const most = Math.min(this.#flow.readBytes ?? READ_BYTES, this.#receiveBuffer?.readBytes ?? READ_BYTES);
     const piece = readPiece(this.#fd, most);
     if (piece === "nothing") this.#isReadable = false;
     else if (typeof piece === "string") {
@@ -291,7 +291,7 @@ export class Splice implements FlowHandler, DialHandler, Polled, EndingConnectio
     } else {
       this.#isReadable = piece.bytes.length === most || this.#mustReadToEnd;
       this.#watched?.afterRead();
-      this.#receiveBuffer?.afterRead(piece.bytes.length, this.#drainRate);
+      this.#receiveBuffer?.afterRead(piece.bytes.length);
       this.#take(piece);
       // At most one read waits for the limiter. The paused socket then slows the sender down through TCP.
       this.#isPaused = this.#fromSocket.waitingBytes > 0 || this.#isFlowFull;

@@ -41,6 +41,7 @@ const HAS_INNER_NAMESPACE = fstatSync(HOST_NAMESPACE_FD).ino !== statSync("/proc
 let path: DataPath | undefined;
 let wasUsed = false;
 let isTuned = false;
+let lastFlow = { total: 0, at: performance.now() };
 /** Resolves when the last plan that was received has been applied. It keeps the plans in order. */
 let applied: Promise<void> = Promise.resolve();
 let drainLimitMs = 0;
@@ -54,10 +55,7 @@ process.stderr.on("error", () => {});
 // Ctrl-C in a terminal reaches the whole process group. The parent decides how its workers stop.
 process.on("SIGINT", () => {});
 process.on("message", (message: ToWorker) => receive(message));
-setInterval(() => {
-  for (const report of [reportUse, reportFlows, reportLinks]) guarded(report);
-  tuneV8();
-}, TIMERS.reportUseEveryMs).unref();
+reportRegularly();
 // Node's types omit that it can pass a bare handle.
 lendSocketsBy(
   (handle) => process.connected && process.send?.({ type: "socket" }, handle as never, () => {}) !== undefined,
@@ -78,6 +76,16 @@ async function sayHello(): Promise<void> {
   } catch (error) {
     send({ type: "unable", reason: messageOf(error) });
   }
+}
+
+/** Reports less often once no flow has been open for a while. */
+function reportRegularly(): void {
+  for (const report of [reportUse, reportFlows, reportLinks]) guarded(report);
+  tuneV8();
+  const total = path?.flowsTotal ?? 0;
+  if ((path?.flowCount ?? 0) > 0 || total !== lastFlow.total) lastFlow = { total, at: performance.now() };
+  const isIdle = performance.now() - lastFlow.at > TIMERS.workerIdleMs;
+  setTimeout(reportRegularly, isIdle ? TIMERS.idleReportEveryMs : TIMERS.reportUseEveryMs).unref();
 }
 
 /** Enables the V8 flags after some flows. The optimising compiler takes 6 MB, so an idle worker does without it. */

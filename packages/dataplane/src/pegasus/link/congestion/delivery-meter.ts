@@ -17,10 +17,15 @@ export interface DeliverySample {
   /** The segments that TCP has ever counted as lost. */
   readonly lostSegments: number;
   readonly isIdle: boolean;
+  /** The time since the last data was sent. */
+  readonly silentMs: number;
 }
 
-/** A measurement spans at least this many segments, and this share of a round trip. */
-const SPAN = { segments: 32, roundTripShare: 1 / 8 } as const;
+/**
+ * A measurement spans at least this many segments, and this share of a round trip. A transfer that is over sooner counts
+ * if it was large.
+ */
+const SPAN = { segments: 32, roundTripShare: 1 / 8, largeSegments: 256 } as const;
 /** A path is full if its packets wait for this share of a round trip, or if it drops more than random loss explains. */
 const FULL = { queueShare: 0.1, lostShare: 0.15, lostSegments: 12 } as const;
 
@@ -54,7 +59,9 @@ export class DeliveryMeter {
     this.#deliveredSegments = sample.deliveredSegments;
     // A measurement begins and ends just after an acknowledgement, so that the gaps between them do not bias it.
     const delivery = hasProgress ? this.#measure(sample, nowMs) : undefined;
-    if (sample.isIdle) this.restart();
+    // A link on a short, fast path is idle between any two writes. Only a pause ends a measurement.
+    if (sample.isIdle) this.#isPathFull = false;
+    if (sample.isIdle && sample.silentMs > DELIVERY_METER_TIMING.longestGapMs) this.restart();
     return delivery;
   }
 
@@ -69,7 +76,8 @@ export class DeliveryMeter {
     const { atMs: startMs } = this.#start;
     const segments = (present.segments - this.#start.segments) >>> 0;
     const spanMs = Math.max(DELIVERY_METER_TIMING.shortestSpanMs, SPAN.roundTripShare * sample.leastRoundTripMs);
-    if (segments < SPAN.segments || nowMs - startMs < spanMs) return undefined;
+    const isOver = sample.isIdle && segments >= SPAN.largeSegments && nowMs > startMs;
+    if (!isOver && (segments < SPAN.segments || nowMs - startMs < spanMs)) return undefined;
     const lost = present.lost - this.#start.lost;
     const isDropping = lost >= FULL.lostSegments && lost > FULL.lostShare * (lost + segments);
     this.#isPathFull = isQueued(sample) || isDropping;

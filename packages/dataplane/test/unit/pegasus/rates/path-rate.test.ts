@@ -53,6 +53,7 @@ function send(rate: PathRate, { mbit, roundTripMs, queueMs, loss = 0 }: Path, fi
         deliveredSegments: Math.floor(heard.delivered / SEGMENT_BYTES),
         lostSegments: Math.floor(heard.lost / SEGMENT_BYTES) + lostAtRandom(heard.delivered),
         isIdle: false,
+        silentMs: 0,
       };
       const delivery = meter.read(sample, now);
       if (delivery !== undefined) rate.note(delivery);
@@ -126,6 +127,28 @@ describe.each(PATHS)("on a path of $mbit Mbit/s and $roundTripMs ms", (path) => 
     for (let file = 0; file < 6; file += 1) send(rate, path, productBytes + 125 * mbit * 100);
     expect(mbitOf(rate.bytesPerMs) / mbit).toBeCloseTo(1, 1);
   });
+});
+
+test.each([
+  ["a steady stream", 10_000],
+  ["a single file", 30],
+])("%s is measured on a path that is so short that the link is always idle", (_, durationMs) => {
+  const meter = new DeliveryMeter();
+  const rate = new PathRate();
+  const idle = {
+    roundTripMs: 0.3,
+    leastRoundTripMs: 0.03,
+    segmentBytes: 1250,
+    unsentBytes: 0,
+    lostSegments: 0,
+    isIdle: true,
+    silentMs: 0,
+  };
+  for (let now = 0; now <= durationMs; now += 10) {
+    const delivery = meter.read({ ...idle, deliveredSegments: 1 + 40 * now }, now);
+    if (delivery !== undefined) rate.note(delivery);
+  }
+  expect([mbitOf(rate.bytesPerMs), rate.isLimit]).toEqual([400, false]);
 });
 
 test("bursts of loss between good deliveries do not lower the rate", () => {
