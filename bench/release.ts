@@ -13,7 +13,7 @@ import {
   requestContender,
   warmed,
 } from "./dataplane/tcp-contenders.ts";
-import { arcticTestbed, namespacesOf, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
+import { arcticTestbed, namespacesOf, type Open, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { download, mbitOf } from "./dataplane/traffic.ts";
 import { limited, type Row, report, row, withBaseline } from "./support/report.ts";
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
@@ -35,8 +35,6 @@ const { values } = parseFlags({
   },
 });
 const RELEASE = join(releaseCheckout(), "packages/dataplane/dist/main.js");
-
-type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
 
 async function roundsOf<C extends Testbed, T>(testbeds: readonly C[], contender: (testbed: C) => Contender<T>) {
   const namespaces = new Set(testbeds.flatMap(namespacesOf));

@@ -126,7 +126,7 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
   const { path, within } = createNamespace();
   const name = `branch${number}`;
   const runner = createRunner();
-  const inner = { path, runner: runnerInside(runner, path) };
+  const inner = { path, within, runner: runnerInside(runner, path) };
   const state = await openStateDir(folder);
   const key = await loadTunnelKey(`${folder}/tunnel.key`);
   const wireguard = new UserspaceWireguard({ name, runner, inner, onLost: (reason) => console.error(reason) });

@@ -89,10 +89,8 @@ export class Dataplane {
     this.missingWireguard = found.missing;
     this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
-    const activity = new ActivityMeter(
-      new TunnelCounters(inner?.within ?? HERE, inner?.setCounters),
-      new KnownRates(state),
-    );
+    const counters = new TunnelCounters(inner?.within ?? HERE, inner?.setCounters);
+    const activity = new ActivityMeter(counters, new KnownRates(state));
     this.#activity = activity;
     this.#paths = new PathWatch(activity, {
       checkLinks: (peerId) => this.pegasus.checkLinks(this.#plan, peerId),

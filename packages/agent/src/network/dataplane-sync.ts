@@ -2,7 +2,6 @@ import type { PeerId } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type {
   ActivityReport,
-  DataplaneClient,
   DataplaneIdentity,
   GatewayReport,
   HostFault,
@@ -25,17 +24,13 @@ import {
 import type { DeviceSync } from "../failover/device-sync.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
+import { type DataplaneLink, identityOf } from "./dataplane-link.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
 import { type PacketCounts, type PathLoss, pathLossOf, RecentLoss } from "./recent-loss.ts";
+import { type TrafficPath, trafficPathOf } from "./traffic-path.ts";
 
 type PeerObservation = Observation["peers"][number];
-
-/** The part of the control socket's client that the rounds use. */
-export type DataplaneLink = Pick<
-  DataplaneClient,
-  "identity" | "apply" | "observe" | "gateway" | "repairs" | "activity" | "faults" | "devices" | "onClose" | "close"
->;
 
 export interface DataplaneSyncOptions {
   readonly connect: () => Promise<DataplaneLink>;
@@ -53,15 +48,6 @@ export interface DataplaneSyncOptions {
 export type DataplaneStatus =
   | { readonly type: "connected"; readonly identity: DataplaneIdentity; readonly refusal: string | undefined }
   | { readonly type: "absent"; readonly fault: Fault };
-
-/** How traffic reaches a peer. Empty if no link joins this host and the peer. */
-export interface TrafficPath {
-  readonly path?: "direct" | "relayed";
-  /** The peer that relays the path. */
-  readonly relay_id?: PeerId;
-  /** Present if UDP does not pass, so that the TCP links carry everything. */
-  readonly udp_over_tcp?: true;
-}
 
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
 const DEBOUNCE_MS = 50;
@@ -190,12 +176,7 @@ export class DataplaneSync {
 
   /** How traffic passes between this host and a peer. */
   pathTo(peer: PeerId): TrafficPath {
-    const { links_open = 0, relay_id, tunnel } = this.linkTo(peer) ?? {};
-    const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
-    if (links_open === 0) return udp;
-    return relay_id === undefined
-      ? { path: "direct", ...udp }
-      : { path: "relayed", relay_id: relay_id as PeerId, ...udp };
+    return trafficPathOf(this.linkTo(peer));
   }
 
   start(): void {
@@ -264,10 +245,9 @@ export class DataplaneSync {
 
   async #isStillIdle(link: DataplaneLink): Promise<boolean> {
     const revision = this.activity?.idle_revision;
-    const mayBeIdle = () => this.#options.clock.elapsedMs() < this.#idleUntilMs;
-    if (revision === undefined || !mayBeIdle()) return false;
+    if (revision === undefined || this.#options.clock.elapsedMs() >= this.#idleUntilMs) return false;
     this.activity = await link.activity?.().catch(() => undefined);
-    return this.activity?.idle_revision === revision && mayBeIdle();
+    return this.activity?.idle_revision === revision;
   }
 
   get #capabilities(): DataplaneCapabilities {
@@ -399,17 +379,5 @@ export class DataplaneSync {
     // Make the next round send the plan again, even if it has changed back to the last applied plan.
     this.#appliedText = undefined;
     this.#options.onObserved();
-  }
-}
-
-/**
- * Reads the data plane's identity. Closes the connection on failure, because the next attempt opens a new connection.
- */
-async function identityOf(link: DataplaneLink): Promise<DataplaneIdentity> {
-  try {
-    return await link.identity();
-  } catch (error) {
-    link.close();
-    throw error;
   }
 }

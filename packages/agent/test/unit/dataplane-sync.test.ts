@@ -4,7 +4,8 @@ import type { DataplaneIdentity, NetworkPlan, Observation } from "@arctic/datapl
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, test } from "vitest";
-import { type DataplaneLink, DataplaneSync } from "../../src/network/dataplane-sync.ts";
+import type { DataplaneLink } from "../../src/network/dataplane-link.ts";
+import { DataplaneSync } from "../../src/network/dataplane-sync.ts";
 import { updatedPeerBody } from "../../src/peer/own-record.ts";
 
 const identityWith = (publicKey: string): DataplaneIdentity => ({

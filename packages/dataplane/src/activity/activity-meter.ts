@@ -1,5 +1,5 @@
+import type { PathState } from "../base/path-profiles.ts";
 import { ACTIVITY_METER_TIMING } from "../base/timing/activity.ts";
-import type { PathState } from "../base/timing/path-profiles.ts";
 import type { LinkSample } from "../contract/loss-repair.ts";
 import { isMeteredPath, type NetworkPlan } from "../contract/plan.ts";
 import type { LinkTraffic } from "./contract.ts";

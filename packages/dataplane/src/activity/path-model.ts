@@ -1,5 +1,5 @@
+import { PATH_PROFILES, type PathProfile, type PathState } from "../base/path-profiles.ts";
 import { PATH_ACTIVITY_TIMING } from "../base/timing/activity.ts";
-import { PATH_PROFILES, type PathProfile, type PathState } from "../base/timing/path-profiles.ts";
 import type { LinkTraffic } from "./contract.ts";
 import type { InterfaceCounters } from "./interface-counters.ts";
 import { LossCounter } from "./loss-counter.ts";

@@ -2,7 +2,7 @@
 
 import { type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
-import { profileOf } from "../base/timing/path-profiles.ts";
+import { profileOf } from "../base/path-profiles.ts";
 import { CHECKS_TIMING } from "../base/timing/resolver.ts";
 import { type PlanResolver, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import type { HostFaultCode } from "../contract/inspection.ts";

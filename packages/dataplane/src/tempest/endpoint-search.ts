@@ -1,4 +1,4 @@
-import { type PathProfile, profileOf } from "../base/timing/path-profiles.ts";
+import { type PathProfile, profileOf } from "../base/path-profiles.ts";
 import { ENDPOINT_SEARCH_TIMING, HANDSHAKE_FRESH_MS } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../planning/desired.ts";
 import { endpointText, isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";

@@ -1,4 +1,4 @@
-import { PATH_PROFILES, type ProbePace } from "../base/timing/path-profiles.ts";
+import { PATH_PROFILES, type ProbePace } from "../base/path-profiles.ts";
 import { PATH_MTU_TIMING } from "../base/timing/tempest.ts";
 import { INNER_MTUS } from "../planning/tunnel.ts";
 

@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
-import { PATH_PROFILES, profileOf } from "../base/timing/path-profiles.ts";
+import { PATH_PROFILES, profileOf } from "../base/path-profiles.ts";
 import { PATH_PROBES_TIMING } from "../base/timing/tempest.ts";
 import type { Within } from "../linux/namespace.ts";
 import { kernelSetLookup } from "../linux/netlink/set-lookup.ts";

@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
-import { profileOf } from "../base/timing/path-profiles.ts";
+import { profileOf } from "../base/path-profiles.ts";
 import { METERED_KEEPALIVE_S, TUNNEL_CONTROLLER_TIMING } from "../base/timing/tempest.ts";
 import { messageOf } from "../linux/log.ts";
 import type { StateDir } from "../linux/state-dir.ts";

@@ -1,4 +1,4 @@
-import { PATH_PROFILES, type PathProfile } from "../../base/timing/path-profiles.ts";
+import { PATH_PROFILES, type PathProfile } from "../../base/path-profiles.ts";
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { type OpenRequest, ProtocolError } from "../frames/frame.ts";
 import { segmentReader } from "./channel.ts";

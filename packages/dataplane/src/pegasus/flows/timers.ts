@@ -1,5 +1,5 @@
 // Pegasus's timeouts, intervals and delays, read as `TIMERS.name`. Thresholds for a path's round trip are defined next
-// to their algorithms. The intervals that depend on a path's state are in base/timing/path-profiles.ts.
+// to their algorithms. The intervals that depend on a path's state are in base/path-profiles.ts.
 
 // Sessions and their channels.
 /** A session ends after this time without a link. */

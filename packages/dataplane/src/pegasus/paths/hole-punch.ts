@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
-import { type PathProfile, profileOf } from "../../base/timing/path-profiles.ts";
+import { type PathProfile, profileOf } from "../../base/path-profiles.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { type Endpoint, formatEndpoint } from "../frames/frame.ts";
 import type { TunnelSocket } from "./tunnel-socket.ts";

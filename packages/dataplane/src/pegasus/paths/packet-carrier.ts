@@ -1,4 +1,4 @@
-import type { PathProfile } from "../../base/timing/path-profiles.ts";
+import type { PathProfile } from "../../base/path-profiles.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Mux } from "../flows/mux.ts";
 import type { Endpoint } from "../frames/frame.ts";

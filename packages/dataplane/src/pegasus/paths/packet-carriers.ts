@@ -1,5 +1,5 @@
 import { parseAddress } from "../../addresses/cidr.ts";
-import { profileOf } from "../../base/timing/path-profiles.ts";
+import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import * as TIMERS from "../flows/timers.ts";

@@ -1,5 +1,5 @@
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
-import { profileOf } from "../../base/timing/path-profiles.ts";
+import { profileOf } from "../../base/path-profiles.ts";
 import {
   type LinkAlert,
   NO_PLAN,

@@ -1,4 +1,4 @@
-import { PATH_PROFILES, type PathProfile } from "../../base/timing/path-profiles.ts";
+import { PATH_PROFILES, type PathProfile } from "../../base/path-profiles.ts";
 import type { Clock } from "../flows/clock.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket, Keepalive, KeepalivePace } from "./network.ts";

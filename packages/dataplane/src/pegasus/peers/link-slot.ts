@@ -1,4 +1,4 @@
-import { profileOf } from "../../base/timing/path-profiles.ts";
+import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";

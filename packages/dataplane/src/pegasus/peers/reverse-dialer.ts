@@ -1,4 +1,4 @@
-import { profileOf } from "../../base/timing/path-profiles.ts";
+import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { dialPeer } from "./dial.ts";

@@ -1,4 +1,4 @@
-import { type PathProfile, profileOf } from "../../base/timing/path-profiles.ts";
+import { type PathProfile, profileOf } from "../../base/path-profiles.ts";
 import type { Clock } from "../flows/clock.ts";
 import type { Flow } from "../flows/flow.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";

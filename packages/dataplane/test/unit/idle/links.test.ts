@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { profileOf } from "../../../src/base/timing/path-profiles.ts";
+import { profileOf } from "../../../src/base/path-profiles.ts";
 import type { PegasusPeer } from "../../../src/pegasus/contract.ts";
 import * as TIMERS from "../../../src/pegasus/flows/timers.ts";
 import { ExitWatch } from "../../../src/pegasus/paths/exit-watch.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { PATH_PROFILES, type ProbePace } from "../../../src/base/timing/path-profiles.ts";
+import { PATH_PROFILES, type ProbePace } from "../../../src/base/path-profiles.ts";
 import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
 import { EndpointSearch } from "../../../src/tempest/endpoint-search.ts";
 import { PathMtu, SMALL } from "../../../src/tempest/path-mtu.ts";

@@ -1,5 +1,5 @@
 import { parseAddress } from "../../../../src/addresses/cidr.ts";
-import { profileOf } from "../../../../src/base/timing/path-profiles.ts";
+import { profileOf } from "../../../../src/base/path-profiles.ts";
 import { LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";

@@ -3,7 +3,7 @@
  * state. No probe has an interval of its own that depends on traffic or on cost.
  */
 
-import { METERED_KEEPALIVE_S } from "./tempest.ts";
+import { METERED_KEEPALIVE_S } from "./timing/tempest.ts";
 
 /**
  * | state     | either end pays for the bytes | users' traffic |
