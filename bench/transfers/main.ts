@@ -47,19 +47,17 @@ interface Result {
   readonly byWay: ReadonlyMap<Way, Figures>;
 }
 
+/** The contenders have their own sites, and run at the same time. */
 async function measure(line: WanLine): Promise<Result> {
-  const byWay = new Map<Way, Figures>();
-  for (const way of ways) {
-    process.stderr.write(`${nameOf(line)}, ${way}\n`);
-    const plan =
-      way === "arctic"
-        ? { ...sizes, line, cases }
-        : { ...sizes, line, cases: cases.filter((one) => RIVAL_CASES.includes(one)), pauseS: 0 };
+  const measureWay = async (way: Way): Promise<[Way, Figures]> => {
+    const name = `${nameOf(line)}, ${way}`;
+    const ofRival = { cases: cases.filter((one) => RIVAL_CASES.includes(one)), pauseS: 0 };
+    const plan = { ...sizes, name, line, cases, ...(way === "arctic" ? {} : ofRival) };
     const run = () =>
       withTestbeds(async (open) => runTrials(await openTestbed(open, line, way, values.checkout), plan));
-    byWay.set(way, (await attempt(`${nameOf(line)}, ${way}`, run)) ?? new Map());
-  }
-  return { line, byWay };
+    return [way, (await attempt(name, run)) ?? new Map()];
+  };
+  return { line, byWay: new Map(await Promise.all(ways.map(measureWay))) };
 }
 
 function targetsOf({ line, byWay }: Result): Row[] {

@@ -9,6 +9,8 @@ export const CASES = ["new", "files", "stream", "rested", "restarted"] as const;
 export type Case = (typeof CASES)[number];
 
 export interface Plan {
+  /** For the lines of progress. */
+  readonly name: string;
   readonly line: Line;
   readonly cases: readonly Case[];
   readonly megabytes: readonly number[];
@@ -51,7 +53,7 @@ export async function runTrials(testbed: Testbed, plan: Plan): Promise<Figures> 
   const samples = new Map<string, number[]>();
   const add = (row: string, value: number): void => {
     samples.set(row, [...(samples.get(row) ?? []), value]);
-    process.stderr.write(`  ${row}: ${value.toFixed(2)}\n`);
+    process.stderr.write(`${plan.name}: ${row}: ${value.toFixed(2)}\n`);
   };
   const file = async (direction: Direction, megabytes: number, pauseS = plan.pauseS): Promise<number> => {
     await sleep(pauseS * 1000);

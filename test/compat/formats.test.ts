@@ -21,6 +21,7 @@ import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
 import { loginTicketFrom, sharedTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
+import { KnownRates } from "../../packages/dataplane/src/activity/known-rates.ts";
 import { createLog } from "../../packages/dataplane/src/linux/log.ts";
 import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
 import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
@@ -232,6 +233,13 @@ it("the data plane reads the peers' offers of 0.6", async () => {
   const { at, json } = open("dataplane-0.6");
   const state = await openStateDir(at("."));
   expect(await state.recall("peer-offers.json", storedOffersSchema)).toEqual(json("peer-offers.json"));
+});
+
+it("the data plane reads the paths' rates of version 1", async () => {
+  const { at, json } = open("path-rates-1");
+  const rates = new KnownRates(await openStateDir(at(".")));
+  await rates.recall();
+  expect(rates.all).toEqual(json("path-rates.json").rates);
 });
 
 it("the data plane opens a flow log of version 1", async () => {

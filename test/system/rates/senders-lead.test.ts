@@ -71,7 +71,6 @@ describeUnlessMissing(await missingForWorld(), "on a slow path", () => {
         leadIn(routers, sender, count, until),
         leadIn(arctic, sender, count, until),
       ]);
-      console.log("LEAD", sender, count, plain, proxied);
       expect(proxied).toBeLessThan(plain + MOST_EXTRA_BYTES);
     },
     120_000,

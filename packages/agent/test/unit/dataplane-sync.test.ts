@@ -29,6 +29,7 @@ const OBSERVATION: Observation = { observed_at: "2026-01-01T00:00:00Z", flows_at
 async function started(plan: NetworkPlan) {
   const clock = createMovedClock();
   const state = { plan, identity: identityWith("A".repeat(43)), isUp: true, busy: Promise.resolve(), close: () => {} };
+  const site: { idleRevision?: number } = {};
   const [asked, reported, connectedAt]: [string[], string[], number[]] = [[], [], []];
   const answer = (call: string) => async () => {
     asked.push(call);
@@ -42,6 +43,7 @@ async function started(plan: NetworkPlan) {
     gateway: () => Promise.reject(new Error("it failed")),
     repairs: () => Promise.reject(new Error("it failed")),
     faults: () => Promise.reject(new Error("it failed")),
+    activity: async () => ({ peers: [], dropped_values: 0, idle_revision: site.idleRevision }),
     devices: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;
@@ -69,7 +71,7 @@ async function started(plan: NetworkPlan) {
   };
   sync.start();
   await setImmediate();
-  return { sync, state, clock, asked, reported, connectedAt, pass };
+  return { sync, state, site, clock, asked, reported, connectedAt, pass };
 }
 
 test("each key of the data plane is reported once", async () => {
@@ -143,3 +145,21 @@ test("a large plan is polled less often, and only a change that alters it reache
   await pass(150);
   expect(asked).toEqual(["apply", "observe", "apply"]);
 });
+
+test.each(["an event", "traffic", "a change of the registry"])(
+  "an idle site is seldom observed, but %s is noticed as soon as ever",
+  async (cause) => {
+    const { sync, state, site, asked, pass } = await started(PLAN);
+    site.idleRevision = 7;
+    await pass(2_000);
+    asked.length = 0;
+    await pass(20_000);
+    expect(asked).toEqual(Array(4).fill("observe"));
+    if (cause === "a change of the registry") {
+      state.plan = { ...PLAN, agent_ports: [1] };
+      sync.changed();
+    } else site.idleRevision = cause === "traffic" ? undefined : 8;
+    await pass(1_100);
+    expect(asked.length).toBeGreaterThan(4);
+  },
+);

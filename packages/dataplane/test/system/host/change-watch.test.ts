@@ -43,6 +43,23 @@ describeUnlessMissing(await missingForWorld(), "the change watch", () => {
     expect(told).toEqual([true, false, true, false]);
   });
 
+  test.each([
+    ["ip link set d0 alias other", true],
+    ["ip neigh add 10.9.9.2 lladdr 02:00:00:00:00:02 dev d0 nud permanent", true],
+    ["ip neigh replace 10.9.9.2 lladdr 02:00:00:00:00:03 dev d0 nud permanent", true],
+    ["ip neigh del 10.9.9.2 dev d0", true],
+    ["ip neigh add 10.9.9.3 lladdr 02:00:00:00:00:04 dev d0 nud stale", false],
+  ])("after `%s`, the unreported state differs: %s", async (command, differs) => {
+    const script = `
+      const { readUnreported } = (await import(${JSON.stringify(SOURCE)})).kernelChangeWatch();
+      const before = readUnreported();
+      (await import("node:child_process")).execSync(process.argv[1]);
+      console.log(JSON.stringify([typeof before, before !== readUnreported()]));
+    `;
+    const argv = ["--conditions=arctic-source", "--no-warnings", "--input-type=module", "-e", script, command];
+    expect(JSON.parse(await world.inside("a", process.execPath, ...argv))).toEqual(["string", differs]);
+  });
+
   test("does not report reading commands", async () => {
     const argv = [
       "--conditions=arctic-source",

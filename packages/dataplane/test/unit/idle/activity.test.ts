@@ -121,3 +121,19 @@ describe("a new client", () => {
     expect([doubtsWith("has no link"), doubtsWith("is silent")]).toEqual([[0], [1300]]);
   });
 });
+
+test.each([
+  ["sends", { sent: 100, received: 0 }],
+  ["receives", { sent: 0, received: 100 }],
+])("a path is idle after a long pause, and active as soon as a user %s", (_, bytes) => {
+  const path = new PathModel();
+  const states = [path.review(0), path.review(44_000), path.review(46_000)];
+  path.noteProxied({ ...bytes, isInteractive: false }, 100_000);
+  expect([...states, path.review(100_000), path.review(146_000)]).toEqual([
+    "active",
+    "active",
+    "idle",
+    "active",
+    "idle",
+  ]);
+});
