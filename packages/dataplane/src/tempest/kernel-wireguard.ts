@@ -45,11 +45,15 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
     },
     status: async () => {
       const peers = (inner?.within ?? HERE)(() => readWireguardPeers(name));
-      if (peers === undefined && (await findOwner()) === "arctic")
-        throw new Error(`the kernel does not list the peers of ${name}`);
-      return new Map(
-        peers?.map(({ publicKey, handshakeAtS, ...peer }) => [publicKey, { ...peer, ...handshakeOf(handshakeAtS) }]),
-      );
+      if (peers !== undefined)
+        return new Map(peers.map((peer) => [peer.publicKey, { ...peer, ...handshakeOf(peer.handshakeAtS) }]));
+      // The kernel has refused. `wg` gives the reason.
+      try {
+        return new Map((await readDevice()).peers.map((peer) => [peer.publicKey, peer]));
+      } catch (error) {
+        if ((await findOwner()) === "arctic") throw error;
+        return new Map();
+      }
     },
     down: async () => {
       planned = undefined;
