@@ -44,6 +44,8 @@ export interface SchedulerOptions {
 /** The maximum number of control frames that may wait to be sent: several for each flow. */
 export const MAX_CONTROL_FRAMES = 262_144;
 const MOST_COUNTED_SENDERS = 64;
+/** On a slow path, a transfer is read in pieces little larger than this, so its queue never shows its size. */
+const MOST_WAITING_BYTES = 12 * 1024;
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
@@ -138,12 +140,15 @@ export class Scheduler {
     return channels.length === 0 ? this.#first : channels[flow.id % channels.length];
   }
 
-  /** Whether these bytes would wait a round trip for the first channel's congestion window, while a bulk channel is free. */
+  /**
+   * Whether these bytes would wait for the first channel's congestion window, and are better off on a bulk channel: because
+   * one is free, or because they would hold up the small flows.
+   */
   #isBulkSooner(bytes: number): boolean {
-    const first = this.#first;
-    if (this.#bulkFlows.size > 0 || (first?.roundTripMs ?? 0) < SHORTEST_PATH_MS) return false;
     const hasRoom = (channel: MuxChannel | undefined): boolean => (channel?.roomBytes ?? bytes) >= bytes;
-    return !hasRoom(first) && this.#bulkChannels.some((channel) => channel.isReady && hasRoom(channel));
+    if ((this.#first?.roundTripMs ?? 0) < SHORTEST_PATH_MS || hasRoom(this.#first)) return false;
+    if (bytes > MOST_WAITING_BYTES) return true;
+    return this.#bulkFlows.size === 0 && this.#bulkChannels.some((channel) => channel.isReady && hasRoom(channel));
   }
 
   dequeue(flow: MuxFlow): void {
