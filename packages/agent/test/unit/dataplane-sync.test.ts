@@ -29,7 +29,7 @@ const OBSERVATION: Observation = { observed_at: "2026-01-01T00:00:00Z", flows_at
 async function started(plan: NetworkPlan) {
   const clock = createMovedClock();
   const state = { plan, identity: identityWith("A".repeat(43)), isUp: true, busy: Promise.resolve(), close: () => {} };
-  const site: { idleRevision?: number } = {};
+  const site: { idleRevision?: number | undefined } = {};
   const [asked, reported, connectedAt]: [string[], string[], number[]] = [[], [], []];
   const answer = (call: string) => async () => {
     asked.push(call);
