@@ -9,6 +9,7 @@ import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
+import { allowsHeaderWrites } from "./gateway/allowed-rules.ts";
 import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createBatchedLog, createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
@@ -23,6 +24,7 @@ import { openStateDir } from "./linux/state-dir.ts";
 import { hasCtTimeouts } from "./nftables/udp-timeouts.ts";
 import { holdFormerWorkers } from "./pegasus/workers/former-workers.ts";
 import { startPegasus } from "./pegasus/workers/start-pegasus.ts";
+import { startErrorResender } from "./reconcile/error-resender.ts";
 import { returnPathKeeper } from "./reconcile/return-path-keeper.ts";
 import { PEGASUS_FOLDER } from "./reconcile/state-files.ts";
 import { denialCounter, denialFields } from "./report/denials.ts";
@@ -104,7 +106,7 @@ async function run(config: Config): Promise<void> {
       "unprivileged_container",
     );
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
-  const access = withDenialLog(withPacketLog(await optionsFrom(config, log)));
+  const access = withDenialLog(withPacketLog(withErrorResender(await optionsFrom(config, log))));
   const options = { ...access, uplinks: new Uplinks({ ...config, ...access }) };
   options.inner?.keep();
   const traffic: TrafficMeter = new TrafficMeter({
@@ -187,6 +189,11 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
     return options;
   }
   return { ...options, packetLog, host: { ...options.host, packetLogGroup: packetLog.group } };
+}
+
+function withErrorResender(options: DataplaneOptions): DataplaneOptions {
+  if (allowsHeaderWrites(options.host)) return options;
+  return { ...options, host: { ...options.host, errorLogGroup: startErrorResender() } };
 }
 
 function withDenialLog(options: DataplaneOptions): DataplaneOptions {

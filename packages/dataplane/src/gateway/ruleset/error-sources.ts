@@ -20,7 +20,12 @@ export interface ErrorSourceInput {
   readonly captures: Captures;
   /** Present if the host has devices. `ownAddress` is an IPv4 address of the host in its networks. */
   readonly devices: { readonly ownAddress: IpAddress | undefined } | undefined;
+  /** Present if reconcile/error-resender.ts replaces the sources. */
+  readonly logGroup: number | undefined;
 }
+
+/** Bounds the CPU time of the data plane's process. It equals the kernel's default `icmp_msgs_per_sec`. */
+const MOST_LOGGED = "1000/second burst 50 packets";
 
 const IS_UNDELIVERABLE = {
   4: "icmp type { destination-unreachable, parameter-problem }",
@@ -31,7 +36,7 @@ const IS_UNDELIVERABLE = {
 const QUOTED_DESTINATION = { 4: "@th,192,32", 6: "@th,256,128" } as const;
 
 /** Builds the chains. They run after NAT, so the quoted packet has the addresses that its sender used. Pure. */
-export function errorSourceChains({ captures, devices }: ErrorSourceInput): Chain[] {
+export function errorSourceChains({ captures, devices, logGroup }: ErrorSourceInput): Chain[] {
   const remote = captures.routes.map(({ destination }) => destination);
   return [
     step("error_sources", [
@@ -59,7 +64,11 @@ export function errorSourceChains({ captures, devices }: ErrorSourceInput): Chai
     },
     {
       name: "from_destination",
-      rules: FAMILIES.map((family) => `${FAMILY[family].ip} saddr set ${QUOTED_DESTINATION[family]}`),
+      // A logged error also passes, so that machines without a filter get errors while the data plane is stopped.
+      rules:
+        logGroup === undefined
+          ? FAMILIES.map((family) => `${FAMILY[family].ip} saddr set ${QUOTED_DESTINATION[family]}`)
+          : [`limit rate ${MOST_LOGGED} log group ${logGroup} queue-threshold 1`],
     },
   ];
 }

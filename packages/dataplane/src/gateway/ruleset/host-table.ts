@@ -55,7 +55,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     RETURN_PATH,
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
-    { sets: [], chains: errorSourceChains({ captures, devices }) },
+    { sets: [], chains: errorSourceChains({ captures, devices, logGroup: config.errorLogGroup }) },
     { sets: [], chains: stunSteps(config) },
     tunnelFragmentParts(config),
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),

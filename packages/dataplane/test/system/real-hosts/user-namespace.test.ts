@@ -12,7 +12,7 @@ const missing =
 
 describeUnlessMissing(missing, "this kernel in a user namespace", () => {
   test.each(Object.entries(GATEWAYS_AND_RELAY))("loads every table of the gateway %s", async (_, gateway) => {
-    for (const input of await everyTableOf(gateway, { isInUserNamespace: true })) {
+    for (const input of await everyTableOf(gateway, { isInUserNamespace: true, errorLogGroup: 9700 })) {
       const load = [...IN_USER_NAMESPACE, "sh", "-c", "cat | nft -f -"];
       expect(spawnSync("unshare", load, { input: `${input}\n`, encoding: "utf8" })).toMatchObject({
         status: 0,

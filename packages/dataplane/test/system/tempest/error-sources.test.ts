@@ -46,10 +46,14 @@ const PATIENCE = { timeout: 20_000 };
 
 const missing = await missingForWorld();
 
+/** Hides the identity map of users, so that the data plane uses only the rules that a user namespace allows. */
+const AS_IN_CONTAINER = ["unshare", "-m", "sh", "-ec", 'mount --bind /proc/version /proc/$$/uid_map; exec "$@"', "sh"];
+
 describe.each([
-  ["with an inner namespace", true],
-  ["without an inner namespace", false],
-])("gateways %s", (_, hasInnerNamespace) => {
+  ["with an inner namespace", true, []],
+  ["without an inner namespace", false, ["setpriv", "--bounding-set=-sys_admin"]],
+  ["whose rules may not write headers", true, AS_IN_CONTAINER],
+])("gateways %s", (_, hasInnerNamespace, wrapper) => {
   describeUnlessMissing(missing, "send ICMP errors that pass a reverse path filter", () => {
     let pair: Pair;
     const shell = (host: Host, script: string): Promise<string> => pair.world.inside(host, "sh", "-ec", script);
@@ -80,7 +84,7 @@ describe.each([
     }
 
     beforeAll(async () => {
-      pair = await startPair([], undefined, hasInnerNamespace ? [] : ["setpriv", "--bounding-set=-sys_admin"]);
+      pair = await startPair([], undefined, wrapper);
       for (const [host, near, far] of [
         ["client", 1, 3],
         ["server", 3, 1],
@@ -119,7 +123,9 @@ describe.each([
 
       test.each(FAMILIES)("traceroute shows the entry's IPv$family address", async ({ server, entry }) => {
         expect(await errorAt("client", server, { hops: 1 })).toBe(`expired from ${entry}`);
-        expect(await errorAt("client", server, { hops: 3 })).toBe(`closed from ${server}`);
+        // Only a rule that writes the header can hide the two inner namespaces.
+        const hops = wrapper === AS_IN_CONTAINER ? 5 : 3;
+        expect(await errorAt("client", server, { hops })).toBe(`closed from ${server}`);
       });
 
       test("a loose filter passes the error on a machine without a default route", async () => {
