@@ -1,5 +1,6 @@
 /** The two ways to join the sites: plain routers, and a real cluster. */
 
+import { poll } from "../base/poll.ts";
 import { programArguments, withNodeOptions } from "../base/programs.ts";
 import { AGENT_PORT, builtFileIn, Cluster as Launcher, PROGRAMS, type Program } from "../cluster/cluster.ts";
 import { addressOf, GATEWAYS, type Gateway, LANS, type Sites, shell } from "./sites.ts";
@@ -73,6 +74,8 @@ export function arcticGateways(sites: Sites, checkout?: string, settings?: Setti
     arctic,
     connect: async () => {
       await form();
+      // On a long path, the entry's name reaches the exit after `join` has returned.
+      await poll(30_000, async () => ((await arctic("exit", "peers list")).includes("entry") ? undefined : "no entry"));
       for (const gateway of GATEWAYS) await arctic("exit", `networks add ${LANS[gateway]}.0/24 --peer ${gateway}`);
       await arctic("exit", "access allow --name mesh --from all --to all");
     },
