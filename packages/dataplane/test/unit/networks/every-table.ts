@@ -1,6 +1,6 @@
-import type { Privileges } from "../../../src/gateway/allowed-rules.ts";
 import type { StateDir } from "../../../src/linux/state-dir.ts";
 import { nftTable } from "../../../src/nftables/nft.ts";
+import type { HostConfig } from "../../../src/planning/host-info.ts";
 import { saveForBoot } from "../../../src/reconcile/state-files.ts";
 import { onLan, plan, routed, LINKS as SERVICE_LINKS } from "../support/example.ts";
 import { LINKS } from "./example.ts";
@@ -15,7 +15,7 @@ export const GATEWAYS_AND_RELAY: Readonly<Record<string, Gateway>> = {
 };
 
 /** Returns the text of the host's table, the inner table, the return path's copy, and the table for the next boot. */
-export async function everyTableOf(gateway: Gateway, privileges: Privileges): Promise<string[]> {
+export async function everyTableOf(gateway: Gateway, privileges: Partial<HostConfig>): Promise<string[]> {
   const { host, inner, returnPath } = stateOfGateway({ ...gateway, config: { ...gateway.config, ...privileges } });
   const tables = [host.table?.(), inner?.table?.(), returnPath].flatMap((parts) => (parts ? nftTable(parts) : []));
   const save: StateDir["save"] = async (name, text) => {
