@@ -89,10 +89,11 @@ module.exports = {
     },
     {
       name: "cli-speaks-to-the-api",
-      comment: "The command uses the typed client and core, never the agent's or the data plane's inside.",
+      comment:
+        "The CLI and the dashboard use the typed client, the planner and core, never the agent or the data plane.",
       severity: "error",
-      from: { path: "^packages/cli/src" },
-      to: { path: "^packages/(agent/(?!(src/api/client|dist/client))|dataplane)" },
+      from: { path: "^packages/(cli|dashboard)/src" },
+      to: { path: "^packages/(agent|dataplane)" },
     },
     {
       name: "agent-uses-the-dataplane-from-outside",

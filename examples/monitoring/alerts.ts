@@ -2,8 +2,9 @@
  * The alert rules for Prometheus. Most of them select problems from `arctic_problems`, which is the list of
  * `arctic status`.
  */
+
+import type { ProblemKind } from "@arctic/planner";
 import { stringify } from "yaml";
-import type { ProblemKind } from "../../packages/agent/src/problems/catalog.ts";
 
 interface Alert {
   readonly name: string;

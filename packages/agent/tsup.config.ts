@@ -22,10 +22,12 @@ export default defineConfig(() => {
         index: "src/index.ts",
         client: "src/api/client/index.ts",
         "client-portable": "src/api/client/portable/index.ts",
-        internal: "src/api/client/internal.ts",
+        internal: "src/compat/internal-exports.ts",
       },
       format: "esm",
-      dts: true,
+      // The planner is not published, so the agent contains the parts that it exports.
+      noExternal: ["@arctic/planner"],
+      dts: { compilerOptions: { paths: { "@arctic/planner": ["../planner/dist/index.d.ts"] } } },
       sourcemap: true,
     },
     {

@@ -13,7 +13,7 @@ export function surfaceOf(checkout) {
     folder,
     ...JSON.parse(read("packages", folder, "package.json")),
   }));
-  const fileByModule = new Map(packages.flatMap(entryPointsOf));
+  const fileByModule = new Map(packages.filter((one) => one.private !== true).flatMap(entryPointsOf));
   const files = new Map();
   // What 0.5 recorded stays. Later entry points under `/internal` are unstable, so no release promises them.
   const stable = [...fileByModule].filter(([name]) => !name.includes("/internal") || name.startsWith("@arctic/host/"));

@@ -12,9 +12,10 @@ const packages = [
   { name: "team", on: ["core", "host"] },
   { name: "dataplane", on: ["core"] },
   { name: "client", on: ["core"] },
-  { name: "dashboard", on: ["client"] },
-  { name: "agent", on: ["core", "client", "dataplane", "dashboard"] },
-  { name: "cli", on: ["core", "agent"] },
+  { name: "planner", on: ["core", "client", "dataplane"] },
+  { name: "dashboard", on: ["client", "planner"] },
+  { name: "agent", on: ["core", "client", "dataplane", "planner", "dashboard"] },
+  { name: "cli", on: ["core", "client", "planner"] },
 ];
 export const packageNames = packages.map(({ name }) => name);
 

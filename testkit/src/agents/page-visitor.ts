@@ -1,5 +1,5 @@
 import type { PageFile, PageRefusal, PageSession } from "@arctic/client/internal";
-import { createDeviceKeys } from "../../../packages/agent/src/api/client/portable/device-file.ts";
+import { createDeviceKeys } from "@arctic/planner";
 
 export interface VisitedPage {
   /** The gateway's `url` in the delegation. */

@@ -2,7 +2,7 @@
 
 import { createInterface } from "node:readline";
 import { enrolledNameOf, personIdOf } from "@arctic/core/internal";
-import { createDeviceKeys, deviceFile } from "../../../packages/agent/src/api/client/portable/device-file.ts";
+import { createDeviceKeys, deviceFile } from "@arctic/planner";
 import { until } from "../agents/agents.ts";
 import { PageVisitor } from "../agents/page-visitor.ts";
 import { startIdentityProvider } from "./identity-provider.ts";

@@ -22,7 +22,7 @@ import {
   type Located,
   located,
   mappingOffsetOf,
-} from "./forwarding.ts";
+} from "@arctic/planner";
 
 /** The parts of the policy that names depend on. */
 export interface NamesPolicy

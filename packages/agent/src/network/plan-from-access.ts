@@ -28,7 +28,7 @@ import {
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
-import { forwardingRules } from "../names/forwarding.ts";
+import { forwardingRules } from "@arctic/planner";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];

@@ -1,10 +1,10 @@
 /** Posts the cluster's problems to this host's webhook. It gives the state machine a clock, a file and HTTP. */
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, faultText } from "@arctic/core/faults";
+import type { ClusterView } from "@arctic/planner";
 import type { AgentConfig } from "../config/settings.ts";
 import type { Clock } from "../host/clock.ts";
 import { type Log, messageOf } from "../host/log.ts";
-import type { ClusterView } from "../problems/cluster-problems.ts";
 import { formatOf, postOf, type Webhook } from "./formats.ts";
 import {
   type Batch,

@@ -3,8 +3,7 @@
  * hidden. Pure.
  */
 import type { Fault, Peer } from "@arctic/client/schema";
-import { entryOf } from "../problems/catalog.ts";
-import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
+import { type ClusterView, entryOf, problemsOf } from "@arctic/planner";
 import type { DatedProblem } from "./events.ts";
 
 export type ListedProblem = Omit<DatedProblem, "started_at">;

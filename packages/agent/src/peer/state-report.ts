@@ -6,8 +6,8 @@
 import { faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { withDetail, withDetailOnly } from "@arctic/planner";
 import * as z from "zod";
-import { withDetail, withDetailOnly } from "../compat/fault-detail.ts";
 
 export const STATE_REPORT = "app.states";
 

@@ -1,6 +1,6 @@
 /** Sends the steps of a plan that change networks, devices and rules as one change set. */
-import type { Client, PolicyChange } from "@arctic/agent/client";
-import { withReplacementsJoined } from "@arctic/agent/internal";
+import type { Client, PolicyChange } from "@arctic/client";
+import { withReplacementsJoined } from "@arctic/planner";
 import { sendAlone, takesChangeSets } from "../compat/single-changes.ts";
 
 /** One line of a plan. */

@@ -1,6 +1,6 @@
 /** The flags that describe networks and rules. */
-import { type NetworkInput, networkInputSchema, type Peer, type RuleInput } from "@arctic/agent/client";
-import { localMomentReader } from "@arctic/agent/client/portable";
+import { type NetworkInput, networkInputSchema, type Peer, type RuleInput } from "@arctic/client";
+import { localMomentReader } from "@arctic/client/portable";
 import { ALL, readName, readPortList, readSelector } from "@arctic/core/access";
 import { nameLike } from "@arctic/core/internal";
 import { listReader, type Reader, readNetwork } from "@arctic/core/readers";

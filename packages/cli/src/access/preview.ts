@@ -1,5 +1,5 @@
 /** Tells the operator which access a change opens and closes, and which rules it breaks. */
-import { type Preview, previewOf } from "@arctic/agent/client/portable";
+import { type Preview, previewOf } from "@arctic/planner";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

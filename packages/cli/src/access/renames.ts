@@ -1,5 +1,5 @@
 /** Finds the networks and devices that a compose file renames. Pure. */
-import type { Device, Network, Rule } from "@arctic/agent/client";
+import type { Device, Network, Rule } from "@arctic/client";
 import { lanNameOf, withNames } from "@arctic/core/access";
 
 interface Listed {

@@ -1,4 +1,4 @@
-import type { Client, Report } from "@arctic/agent/client";
+import type { Client, Report } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { askMembers, type MemberReply } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";

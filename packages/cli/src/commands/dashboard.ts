@@ -1,4 +1,4 @@
-import { isLoopbackHost, parseEndpoint } from "@arctic/agent/client";
+import { isLoopbackHost, parseEndpoint } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { fingerprintsOf } from "../config/config.ts";
 import { configFailure } from "../host/failure.ts";

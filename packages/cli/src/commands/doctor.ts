@@ -1,5 +1,6 @@
-import type { Device } from "@arctic/agent/client";
-import { type ClusterProblem, capabilitiesOfPeer, problemsOf } from "@arctic/agent/client/portable";
+import type { Device } from "@arctic/client";
+import { capabilitiesOfPeer } from "@arctic/client/portable";
+import { type ClusterProblem, problemsOf } from "@arctic/planner";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";

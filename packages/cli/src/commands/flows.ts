@@ -1,4 +1,4 @@
-import { isMissing, mergeFlows } from "@arctic/agent/client/portable";
+import { isMissing, mergeFlows } from "@arctic/client/portable";
 import { readPortList, readSelector } from "@arctic/core/access";
 import { listReader, type Reader } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";

@@ -1,4 +1,4 @@
-import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/agent/client";
+import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
-import type { ClusterIdentity, Network } from "@arctic/agent/client";
+import type { ClusterIdentity, Network } from "@arctic/client";
 import { createId, nobleCrypto, type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { addSite, checkSite, type SiteFlags } from "../access/changes.ts";

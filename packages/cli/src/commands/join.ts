@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClusterStatus } from "@arctic/agent/client";
-import { invitedIdentity, type Ticket } from "@arctic/agent/client/portable";
-import type { SharedTicket } from "@arctic/agent/internal";
+import type { ClusterStatus } from "@arctic/client";
+import type { SharedTicket } from "@arctic/client/internal";
+import { invitedIdentity, type Ticket } from "@arctic/client/portable";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";

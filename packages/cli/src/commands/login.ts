@@ -1,5 +1,5 @@
-import { ApiError } from "@arctic/agent/client";
-import { clientSecretOf, proofOf } from "@arctic/agent/client/portable";
+import { ApiError } from "@arctic/client";
+import { clientSecretOf, proofOf } from "@arctic/client/portable";
 import { base64urlFromBytes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import { configPathOf, readConfig, requireWritable } from "../config/config-file.ts";

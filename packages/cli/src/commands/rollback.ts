@@ -1,4 +1,4 @@
-import type { Change, Client, History, Peer } from "@arctic/agent/client";
+import type { Change, Client, History, Peer } from "@arctic/client";
 import {
   adviceFor,
   changesSince,
@@ -10,7 +10,7 @@ import {
   type RollbackPoint,
   rollbackPlan,
   withGrantMark,
-} from "@arctic/agent/client/portable";
+} from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { hiddenNamesWarnings } from "../compat/old-agents.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isMissing, mergeTop, topRowsToAsk } from "@arctic/agent/client/portable";
+import { isMissing, mergeTop, topRowsToAsk } from "@arctic/client/portable";
 import * as Flags from "@oclif/core/flags";
 import { CLEAR_SCREEN } from "../flags/watch-flags.ts";
 import { EXIT } from "../host/failure.ts";

@@ -7,11 +7,18 @@ import {
   type Peer,
   type Trace as TraceReply,
   type TraceRequest,
-} from "@arctic/agent/client";
-import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor } from "@arctic/agent/client/portable";
-import { clientAddresses, stepsOf, traceToName } from "@arctic/agent/internal";
+} from "@arctic/client";
 import type { PeerId, ServiceId } from "@arctic/core";
 import { networksOfDevice, readAddressOrName } from "@arctic/core/access";
+import {
+  atSessionGateway,
+  clientAddresses,
+  deadGatewayHop,
+  entryFor,
+  gatewayFor,
+  stepsOf,
+  traceToName,
+} from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../diagnosis/ask-members.ts";

@@ -7,8 +7,9 @@ import {
   type Peer,
   type RuleInput,
   type Service,
-} from "@arctic/agent/client";
-import { isUnknownField, isUnknownRoute } from "@arctic/agent/client/portable";
+} from "@arctic/client";
+import { isUnknownRoute } from "@arctic/client/portable";
+import { isUnknownField } from "@arctic/planner";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** Throws a Failure for an agent before 0.6. Throws all other errors unchanged. */

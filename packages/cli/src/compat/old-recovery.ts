@@ -2,8 +2,8 @@
  * Serves agents of 0.2 to 0.5: they undo a revoked credential's removals with its other decisions, cannot say what
  * access returns, and accept a license that drops revocations.
  */
-import type { LicenseReply } from "@arctic/agent/client";
-import { isUnknownQuery } from "@arctic/agent/internal";
+import type { LicenseReply } from "@arctic/client";
+import { isUnknownQuery } from "@arctic/client/internal";
 import type { License } from "@arctic/core";
 import { usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";

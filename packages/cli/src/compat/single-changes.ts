@@ -1,5 +1,5 @@
 /** Serves agents of 0.3 to 0.5, which take one change in each request. The order of the changes matters to them. */
-import type { AccessStatus, Client, PolicyChange } from "@arctic/agent/client";
+import type { AccessStatus, Client, PolicyChange } from "@arctic/client";
 import { explainNoBypass } from "./old-agents.ts";
 import { namesUnknownTo } from "./unknown-fields.ts";
 

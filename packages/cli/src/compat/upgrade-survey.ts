@@ -1,5 +1,5 @@
 /** Finds the members of a 0.1 cluster. The configuration and each peer's view may be out of date. */
-import type { OldPeer } from "@arctic/agent/client";
+import type { OldPeer } from "@arctic/client";
 import type { ClusterId } from "@arctic/core";
 import type { KnownPeer } from "../config/config.ts";
 import { configFailure } from "../host/failure.ts";

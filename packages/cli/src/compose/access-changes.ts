@@ -1,5 +1,5 @@
 /** Turns a plan's access steps into a change set, and lets the agent validate it before anything changes. */
-import { ApiError, type PolicyChange } from "@arctic/agent/client";
+import { ApiError, type PolicyChange } from "@arctic/client";
 import type { PeerId } from "@arctic/core";
 import { namesUnknownTo, requireNoExpiry } from "../compat/unknown-fields.ts";
 import { Failure } from "../host/failure.ts";

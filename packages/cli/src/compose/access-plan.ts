@@ -11,11 +11,11 @@ import {
   type RevokedKey,
   type Rule,
   valueOfDefaults,
-} from "@arctic/agent/client";
-import { accessOf, grantsAccess, settingsOf } from "@arctic/agent/client/portable";
-import { differenceOf, placeholdersFor, withExplicitRemovals } from "@arctic/agent/internal";
+} from "@arctic/client";
+import { withExplicitRemovals } from "@arctic/client/internal";
 import { Access, type AccessDifference, endOfDevice, networksOfDevice, withNames } from "@arctic/core/access";
 import { endOfRule } from "@arctic/core/internal";
+import { accessOf, differenceOf, grantsAccess, placeholdersFor, settingsOf } from "@arctic/planner";
 import { withRenames } from "../access/renames.ts";
 import { takesChangeSets, takesRenames } from "../compat/single-changes.ts";
 import { type FailoverStep, planFailovers } from "../devices/compose-failovers.ts";

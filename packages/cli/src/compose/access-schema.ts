@@ -9,8 +9,7 @@ import {
   serverInputSchema,
   valueOfDomain,
   valueOfServer,
-} from "@arctic/agent/client";
-import { mistakesIn, placeholdersFor } from "@arctic/agent/internal";
+} from "@arctic/client";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -24,6 +23,7 @@ import {
   readName,
 } from "@arctic/core/access";
 import { readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import { mistakesIn, placeholdersFor } from "@arctic/planner";
 import * as z from "zod";
 import { proxyUnlessDefault } from "../compat/old-agents.ts";
 import type { Issue } from "../config/yaml-issue.ts";

@@ -1,4 +1,4 @@
-import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/agent/client";
+import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/client";
 import type { License } from "@arctic/core";
 import { applyTogether } from "../access/change-set.ts";
 import { asOldAgentSees } from "../compat/unknown-fields.ts";

@@ -1,7 +1,7 @@
-import type { Peer, Service } from "@arctic/agent/client";
-import { accessOf, isAgent, wireguardKeyText } from "@arctic/agent/client/portable";
+import type { Peer, Service } from "@arctic/client";
 import { lanNameOf } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { accessOf, isAgent, wireguardKeyText } from "@arctic/planner";
 import { exportedFailovers } from "../devices/compose-failovers.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { exportedNames } from "../names/compose-names.ts";

@@ -1,14 +1,6 @@
-import type {
-  CreateService,
-  Peer,
-  RouteInput,
-  Service,
-  UndoneChange,
-  UpdatePeer,
-  UpdateService,
-} from "@arctic/agent/client";
-import { peerGrants, serviceGrants } from "@arctic/agent/client/portable";
+import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer, UpdateService } from "@arctic/client";
 import { hostPortReader } from "@arctic/core/readers";
+import { peerGrants, serviceGrants } from "@arctic/planner";
 import { noInterfaceParent } from "../compat/old-agents.ts";
 import { type AccessPlan, type AccessStep, type ObservedAccess, planAccess } from "./access-plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";

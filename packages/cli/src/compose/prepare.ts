@@ -9,7 +9,7 @@ import {
   type Service,
   TlsMismatchError,
   type Trust,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { withoutDescriptions } from "../compat/unknown-fields.ts";
 import { endpointsOf, fingerprintsOf, type KnownCluster } from "../config/config.ts";

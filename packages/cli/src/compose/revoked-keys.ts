@@ -1,15 +1,15 @@
 /** Removes revoked keys from a compose file, so that the rest of an old file still applies. Pure. */
 
-import type { Device, RevokedKey } from "@arctic/agent/client";
+import type { Device, RevokedKey } from "@arctic/client";
+import type { Access } from "@arctic/core/access";
 import {
+  isEnrolledName,
   narrowedRuleText,
   revocationText,
   selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
-} from "@arctic/agent/client/portable";
-import { isEnrolledName } from "@arctic/agent/internal";
-import type { Access } from "@arctic/core/access";
+} from "@arctic/planner";
 import type { ComposeDevice, ComposeRule } from "./access-schema.ts";
 
 /** A part of the file that the plan leaves out. */

@@ -5,7 +5,7 @@ import {
   routeInputSchema,
   sizeProblemOfNew,
   updatePeerSchema,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import { LIMITS, parseCidr } from "@arctic/core";
 import { choiceReader, foldedWord, hostPortReader, readBoolean } from "@arctic/core/readers";
 import * as z from "zod";

@@ -1,4 +1,4 @@
-import { type StepDetails, withGrantMark } from "@arctic/agent/client/portable";
+import { type StepDetails, withGrantMark } from "@arctic/planner";
 import { ruleText } from "../access/view.ts";
 import { failoverStepText } from "../devices/compose-failovers.ts";
 import { isNameStep } from "../names/compose-names.ts";

@@ -1,5 +1,5 @@
 /** The steps that make a cluster's failovers match the section `failovers` of a compose file. */
-import { differencesOf, type Failover } from "@arctic/agent/client";
+import { differencesOf, type Failover } from "@arctic/client";
 
 /**
  * A failover in a compose file. The file holds no key: a new failover uses its first gateway's key, and an existing

@@ -1,8 +1,8 @@
 /** Changes to an existing device that need more than its own record. */
 
-import type { Change, Client, Device, DeviceInput } from "@arctic/agent/client";
-import { deviceRenaming, rulesNamingDevice } from "@arctic/agent/internal";
+import type { Change, Client, Device, DeviceInput } from "@arctic/client";
 import { isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { deviceRenaming, rulesNamingDevice } from "@arctic/planner";
 import { pickNamed } from "../access/changes.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { readHistory } from "../history/configuration.ts";

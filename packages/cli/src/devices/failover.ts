@@ -1,6 +1,6 @@
 /** Decides and explains which gateways share a key for devices. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, Failover, Peer } from "@arctic/agent/client";
+import type { Client, Failover, Peer } from "@arctic/client";
 import { failoverOf, readName } from "@arctic/core/access";
 import { explainNoFailover, failoverWarnings } from "../compat/old-agents.ts";
 import { pickPeer } from "../session/pick.ts";

@@ -1,5 +1,5 @@
 /** The flags that describe a device. */
-import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } from "@arctic/agent/client";
+import { type DeviceInput, type DeviceSettings, deviceInputSchema, type Peer } from "@arctic/client";
 import { readDomain } from "@arctic/core/access";
 import * as Flags from "@oclif/core/flags";
 import { descriptionFlag, futureTime, networkFieldsFrom } from "../access/flags.ts";

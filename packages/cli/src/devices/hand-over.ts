@@ -1,8 +1,8 @@
 /** Changes a device and delivers its WireGuard file, in an order that does not lose a new private key. */
 import { existsSync, rmSync } from "node:fs";
 import { basename } from "node:path";
-import type { DeviceWithTunnel } from "@arctic/agent/client";
-import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/agent/client/portable";
+import type { DeviceWithTunnel } from "@arctic/client";
+import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/planner";
 import { checksFileOf } from "../compat/old-agents.ts";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";

@@ -1,6 +1,6 @@
 /** Handles the devices that are affected when a credential is revoked. */
-import type { Client, Device, RevokedKey } from "@arctic/agent/client";
-import { wireguardKeyText } from "@arctic/agent/client/portable";
+import type { Client, Device, RevokedKey } from "@arctic/client";
+import { wireguardKeyText } from "@arctic/planner";
 import { keyAuthorsOf } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";
 import { messageOf } from "../host/failure.ts";

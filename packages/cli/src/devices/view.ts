@@ -1,4 +1,4 @@
-import type { Client, Device, DeviceState, Peer } from "@arctic/agent/client";
+import type { Client, Device, DeviceState, Peer } from "@arctic/client";
 import { expiryCell } from "../access/view.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { namesText, newFileAdvice } from "../session/file-watch.ts";

@@ -1,5 +1,5 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
-import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/agent/client";
+import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/client";
 import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
 import { revocationWarnings } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";

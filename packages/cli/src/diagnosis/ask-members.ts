@@ -1,5 +1,5 @@
-import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/agent/client";
-import { isAgent } from "@arctic/agent/client/portable";
+import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
 
 /**
  * A member's answer, or the reason why there is none. `needsOperator` is true if the member answers only requests

@@ -2,9 +2,10 @@
  * Reads the states that the agent computes. If the agent cannot deliver them, the CLI computes them from the agent's
  * lists with the same functions.
  */
-import { type AccessMatrix, ApiError, type Client, type Overview } from "@arctic/agent/client";
-import { accessMatrixOf, accessOf, isUnknownRoute, overviewOf } from "@arctic/agent/client/portable";
+import { type AccessMatrix, ApiError, type Client, type Overview } from "@arctic/client";
+import { isUnknownRoute } from "@arctic/client/portable";
 import { readNetwork } from "@arctic/core/readers";
+import { accessMatrixOf, accessOf, overviewOf } from "@arctic/planner";
 import { searchesByAddress } from "../compat/single-changes.ts";
 import { readCluster } from "../history/configuration.ts";
 

@@ -1,4 +1,4 @@
-import { hideSecrets } from "@arctic/agent/client";
+import { hideSecrets } from "@arctic/client";
 
 const HIDDEN = "[hidden]";
 

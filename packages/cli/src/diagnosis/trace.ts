@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
-import type { Client, Device, Network, Peer, Trace, TraceRequest } from "@arctic/agent/client";
-import { hostIn } from "@arctic/agent/internal";
+import type { Client, Device, Network, Peer, Trace, TraceRequest } from "@arctic/client";
 import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
+import { hostIn } from "@arctic/planner";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { isEnded, withName } from "../session/pick.ts";
 

@@ -1,4 +1,4 @@
-import type { RouteInput } from "@arctic/agent/client";
+import type { RouteInput } from "@arctic/client";
 import { readNetwork } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure, valueFrom } from "../host/failure.ts";

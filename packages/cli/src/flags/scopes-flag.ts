@@ -1,4 +1,4 @@
-import { parseScope, ROLES, SCOPES, type Scope } from "@arctic/agent/client";
+import { parseScope, ROLES, SCOPES, type Scope } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../host/failure.ts";
 

@@ -1,4 +1,4 @@
-import { type CreateService, createServiceSchema } from "@arctic/agent/client";
+import { type CreateService, createServiceSchema } from "@arctic/client";
 import { interfaceAddressReader, readRate } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import type { InferredFlags } from "@oclif/core/interfaces";

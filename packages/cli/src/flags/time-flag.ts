@@ -1,4 +1,4 @@
-import { localMomentReader } from "@arctic/agent/client/portable";
+import { localMomentReader } from "@arctic/client/portable";
 import { flagReadBy } from "../oclif/read-flags.ts";
 
 /** A flag for the start of a period, such as `24h` or `yesterday`. Its value is RFC 3339 in UTC. */

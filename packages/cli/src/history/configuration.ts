@@ -1,13 +1,8 @@
 /** Reads the cluster's current configuration and its history. */
 
-import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/agent/client";
-import {
-  type ClusterView,
-  type Configuration,
-  configurationOf,
-  type HistoryReader,
-} from "@arctic/agent/client/portable";
-import { isUnknownQuery } from "@arctic/agent/internal";
+import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/client";
+import { isUnknownQuery } from "@arctic/client/internal";
+import { type ClusterView, type Configuration, configurationOf, type HistoryReader } from "@arctic/planner";
 import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 

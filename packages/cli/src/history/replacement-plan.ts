@@ -1,16 +1,16 @@
-import type { Change } from "@arctic/agent/client";
+import type { Change } from "@arctic/client";
+import type { Settings } from "@arctic/client/portable";
 import {
   type Configuration,
   inOrder,
   isEnded,
   type Plan,
   peersIn,
-  type Settings,
   type Step,
   type Subject,
   successorOf,
   withPeersMapped,
-} from "@arctic/agent/client/portable";
+} from "@arctic/planner";
 
 /**
  * The configuration that is lost when a peer is revoked: its own settings, and the services that have it as their

@@ -8,9 +8,8 @@ import {
   type Service,
   type UpdatePeer,
   type UpdateService,
-} from "@arctic/agent/client";
-import { requestOf, type Step, stepText } from "@arctic/agent/client/portable";
-import { changeOfStep, isPolicyStep } from "@arctic/agent/internal";
+} from "@arctic/client";
+import { changeOfStep, isPolicyStep, requestOf, type Step, stepText } from "@arctic/planner";
 import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";

@@ -1,4 +1,4 @@
-import { localMomentReader } from "@arctic/agent/client/portable";
+import { localMomentReader } from "@arctic/client/portable";
 import {
   complaintOfLicense,
   issueLicense,

@@ -1,5 +1,5 @@
 /** Asks the operator before a revocation or a license brings removed access back. */
-import { ApiError } from "@arctic/agent/client";
+import { ApiError } from "@arctic/client";
 import { undoneRemovalsWarnings } from "../compat/old-recovery.ts";
 import { warn } from "../devices/warnings.ts";
 import { confirm } from "../host/prompt.ts";

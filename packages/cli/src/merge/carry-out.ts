@@ -1,5 +1,5 @@
 /** Carries out a merge: first the configuration, so that each host finds it when it arrives, and then the hosts. */
-import { ApiError, ConnectionError, type PeerId } from "@arctic/agent/client";
+import { ApiError, ConnectionError, type PeerId } from "@arctic/client";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { waitUntil } from "../session/wait-until.ts";
 import { say } from "../view/output.ts";

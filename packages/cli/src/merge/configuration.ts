@@ -11,10 +11,10 @@ import {
   type Rule,
   valueOfDomain,
   valueOfServer,
-} from "@arctic/agent/client";
-import { placeholdersFor } from "@arctic/agent/internal";
+} from "@arctic/client";
 import type { Network } from "@arctic/core/access";
 import { Access, ALL, DEFAULT_DEVICE_MTU, DEVICE_RESOLVER_ADDRESS, MOST, networksOfDevice } from "@arctic/core/access";
+import { placeholdersFor } from "@arctic/planner";
 import type { Side } from "./side.ts";
 
 export interface CarriedConfiguration {

@@ -1,12 +1,5 @@
 /** Plans a merge, and refuses it if anything stands in its way. Changes nothing. */
-import {
-  ApiError,
-  MAX_DIALLED,
-  type MemberAddress,
-  type Peer,
-  type Service,
-  type UndoneChange,
-} from "@arctic/agent/client";
+import { ApiError, MAX_DIALLED, type MemberAddress, type Peer, type Service, type UndoneChange } from "@arctic/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { oneLine } from "../view/table.ts";
 import { type CarriedConfiguration, carriedConfiguration } from "./configuration.ts";

@@ -1,7 +1,7 @@
 /** Connects to the two clusters of a merge, and reads their state. */
-import { type Client, ConnectionError, TlsMismatchError } from "@arctic/agent/client";
-import { isEnded } from "@arctic/agent/client/portable";
+import { type Client, ConnectionError, TlsMismatchError } from "@arctic/client";
 import type { ClusterId } from "@arctic/core";
+import { isEnded } from "@arctic/planner";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { type Config, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";

@@ -1,7 +1,7 @@
 /** The steps that make a cluster match the sections `names`, `domains` and `cluster_domain` of a compose file. Pure. */
-import { type ClusterDomain, type Domain, differencesOf, type PolicyChange, type Server } from "@arctic/agent/client";
-import { grantsAccess, settingsOf } from "@arctic/agent/client/portable";
+import { type ClusterDomain, type Domain, differencesOf, type PolicyChange, type Server } from "@arctic/client";
 import { type Access, DEFAULT_CLUSTER_DOMAIN, type ForwardedDomain, type NamedServer } from "@arctic/core/access";
+import { grantsAccess, settingsOf } from "@arctic/planner";
 import { forwardingText } from "./view.ts";
 
 export interface NameSections {

@@ -1,8 +1,8 @@
 /** Reads the names and addresses that people type into the commands for names and rules. */
-import { type Client, type RuleInput, serverInputSchema } from "@arctic/agent/client";
-import { accessOf } from "@arctic/agent/client/portable";
+import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import { accessOf } from "@arctic/planner";
 import { unlessUnavailable } from "../history/configuration.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 

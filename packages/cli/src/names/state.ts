@@ -1,6 +1,6 @@
 /** Reads what the commands for names need to know, and reports the effects of their changes. */
-import type { Client, ClusterDomain, Domain, Server } from "@arctic/agent/client";
-import { CATALOG, type previewOf } from "@arctic/agent/client/portable";
+import type { Client, ClusterDomain, Domain, Server } from "@arctic/client";
+import { CATALOG, type previewOf } from "@arctic/planner";
 import { explainNoNames } from "../compat/old-agents.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";

@@ -1,4 +1,4 @@
-import type { DnsName, Domain, Server } from "@arctic/agent/client";
+import type { DnsName, Domain, Server } from "@arctic/client";
 import type { ForwardedDomain } from "@arctic/core/access";
 import type { Paint } from "../view/color.ts";
 import { table } from "../view/table.ts";

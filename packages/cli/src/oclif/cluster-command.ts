@@ -1,4 +1,4 @@
-import { ApiError, type Client, ConnectionError, type Device } from "@arctic/agent/client";
+import { ApiError, type Client, ConnectionError, type Device } from "@arctic/client";
 import { failureFromClient } from "../session/client-failure.ts";
 import { beginBatch, closeClients } from "../session/clients.ts";
 import { watchFiles } from "../session/file-watch.ts";

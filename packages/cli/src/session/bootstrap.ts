@@ -5,7 +5,7 @@ import {
   type ClientAuth,
   fetchTlsFingerprint,
   type Trust,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "./clients.ts";

@@ -8,9 +8,9 @@ import {
   firstListening,
   parseEndpoint,
   type Trust,
-} from "@arctic/agent/client";
-import { createBatch } from "@arctic/agent/client/portable";
+} from "@arctic/client";
 import type { PeerId } from "@arctic/core";
+import { createBatch } from "@arctic/planner";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 
 /** The API clients of the running command. */

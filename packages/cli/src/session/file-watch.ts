@@ -2,7 +2,7 @@
  * Tells the operator how a command has affected device files. The agent checks the files, and this module compares its
  * results before and after.
  */
-import type { Client, Device } from "@arctic/agent/client";
+import type { Client, Device } from "@arctic/client";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } from "@arctic/agent/client";
+import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } from "@arctic/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { identityOf, openClient, pinned } from "./clients.ts";

@@ -1,8 +1,7 @@
 /** Tells the operator what an irreversible command costs, before the command asks for a confirmation. */
 
-import { ApiError, type Client, type Peer } from "@arctic/agent/client";
-import { isEnded } from "@arctic/agent/client/portable";
-import { type Losses, lossesWithout } from "@arctic/agent/internal";
+import { ApiError, type Client, type Peer } from "@arctic/client";
+import { isEnded, type Losses, lossesWithout } from "@arctic/planner";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 import { namesText } from "./file-watch.ts";

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Peer, Service } from "@arctic/agent/client";
+import type { Peer, Service } from "@arctic/client";
 import { DEFAULT_CACHE_TTL_SECONDS } from "../config/config.ts";
 import { environmentOf } from "../host/environment.ts";
 import { isEnded } from "./pick.ts";

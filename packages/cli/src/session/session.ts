@@ -1,4 +1,4 @@
-import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/agent/client";
+import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/client";
 import { isId, type PeerId } from "@arctic/core";
 import { readFingerprint } from "@arctic/core/readers";
 import {

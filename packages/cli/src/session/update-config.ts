@@ -1,5 +1,5 @@
-import type { Peer } from "@arctic/agent/client";
-import { isAgent } from "@arctic/agent/client/portable";
+import type { Peer } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
 import {
   type Config,
   type KnownClient,

@@ -1,5 +1,5 @@
 /** Handles writes that have taken effect, or may have, although the request ended with an error. */
-import { ApiError, ConnectionError, type OnSecret } from "@arctic/agent/client";
+import { ApiError, ConnectionError, type OnSecret } from "@arctic/client";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";

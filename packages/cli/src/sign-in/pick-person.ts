@@ -1,4 +1,4 @@
-import type { Person } from "@arctic/agent/client";
+import type { Person } from "@arctic/client";
 import { isPersonId } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { EXIT, Failure } from "../host/failure.ts";

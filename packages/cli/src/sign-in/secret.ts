@@ -1,5 +1,5 @@
 /** Reads the secret of the provider's client, and hands it to gateways. No other peer ever receives it. */
-import { ApiError, type Client, ConnectionError, type Peer, TlsMismatchError } from "@arctic/agent/client";
+import { ApiError, type Client, ConnectionError, type Peer, TlsMismatchError } from "@arctic/client";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { askHidden } from "../host/prompt.ts";

@@ -6,7 +6,7 @@ import {
   type Device,
   delegationInputSchema,
   type Peer,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import { isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { DELEGATION_LIMITS } from "@arctic/core/internal";
 import { momentReader } from "@arctic/core/readers";

@@ -1,5 +1,5 @@
 /** Displays the delegation and the people who sign in. */
-import type { Delegation, Peer, Person } from "@arctic/agent/client";
+import type { Delegation, Peer, Person } from "@arctic/client";
 import { agoText } from "../view/format.ts";
 import { table } from "../view/table.ts";
 

@@ -1,5 +1,5 @@
-import type { Client, Redeemed } from "@arctic/agent/client";
-import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable";
+import type { Client, Redeemed } from "@arctic/client";
+import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
 import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";

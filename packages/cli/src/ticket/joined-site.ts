@@ -1,5 +1,5 @@
 /** Adds the LAN of a host that has just joined. A network needs an operator's signature, which a ticket cannot give. */
-import type { ClusterStatus } from "@arctic/agent/client";
+import type { ClusterStatus } from "@arctic/client";
 import { addSite, type SiteFlags } from "../access/changes.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { EXIT } from "../host/failure.ts";

@@ -1,5 +1,5 @@
 /** Lists and withdraws open tickets. */
-import type { Client, ListedTicket } from "@arctic/agent/client";
+import type { Client, ListedTicket } from "@arctic/client";
 import { isId } from "@arctic/core";
 import { NO_TICKET_LIST } from "../compat/old-agents.ts";
 import { unlessUnavailable } from "../history/configuration.ts";

@@ -11,9 +11,9 @@ import {
   parseEndpoint,
   type RedeemedShared,
   TlsMismatchError,
-} from "@arctic/agent/client";
-import { invitedIdentity } from "@arctic/agent/client/portable";
-import { type SharedTicket, sharedSecretOf } from "@arctic/agent/internal";
+} from "@arctic/client";
+import { type SharedTicket, sharedSecretOf } from "@arctic/client/internal";
+import { invitedIdentity } from "@arctic/client/portable";
 import {
   admitPeer,
   checkLicense,

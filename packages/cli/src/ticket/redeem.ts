@@ -1,5 +1,5 @@
-import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arctic/agent/client";
-import { hostTagOf, proofOf, type Ticket } from "@arctic/agent/client/portable";
+import { ApiError, ConnectionError, type Redeemed, TlsMismatchError } from "@arctic/client";
+import { hostTagOf, proofOf, type Ticket } from "@arctic/client/portable";
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";

@@ -1,5 +1,5 @@
-import { LOGIN_PREFIX, readTicket, type Ticket } from "@arctic/agent/client/portable";
-import { readSharedTicket, type SharedTicket } from "@arctic/agent/internal";
+import { readSharedTicket, type SharedTicket } from "@arctic/client/internal";
+import { LOGIN_PREFIX, readTicket, type Ticket } from "@arctic/client/portable";
 import { usageFailure } from "../host/failure.ts";
 
 const FAILURES = {

@@ -1,5 +1,6 @@
-import type { Client, Peer } from "@arctic/agent/client";
-import { createGatewayPoll, type GatewayPoll, isAgent } from "@arctic/agent/client/portable";
+import type { Client, Peer } from "@arctic/client";
+import { createGatewayPoll, type GatewayPoll } from "@arctic/client/portable";
+import { isAgent } from "@arctic/planner";
 import { pickPeer } from "../session/pick.ts";
 
 /** Limits concurrent requests, because a single agent relays them all and keeps 200 client connections open. */

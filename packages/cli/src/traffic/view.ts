@@ -11,7 +11,7 @@ import {
   type TrafficNote,
   type TrafficRate,
   topNotes,
-} from "@arctic/agent/client/portable";
+} from "@arctic/client/portable";
 import type { Paint } from "../view/color.ts";
 import { bytesText, countText, timeText } from "../view/format.ts";
 import { type Column, oneLine, table } from "../view/table.ts";

@@ -1,4 +1,4 @@
-import { type Credential, ROLES } from "@arctic/agent/client";
+import { type Credential, ROLES } from "@arctic/client";
 import { revocationText } from "./peers.ts";
 import { table } from "./table.ts";
 

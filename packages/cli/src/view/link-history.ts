@@ -1,10 +1,4 @@
-import {
-  type LinkEvent,
-  type LinkSurvey,
-  linkEventsOf,
-  type SurveyedLink,
-  secondsText,
-} from "@arctic/agent/client/portable";
+import { type LinkEvent, type LinkSurvey, linkEventsOf, type SurveyedLink, secondsText } from "@arctic/planner";
 import type { Paint } from "./color.ts";
 import { countText, timeText } from "./format.ts";
 import { millisText } from "./status.ts";

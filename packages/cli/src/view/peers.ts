@@ -1,5 +1,5 @@
-import type { Peer } from "@arctic/agent/client";
-import { pathText } from "@arctic/agent/client/portable";
+import type { Peer } from "@arctic/client";
+import { pathText } from "@arctic/planner";
 import { colorOfState, type Paint } from "./color.ts";
 import { agoText } from "./format.ts";
 import { fields, table } from "./table.ts";

@@ -1,4 +1,4 @@
-import type { Peer, Route, Service, Traffic } from "@arctic/agent/client";
+import type { Peer, Route, Service, Traffic } from "@arctic/client";
 import { colorOfState, type Paint } from "./color.ts";
 import { agoText, bytesText, yesNo } from "./format.ts";
 import { fields, table } from "./table.ts";

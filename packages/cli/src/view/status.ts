@@ -1,4 +1,4 @@
-import type { ClusterStatus } from "@arctic/agent/client";
+import type { ClusterStatus } from "@arctic/client";
 import { colorOfState, type Paint } from "./color.ts";
 import { agoText, NEVER_EXPIRES, NO_LIMIT } from "./format.ts";
 import { revocationText } from "./peers.ts";

@@ -1,4 +1,4 @@
-import type { Report } from "@arctic/agent/client";
+import type { Report } from "@arctic/client";
 import { bytesText } from "./format.ts";
 import { fields, table } from "./table.ts";
 

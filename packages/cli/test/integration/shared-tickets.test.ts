@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { readSharedTicket, type SharedTicket, sharedSecretOf, sharedTicketText } from "@arctic/agent/internal";
+import { readSharedTicket, type SharedTicket, sharedSecretOf, sharedTicketText } from "@arctic/client/internal";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { redact } from "../../src/diagnosis/redact.ts";
 import { identityFor, redeemShared } from "../../src/ticket/redeem-shared.ts";

@@ -1,5 +1,5 @@
 /** Displays the access matrix that the agent computes. */
-import type { AccessMatrix } from "@arctic/agent/client";
+import type { AccessMatrix } from "@arctic/client";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type RequestError, request } from "../api/request.ts";
 import { countText } from "../parts/format.ts";

@@ -1,4 +1,4 @@
-import type { AccessVerdict, Network, Rule } from "@arctic/agent/client";
+import type { AccessVerdict, Network, Rule } from "@arctic/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { PolicyButtons } from "../edit/policy.tsx";

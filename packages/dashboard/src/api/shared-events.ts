@@ -5,7 +5,7 @@
  * it is hidden. If the heartbeat stops for any reason, another visible tab takes over. A Web Lock would not recover
  * from a hung tab.
  */
-import type { ClusterEvent } from "@arctic/agent/client";
+import type { ClusterEvent } from "@arctic/client";
 import { events } from "./request.ts";
 
 export interface EventHandlers {

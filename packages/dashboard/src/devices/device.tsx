@@ -1,5 +1,5 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
-import type { Device, DeviceWithTunnel } from "@arctic/agent/client";
+import type { Device, DeviceWithTunnel } from "@arctic/client";
 import { isSuspended } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { useState } from "preact/hooks";

@@ -1,7 +1,7 @@
 /**
  * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
  */
-import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/agent/client";
+import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/client";
 import { MOST, readName } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import type { ComponentChildren } from "preact";

@@ -1,5 +1,5 @@
 /** The page that lists all devices, and shows which are connected and which need a new file. */
-import type { Device, DeviceState } from "@arctic/agent/client";
+import type { Device, DeviceState } from "@arctic/client";
 import { Confirm } from "../parts/confirm.tsx";
 import { countText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";

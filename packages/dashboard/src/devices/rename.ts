@@ -1,8 +1,7 @@
-import type { Device } from "@arctic/agent/client";
-import { createBatch } from "@arctic/agent/client/portable";
-import { deviceRenaming, rulesNamingDevice } from "@arctic/agent/internal";
+import type { Device } from "@arctic/client";
 import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { createBatch, deviceRenaming, rulesNamingDevice } from "@arctic/planner";
 import { RequestError, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText } from "../parts/format.ts";

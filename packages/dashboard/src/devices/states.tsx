@@ -1,5 +1,5 @@
 /** Reads and shows the states that the agent computes for devices and their files. */
-import type { Device, DeviceState } from "@arctic/agent/client";
+import type { Device, DeviceState } from "@arctic/client";
 import { isSuspended } from "@arctic/core/access";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, readPages } from "../api/request.ts";

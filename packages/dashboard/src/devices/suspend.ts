@@ -1,6 +1,6 @@
 /** Suspends and resumes a device, as `arctic devices suspend` and `resume` do. */
-import type { Device } from "@arctic/agent/client";
-import { withExplicitRemovals } from "@arctic/agent/internal";
+import type { Device } from "@arctic/client";
+import { withExplicitRemovals } from "@arctic/client/internal";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request, unchangedSince } from "../api/request.ts";

@@ -1,5 +1,5 @@
 /** The form field for the expiry of a device or a rule. */
-import { localMomentReader } from "@arctic/agent/client/portable";
+import { localMomentReader } from "@arctic/client/portable";
 import { isSuspended } from "@arctic/core/access";
 import { RequestError } from "../api/request.ts";
 import { Field } from "../parts/parts.tsx";

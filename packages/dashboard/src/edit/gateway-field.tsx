@@ -1,4 +1,4 @@
-import type { Peer } from "@arctic/agent/client";
+import type { Peer } from "@arctic/client";
 import { useState } from "preact/hooks";
 import { Field } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";

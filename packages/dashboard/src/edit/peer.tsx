@@ -1,5 +1,5 @@
 /** The form for a peer's own settings, as in `arctic peers update`. */
-import type { Peer } from "@arctic/agent/client";
+import type { Peer } from "@arctic/client";
 import { useRef } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

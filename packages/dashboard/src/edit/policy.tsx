@@ -1,10 +1,10 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
-import type { Network, Rule } from "@arctic/agent/client";
-import { previewOf } from "@arctic/agent/client/portable";
-import { withExplicitRemovals } from "@arctic/agent/internal";
+import type { Network, Rule } from "@arctic/client";
+import { withExplicitRemovals } from "@arctic/client/internal";
 import { MOST, readName, readPortList, readSelector } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS, withoutClusterDomain } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
+import { previewOf } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";

@@ -1,5 +1,6 @@
-import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/agent/client";
+import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/client";
 import {
+  changeOfStep,
   changesSince,
   configurationOf,
   createBatch,
@@ -7,12 +8,13 @@ import {
   entriesOf,
   findGap,
   type HistoryEntry,
+  isPolicyStep,
   requestOf,
   rollbackPlan,
   type Step,
   withGrantMark,
-} from "@arctic/agent/client/portable";
-import { changeOfStep, isPolicyStep, withReplacementsJoined } from "@arctic/agent/internal";
+  withReplacementsJoined,
+} from "@arctic/planner";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";

@@ -1,5 +1,5 @@
-import { localMomentReader } from "@arctic/agent/client/portable";
-import { prepareSharedTicket } from "@arctic/agent/internal";
+import { prepareSharedTicket } from "@arctic/client/internal";
+import { localMomentReader } from "@arctic/client/portable";
 import type { OperatorKeyId } from "@arctic/core";
 import { RequestError, request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

@@ -1,4 +1,4 @@
-import type { ListedTicket } from "@arctic/agent/client";
+import type { ListedTicket } from "@arctic/client";
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { Confirm } from "../parts/confirm.tsx";

@@ -1,6 +1,6 @@
 /** The history of a peer's links: a row for each link, and the charts of the selected one. */
 
-import type { LinkHistory, Peer } from "@arctic/agent/client";
+import type { LinkHistory, Peer } from "@arctic/client";
 import {
   type AskLinkHistory,
   type LinkSurvey,
@@ -8,7 +8,7 @@ import {
   type SurveyedLink,
   secondsText,
   surveyLinks,
-} from "@arctic/agent/client/portable";
+} from "@arctic/planner";
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { countText, lossText, millisText, rateText, timeText } from "../parts/format.ts";

@@ -1,6 +1,6 @@
 /** Draws a link's round trip, loss and throughput over time. Outages and gaps are shaded, and no line crosses a gap. */
 
-import type { LinkPoint } from "@arctic/agent/client";
+import type { LinkPoint } from "@arctic/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { lossText, millisText, rateText, timeText } from "../parts/format.ts";

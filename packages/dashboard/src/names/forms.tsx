@@ -1,5 +1,5 @@
 /** Adds, changes and deletes named servers and forwarded domains, and sets the cluster domain. */
-import type { ClusterDomain, Domain, Server } from "@arctic/agent/client";
+import type { ClusterDomain, Domain, Server } from "@arctic/client";
 import { parseAddress } from "@arctic/core/cidr";
 import {
   DNS_LIMITS,

@@ -1,6 +1,6 @@
 /** The page that lists everything that the gateways' resolvers answer and forward. */
 
-import type { Client, ClusterDomain, DnsName, Domain, Server } from "@arctic/agent/client";
+import type { Client, ClusterDomain, DnsName, Domain, Server } from "@arctic/client";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, readPages, request } from "../api/request.ts";
 import { Folded } from "../parts/folded.tsx";

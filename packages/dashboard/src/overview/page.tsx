@@ -1,4 +1,4 @@
-import type { Overview as AgentOverview } from "@arctic/agent/client";
+import type { Overview as AgentOverview } from "@arctic/client";
 import { Folded } from "../parts/folded.tsx";
 import { countText } from "../parts/format.ts";
 import { Card } from "../parts/parts.tsx";

@@ -1,6 +1,6 @@
 /** Shows many sites, which a map could not label. */
-import type { Overview } from "@arctic/agent/client";
-import { siteState } from "@arctic/agent/internal";
+import type { Overview } from "@arctic/client";
+import { siteState } from "@arctic/planner";
 import { millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 

@@ -1,6 +1,6 @@
 /** The figures at the top of the overview. */
-import type { Delegation } from "@arctic/agent/client";
-import { siteState } from "@arctic/agent/internal";
+import type { Delegation } from "@arctic/client";
+import { siteState } from "@arctic/planner";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { useDeviceStates } from "../devices/states.tsx";

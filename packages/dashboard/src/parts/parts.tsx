@@ -1,5 +1,5 @@
-import type { Overview, Peer, Rule } from "@arctic/agent/client";
-import { siteState } from "@arctic/agent/internal";
+import type { Overview, Peer, Rule } from "@arctic/client";
+import { siteState } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import type { RequestError } from "../api/request.ts";
 

@@ -1,5 +1,5 @@
 /** The page that lists the people who sign in, and shows the delegation and the state of its gateways. */
-import type { Delegation, Person, SignInGateway } from "@arctic/agent/client";
+import type { Delegation, Person, SignInGateway } from "@arctic/client";
 import { readPages, request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { Confirm, type Question } from "../parts/confirm.tsx";

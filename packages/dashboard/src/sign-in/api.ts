@@ -1,12 +1,13 @@
 /** The page's requests to its gateway. `client/portable/sign-in-page.ts` describes them. */
-import { createDeviceKeys, deviceFile } from "@arctic/agent/client/portable";
+
 import {
   PAGE_REFUSALS,
   type PageFile,
   type PageRefusal,
   type PageRefusalCode,
   type PageSession,
-} from "@arctic/agent/internal";
+} from "@arctic/client/internal";
+import { createDeviceKeys, deviceFile } from "@arctic/planner";
 
 const REQUEST_LIMIT_MS = 20_000;
 

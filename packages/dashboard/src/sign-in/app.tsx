@@ -1,5 +1,5 @@
 /** Chooses the view: the invitation to sign in, the person's devices, or a new file. */
-import type { PageSession } from "@arctic/agent/internal";
+import type { PageSession } from "@arctic/client/internal";
 import { useState } from "preact/hooks";
 import { timeText } from "../parts/format.ts";
 import { type NewFile, type Refusal, signOut } from "./api.ts";

@@ -1,5 +1,5 @@
 /** Lists a person's devices, and adds and deletes them. */
-import type { PageDevice, PageSession } from "@arctic/agent/internal";
+import type { PageDevice, PageSession } from "@arctic/client/internal";
 import { useRef, useState } from "preact/hooks";
 import { countText } from "../parts/format.ts";
 import { deleteDevice, enrol, type NewFile, replaceFile } from "./api.ts";

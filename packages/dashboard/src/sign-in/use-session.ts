@@ -1,5 +1,5 @@
 /** Keeps the page's copy of the session current. */
-import type { PageSession } from "@arctic/agent/internal";
+import type { PageSession } from "@arctic/client/internal";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type Refusal, readSession } from "./api.ts";
 

@@ -13,7 +13,7 @@ import type {
   Rule,
   Server,
   Service,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import { RequestError, readPages, request } from "../api/request.ts";
 import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";

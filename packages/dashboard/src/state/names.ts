@@ -1,4 +1,4 @@
-import type { Peer } from "@arctic/agent/client";
+import type { Peer } from "@arctic/client";
 import type { State } from "./store.ts";
 
 export function nameOf(peers: readonly Peer[], id: string): string {

@@ -1,5 +1,5 @@
 /** Both ends report on a path between two sites. This file chooses the report that the map displays. Pure. */
-import type { Report } from "@arctic/agent/client";
+import type { Report } from "@arctic/client";
 import type { State } from "./store.ts";
 
 type Link = Report["links"][number];

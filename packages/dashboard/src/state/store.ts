@@ -12,7 +12,7 @@ import type {
   Rule,
   Server,
   Service,
-} from "@arctic/agent/client";
+} from "@arctic/client";
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */

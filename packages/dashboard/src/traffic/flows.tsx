@@ -1,4 +1,4 @@
-import type { FlowList } from "@arctic/agent/client";
+import type { FlowList } from "@arctic/client";
 import {
   type FlowsView,
   flowDurationText,
@@ -6,7 +6,7 @@ import {
   localMomentReader,
   type MergedFlow,
   mergeFlows,
-} from "@arctic/agent/client/portable";
+} from "@arctic/client/portable";
 import { useState } from "preact/hooks";
 import { RequestError } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

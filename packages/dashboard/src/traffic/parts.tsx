@@ -1,13 +1,13 @@
 /** Components that the traffic page and the flows page share. */
-import type { Machine, Peer } from "@arctic/agent/client";
+import type { Machine, Peer } from "@arctic/client";
 import {
   createGatewayPoll,
   type GatewayPoll,
-  isAgent,
   machineAddressText,
   machineNameText,
   type TrafficNote,
-} from "@arctic/agent/client/portable";
+} from "@arctic/client/portable";
+import { isAgent } from "@arctic/planner";
 import { request } from "../api/request.ts";
 
 /** A browser opens at most six connections to a host, so leave some for other requests. */

@@ -1,4 +1,4 @@
-import { type BusyMachine, type TopView, type TrafficRate, topNotes } from "@arctic/agent/client/portable";
+import { type BusyMachine, type TopView, type TrafficRate, topNotes } from "@arctic/client/portable";
 import { useState } from "preact/hooks";
 import { rateText } from "../parts/format.ts";
 import { Card, type Column, Field, Table } from "../parts/parts.tsx";

@@ -1,5 +1,5 @@
-import type { Top } from "@arctic/agent/client";
-import { type GatewayReply, mergeTop, type TopView, topRowsToAsk } from "@arctic/agent/client/portable";
+import type { Top } from "@arctic/client";
+import { type GatewayReply, mergeTop, type TopView, topRowsToAsk } from "@arctic/client/portable";
 import { useEffect, useState } from "preact/hooks";
 import { currentState } from "../state/store.ts";
 import { gatewaysAmong, pollOf } from "./parts.tsx";

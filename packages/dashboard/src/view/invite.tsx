@@ -1,4 +1,4 @@
-import { type IssuedTicket, prepareTicket } from "@arctic/agent/client/portable";
+import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

@@ -1,4 +1,4 @@
-import type { Peer, Report } from "@arctic/agent/client";
+import type { Peer, Report } from "@arctic/client";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { LinkHistoryCard } from "../links/history-card.tsx";

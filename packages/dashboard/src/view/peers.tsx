@@ -1,4 +1,4 @@
-import type { Peer } from "@arctic/agent/client";
+import type { Peer } from "@arctic/client";
 import { OpenTickets } from "../edit/tickets.tsx";
 import { millisText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";

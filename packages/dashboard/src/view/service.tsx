@@ -1,4 +1,4 @@
-import type { Service } from "@arctic/agent/client";
+import type { Service } from "@arctic/client";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

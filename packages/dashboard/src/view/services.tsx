@@ -1,4 +1,4 @@
-import type { Service } from "@arctic/agent/client";
+import type { Service } from "@arctic/client";
 import { List } from "../parts/list.tsx";
 import { StateBadge } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";

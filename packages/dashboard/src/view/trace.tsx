@@ -1,8 +1,15 @@
-import type { NamedEnd, Peer, Service, Trace, TraceRequest } from "@arctic/agent/client";
-import { atSessionGateway, deadGatewayHop, entryFor, gatewayFor } from "@arctic/agent/client/portable";
-import { clientAddresses, stepsOf, traceToName } from "@arctic/agent/internal";
+import type { NamedEnd, Peer, Service, Trace, TraceRequest } from "@arctic/client";
 import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
+import {
+  atSessionGateway,
+  clientAddresses,
+  deadGatewayHop,
+  entryFor,
+  gatewayFor,
+  stepsOf,
+  traceToName,
+} from "@arctic/planner";
 import { RequestError, request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { NameInput } from "../parts/name-input.tsx";

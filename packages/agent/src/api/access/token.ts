@@ -16,9 +16,9 @@ import {
   parseScopes,
   type Scope,
 } from "@arctic/core";
+import { batchFrom } from "@arctic/planner";
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
 import { readOldToken } from "../../compat/old-clients.ts";
-import { batchFrom } from "../../history/batch.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { isSharedTicket } from "./shared-ticket.ts";

@@ -5,9 +5,15 @@ import { bytesFromBase64url, type PeerId } from "@arctic/core";
 import { type Device, deviceVersionsIn, freeAddress, networksOfDevice, type Policy } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { reservedAddresses } from "../../changes/address-reuse.ts";
-import { type Draft, deviceRangeOf, type Edit, written } from "../../changes/draft.ts";
-import { enrolledDeviceNamed, knownDevicesOf } from "../../devices/enrolled.ts";
+import {
+  type Draft,
+  deviceRangeOf,
+  type Edit,
+  enrolledDeviceNamed,
+  knownDevicesOf,
+  reservedAddresses,
+  written,
+} from "@arctic/planner";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -4,7 +4,7 @@ import { valueOfFailover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Device, type Failover, failoverOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
-import { untouched } from "../../changes/draft.ts";
+import { untouched } from "@arctic/planner";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { needsWrite } from "../access/enact.ts";

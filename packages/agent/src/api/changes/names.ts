@@ -3,7 +3,7 @@
 import { valueOfDomain, valueOfServer } from "@arctic/client/schema";
 import type { Authored, ForwardedDomain, NamedServer, Policy } from "@arctic/core/access";
 import { CLUSTER_DOMAIN } from "@arctic/core/internal";
-import type { Edit } from "../../changes/draft.ts";
+import type { Edit } from "@arctic/planner";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";

@@ -12,7 +12,7 @@ import {
   type Rule,
   withNames,
 } from "@arctic/core/access";
-import { type Edit, itemsAfter, untouched } from "../../changes/draft.ts";
+import { type Edit, itemsAfter, untouched } from "@arctic/planner";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";

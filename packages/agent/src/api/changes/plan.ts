@@ -3,9 +3,7 @@
 import { type PolicyChange, valueOfDefaults } from "@arctic/client/schema";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
-import { inheritedRules } from "../../changes/address-reuse.ts";
-import { type Draft, type Edit, untouched } from "../../changes/draft.ts";
-import { mistakesIn } from "../../changes/mistakes.ts";
+import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";

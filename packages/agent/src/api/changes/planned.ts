@@ -4,7 +4,7 @@ import type { PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
-import { forbiddenRangeText } from "../../changes/forbidden-range.ts";
+import { forbiddenRangeText } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 

@@ -4,7 +4,7 @@ import { setSizeOf, signSet, statementsOf, statementsOfSet } from "@arctic/clien
 import type { SigningFacts, Statement } from "@arctic/client/signing";
 import { LIMITS, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { policyBody, type Subject } from "@arctic/core/access";
-import { written } from "../../changes/draft.ts";
+import { written } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { deciderOf, SIGN_ELSEWHERE } from "../access/decision.ts";
 import { isRecordOf, knowledgeFor } from "../access/enact.ts";

@@ -5,10 +5,16 @@ import type { UndoneChange } from "@arctic/client/schema";
 import { isJsonObject, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
 import { Access, type Network, policySubjectOf, withNames } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
-import { type Draft, delegationAfter, type Edit, itemsAfter, networksToEnforce } from "../../changes/draft.ts";
-import { placeholdersFor } from "../../devices/enrolled.ts";
-import { batchFrom } from "../../history/batch.ts";
-import { grantsAccess } from "../../history/grants.ts";
+import {
+  batchFrom,
+  type Draft,
+  delegationAfter,
+  type Edit,
+  grantsAccess,
+  itemsAfter,
+  networksToEnforce,
+  placeholdersFor,
+} from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 

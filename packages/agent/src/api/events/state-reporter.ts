@@ -1,6 +1,7 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
+import { entryOf } from "@arctic/planner";
 import { ownProblems } from "../../compat/api/old-peers.ts";
 import type { Clock } from "../../host/clock.ts";
 import { fittedReport, GATEWAY_REPORT, TICKET_REPORT } from "../../peer/gateway-record.ts";
@@ -8,7 +9,6 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { noteAbsences } from "../../peer/presence.ts";
 import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
-import { entryOf } from "../../problems/catalog.ts";
 import type { Tickets } from "../../state/tickets.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { ownNetworkStates } from "../resources/peer-state.ts";

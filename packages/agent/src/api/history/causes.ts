@@ -3,7 +3,7 @@
 import type { Settings } from "@arctic/client/portable";
 import { isTombstone, type LiveRecord, type PeerId, type SignedRecord, subjectOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { POLICY_TYPES } from "../../history/configuration.ts";
+import { POLICY_TYPES } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { ENROLMENT_TYPES, recordBehindEnrolment } from "./people.ts";
 

@@ -15,8 +15,7 @@ import {
   versionAt,
 } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { batchFrom } from "../../history/batch.ts";
-import { clusterDomainIn } from "../../history/configuration.ts";
+import { batchFrom, clusterDomainIn } from "@arctic/planner";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import { type Log, messageOf } from "../../host/log.ts";

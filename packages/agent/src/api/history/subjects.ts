@@ -4,7 +4,7 @@ import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
-import { clusterDomainSubjects, defaultsSubjects } from "../../history/configuration.ts";
+import { clusterDomainSubjects, defaultsSubjects } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";

@@ -2,7 +2,7 @@
 import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { batchFrom } from "../../history/batch.ts";
+import { batchFrom } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { issuedFileOf } from "../changes/devices.ts";

@@ -6,7 +6,7 @@ import type { Machine } from "@arctic/client/schema";
 import { type Millis, type PeerId, versionAt } from "@arctic/core";
 import { type Access, contains, deviceVersionsIn, type Site } from "@arctic/core/access";
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
-import { blockedDevicesOf } from "../../devices/enrolled.ts";
+import { blockedDevicesOf } from "@arctic/planner";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 

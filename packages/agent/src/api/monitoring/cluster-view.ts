@@ -1,6 +1,6 @@
 import type { Policy } from "@arctic/core/access";
+import type { ClusterView } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { ClusterView } from "../../problems/cluster-problems.ts";
 import { accessStatusOf } from "../policy/approvals.ts";
 import { deviceFrom } from "../policy/devices.ts";
 import { domainFrom, serverFrom } from "../policy/names.ts";

@@ -1,9 +1,7 @@
 /** Serves the states and the access matrix that the CLI and the dashboard display. */
 import { Access, type Policy } from "@arctic/core/access";
-import { placeholdersFor } from "../../devices/enrolled.ts";
-import { accessMatrixOf } from "../../overview/matrix.ts";
-import { overviewOf } from "../../overview/overview.ts";
-import type { ClusterView } from "../../problems/cluster-problems.ts";
+import type { ClusterView } from "@arctic/planner";
+import { accessMatrixOf, overviewOf, placeholdersFor } from "@arctic/planner";
 import { connectionChecker } from "../policy/check.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope, linksOf } from "../resources/report.ts";

@@ -1,11 +1,11 @@
 import { isTombstone, msFromRfc3339 } from "@arctic/core";
 import { CONNECT_OUTCOMES, UPLINK_STATES } from "@arctic/dataplane";
+import { problemsOf } from "@arctic/planner";
 import { Counter, Gauge, Registry } from "prom-client";
 import { AGENT_VERSION } from "../../host/version.ts";
 import { describedAs } from "../../metrics/meters.ts";
 import type { MetricName } from "../../metrics/table.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { problemsOf } from "../../problems/cluster-problems.ts";
 import { clusterViewOf } from "../monitoring/cluster-view.ts";
 import type { ApiContext } from "../resources/context.ts";
 

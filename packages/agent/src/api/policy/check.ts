@@ -16,8 +16,8 @@ import {
 } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
+import { forwardingRules } from "@arctic/planner";
 import { policySeenBy } from "../../compat/api/old-peers.ts";
-import { forwardingRules } from "../../names/forwarding.ts";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

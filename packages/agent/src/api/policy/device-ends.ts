@@ -3,7 +3,7 @@ import type { DeviceEnds, DeviceState } from "@arctic/client/schema";
 import { parseAddress } from "@arctic/core";
 import type { AnyDevice, Device } from "@arctic/core/access";
 import { isInCidr, parseCidr } from "@arctic/core/cidr";
-import { knownDevicesOf } from "../../devices/enrolled.ts";
+import { knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";

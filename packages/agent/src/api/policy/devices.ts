@@ -10,9 +10,7 @@ import {
 } from "@arctic/core/access";
 import { fault, faultText } from "@arctic/core/faults";
 import type { DeviceReport } from "@arctic/dataplane";
-import { deviceRangeOf } from "../../changes/draft.ts";
-import { withDetail } from "../../compat/fault-detail.ts";
-import { enrolledDeviceNamed } from "../../devices/enrolled.ts";
+import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enact, enactAll, knowledgeFor } from "../access/enact.ts";

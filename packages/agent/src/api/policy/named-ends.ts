@@ -3,8 +3,7 @@ import { DEVICE_RESOLVER_ADDRESS, PROTOCOLS, parsePorts, type Traffic } from "@a
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
-import { knownDevicesOf } from "../../devices/enrolled.ts";
-import { located } from "../../names/forwarding.ts";
+import { knownDevicesOf, located } from "@arctic/planner";
 import { type NameRecord, nameRecordsOf, needsResolvers } from "../../names/plan-resolver.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { type HostClass, hostClassesOf } from "../../overview/host-classes.ts";

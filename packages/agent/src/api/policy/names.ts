@@ -5,7 +5,7 @@ import type { PeerId } from "@arctic/core";
 import type { Authored, ForwardedDomain, Gateways, NamedServer, Policy } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "../../names/forwarding.ts";
+import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/planner";
 import { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "../../names/plan-resolver.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -12,7 +12,7 @@ import {
 } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
-import { withDetail } from "../../compat/fault-detail.ts";
+import { withDetail } from "@arctic/planner";
 import { serviceIdsInto } from "../../network/plan-from-access.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -2,7 +2,7 @@
 
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
-import { withDetail } from "../../compat/fault-detail.ts";
+import { withDetail } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { withRelaysNeeded } from "./relay-needed.ts";

@@ -1,8 +1,8 @@
 import type { Check, Readiness } from "@arctic/client/schema";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
 import { type Fault, faultText } from "@arctic/core/faults";
+import { entryOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { entryOf } from "../../problems/catalog.ts";
 import { faultsByCheck, skewedClocks } from "../problems/own-faults.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 

@@ -13,15 +13,14 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
+import { entryOf, reasonForReplacing } from "@arctic/planner";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
 import { ownProblems } from "../../compat/api/old-peers.ts";
-import { reasonForReplacing } from "../../compat/old-revocations.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import type { FoundPeer } from "../../peer/pending.ts";
 import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";
-import { entryOf } from "../../problems/catalog.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";

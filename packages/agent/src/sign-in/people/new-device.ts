@@ -3,7 +3,7 @@ import { createPublicKey, diffieHellman, generateKeyPairSync, randomInt } from "
 import { type Delegation, freeAddress } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { ENROLMENTS, peopleIn } from "@arctic/core/internal";
-import { reservedAddresses } from "../../changes/address-reuse.ts";
+import { reservedAddresses } from "@arctic/planner";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Refusal } from "../refusal.ts";

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Notice } from "@arctic/core";
+import { problemsOf } from "@arctic/planner";
 import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
@@ -8,7 +9,6 @@ import { runArctic } from "@arctic/testkit/cli/arctic.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it, onTestFinished } from "vitest";
 import { STATE_REPORT } from "../../../src/peer/state-report.ts";
-import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { notificationsPath } from "../../../src/state/agent-files.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 

@@ -8,6 +8,7 @@ import type { PageFile } from "@arctic/client/internal";
 import type { SignedRecord } from "@arctic/core";
 import { ENROLMENTS, personIdOf } from "@arctic/core/internal";
 import { createTlsIdentity, fingerprintOf } from "@arctic/dataplane";
+import { createDeviceKeys } from "@arctic/planner";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { PageVisitor } from "@arctic/testkit/agents/page-visitor.ts";
@@ -22,7 +23,6 @@ import {
 } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
-import { createDeviceKeys } from "../../../src/api/client/portable/device-file.ts";
 import { signInPath } from "../../../src/state/agent-files.ts";
 
 const PAGE_URL = "https://vpn.example.com/staff";

@@ -1,5 +1,6 @@
 import { deviceStatements } from "@arctic/client/signing";
 import { signPolicy, wireguardPublicKey } from "@arctic/core/access";
+import { problemsOf } from "@arctic/planner";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { type GatewayCluster, startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
@@ -7,7 +8,6 @@ import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Client } from "../../../src/api/client/index.ts";
-import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: GatewayCluster;

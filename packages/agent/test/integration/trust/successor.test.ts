@@ -1,11 +1,10 @@
 import { type Decider, replacePeer, revoke } from "@arctic/core";
+import { reasonForReplacing, successorOf } from "@arctic/planner";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { createClient } from "../../../src/api/client/index.ts";
-import { reasonForReplacing } from "../../../src/compat/old-revocations.ts";
-import { successorOf } from "../../../src/history/configuration.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;

@@ -1,6 +1,6 @@
 import type { PeerId } from "@arctic/core";
+import { lossesWithout } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
-import { lossesWithout } from "../../../src/devices/losses.ts";
 
 const [a, b, c] = ["peer_a", "peer_b", "peer_c"] as unknown as [PeerId, PeerId, PeerId];
 const configured = {

@@ -1,6 +1,6 @@
 import type { Peer } from "@arctic/client";
+import { type AskLinkHistory, surveyLinks } from "@arctic/planner";
 import { expect, it } from "vitest";
-import { type AskLinkHistory, surveyLinks } from "../../../src/api/client/portable/link-survey.ts";
 
 const peerOf = (name: string, more: Partial<Peer> = {}): Peer => ({ id: name, name, state: "idle", ...more }) as Peer;
 

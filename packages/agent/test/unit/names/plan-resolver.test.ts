@@ -1,8 +1,8 @@
 import type { PeerId } from "@arctic/core";
 import { Access, accessDifference, networksOfDevice } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
+import { faultsOfDomain, forwardingRules } from "@arctic/planner";
 import { describe, expect, test } from "vitest";
-import { faultsOfDomain, forwardingRules } from "../../../src/names/forwarding.ts";
 import { planResolver } from "../../../src/names/plan-resolver.ts";
 import { planFromAccess } from "../../../src/network/plan-from-access.ts";
 

@@ -1,4 +1,5 @@
 import type { Fault, Peer } from "@arctic/client/schema";
+import type { ClusterView } from "@arctic/planner";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import {
   type Batch,
@@ -11,7 +12,6 @@ import {
   step,
 } from "../../../src/notifications/machine.ts";
 import { observe } from "../../../src/notifications/observation.ts";
-import type { ClusterView } from "../../../src/problems/cluster-problems.ts";
 
 export const DOWN: Partial<Peer> = { is_down: true, state: "unreachable" };
 export const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });

@@ -1,9 +1,8 @@
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { CATALOG, entryOf, withDetail } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
 import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
-import { withDetail } from "../../../src/compat/fault-detail.ts";
 import { MAX_REPORT_BYTES, stateReportOf } from "../../../src/peer/state-report.ts";
-import { CATALOG, entryOf } from "../../../src/problems/catalog.ts";
 
 describe("a fault that leaves the agent", () => {
   it.each<[Fault, string | undefined]>([

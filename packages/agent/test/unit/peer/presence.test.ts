@@ -1,9 +1,8 @@
 import type { Peer } from "@arctic/client/schema";
 import type { PeerView } from "@arctic/core";
+import { overviewOf, problemsOf, siteState } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
-import { overviewOf, siteState } from "../../../src/overview/overview.ts";
 import { type Evidence, presenceFrom } from "../../../src/peer/presence.ts";
-import { problemsOf } from "../../../src/problems/cluster-problems.ts";
 import { cluster, DOWN, fault, VirtualSite } from "../notifications/virtual-site.ts";
 
 const NOW = 1_000_000;

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { ApiError } from "@arctic/agent/client";
+import { ApiError } from "@arctic/client";
 import { hasPorts, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
 import { EXIT, usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

@@ -1,4 +1,4 @@
-import type { AccessMatrix } from "@arctic/agent/client";
+import type { AccessMatrix } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { readAccessMatrix } from "../../diagnosis/read-states.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

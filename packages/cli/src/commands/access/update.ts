@@ -1,5 +1,5 @@
-import { inputOfRule } from "@arctic/agent/client";
-import { withExplicitRemovals } from "@arctic/agent/internal";
+import { inputOfRule } from "@arctic/client";
+import { withExplicitRemovals } from "@arctic/client/internal";
 import * as Args from "@oclif/core/args";
 import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";

@@ -1,5 +1,5 @@
-import { ConnectionError, fetchCertificate, type Peer } from "@arctic/agent/client";
-import { isAgent } from "@arctic/agent/client/portable";
+import { ConnectionError, fetchCertificate, type Peer } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
 import { EXIT } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { timeoutMsOf } from "../../session/session.ts";

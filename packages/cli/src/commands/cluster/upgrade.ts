@@ -1,4 +1,4 @@
-import { ApiError, type Client, ConnectionError, upgradedClientId } from "@arctic/agent/client";
+import { ApiError, type Client, ConnectionError, upgradedClientId } from "@arctic/client";
 import { type ClusterId, founderOf } from "@arctic/core";
 import { type Survey, surveyCluster } from "../../compat/upgrade-survey.ts";
 import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";

@@ -1,5 +1,5 @@
-import type { Client, Conflict } from "@arctic/agent/client";
-import { conflictText } from "@arctic/agent/client/portable";
+import type { Client, Conflict } from "@arctic/client";
+import { conflictText } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

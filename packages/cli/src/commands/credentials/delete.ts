@@ -1,4 +1,4 @@
-import type { Client, Credential } from "@arctic/agent/client";
+import type { Client, Credential } from "@arctic/client";
 import { type ClientId, includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";

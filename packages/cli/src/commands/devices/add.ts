@@ -1,6 +1,6 @@
-import type { DeviceInput } from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import type { DeviceInput } from "@arctic/client";
 import { readName } from "@arctic/core/access";
+import { createDeviceKeys } from "@arctic/planner";
 import { shareKeyIfSeveral } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";

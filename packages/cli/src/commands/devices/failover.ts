@@ -1,4 +1,4 @@
-import type { Client, Peer } from "@arctic/agent/client";
+import type { Client, Peer } from "@arctic/client";
 import { failoverOf } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";

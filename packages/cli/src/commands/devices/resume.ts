@@ -1,4 +1,4 @@
-import { inputOfDevice } from "@arctic/agent/client";
+import { inputOfDevice } from "@arctic/client";
 import { isSuspended } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";

@@ -1,4 +1,4 @@
-import { inputOfDevice } from "@arctic/agent/client";
+import { inputOfDevice } from "@arctic/client";
 import { isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import { pickEditable } from "../../devices/edits.ts";

@@ -1,5 +1,5 @@
-import { inputOfDevice } from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { inputOfDevice } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { nameFlag } from "../../access/flags.ts";

@@ -1,4 +1,4 @@
-import { createSecret } from "@arctic/agent/client";
+import { createSecret } from "@arctic/client";
 import { base64urlFromBytes, nobleCrypto, operatorKeyFrom } from "@arctic/core";
 import { configPathOf, readConfig, writeConfig } from "../../config/config-file.ts";
 import { usageFailure } from "../../host/failure.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { valueOfServer } from "@arctic/agent/client";
+import { valueOfServer } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { sayEffects } from "../../access/preview.ts";

@@ -1,4 +1,4 @@
-import { valueOfDomain } from "@arctic/agent/client";
+import { valueOfDomain } from "@arctic/client";
 import { readDnsName, readForwarder, withoutClusterDomain } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { descriptionFlag, descriptionFrom, listFlag, listFrom } from "../../access/flags.ts";

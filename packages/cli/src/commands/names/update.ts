@@ -1,4 +1,4 @@
-import { valueOfServer } from "@arctic/agent/client";
+import { valueOfServer } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { inputOfNetwork, type Network, type NetworkInput } from "@arctic/agent/client";
+import { inputOfNetwork, type Network, type NetworkInput } from "@arctic/client";
 import { readNetwork } from "@arctic/core/readers";
 import {
   descriptionFlag,

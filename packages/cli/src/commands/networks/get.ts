@@ -1,4 +1,4 @@
-import { accessOf, networkState } from "@arctic/agent/client/portable";
+import { accessOf, networkState } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { gatewaysText, problemText, rulesTable } from "../../access/view.ts";

@@ -1,4 +1,4 @@
-import { inputOfNetwork, type Network } from "@arctic/agent/client";
+import { inputOfNetwork, type Network } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import {

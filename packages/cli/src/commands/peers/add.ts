@@ -1,4 +1,4 @@
-import type { FoundPeer } from "@arctic/agent/client";
+import type { FoundPeer } from "@arctic/client";
 import { hostPortReader } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { clusterAt } from "../../config/config.ts";

@@ -1,4 +1,4 @@
-import { MAX_TICKET_USES } from "@arctic/agent/client";
+import { MAX_TICKET_USES } from "@arctic/client";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { addSite, type SiteFlags } from "../../access/changes.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Client, ConnectionError, type Peer } from "@arctic/agent/client";
-import { type Configuration, reasonForReplacing } from "@arctic/agent/client/portable";
+import { type Client, ConnectionError, type Peer } from "@arctic/client";
+import { type Configuration, reasonForReplacing } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { awaitKeyAt, warnIfKeyIsShared } from "../../devices/failover.ts";

@@ -1,4 +1,4 @@
-import type { UpdatePeer } from "@arctic/agent/client";
+import type { UpdatePeer } from "@arctic/client";
 import { hostPortReader } from "@arctic/core/readers";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";

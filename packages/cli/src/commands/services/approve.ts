@@ -1,4 +1,4 @@
-import type { Service } from "@arctic/agent/client";
+import type { Service } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { warnOfOutdated } from "../../access/view.ts";

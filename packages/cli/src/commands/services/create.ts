@@ -1,4 +1,4 @@
-import type { Peer, Service } from "@arctic/agent/client";
+import type { Peer, Service } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";

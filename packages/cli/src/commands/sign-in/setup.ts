@@ -1,6 +1,6 @@
-import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/agent/client";
-import { CATALOG, isEnded } from "@arctic/agent/client/portable";
+import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
 import { delegatedGroups } from "@arctic/core/internal";
+import { CATALOG, isEnded } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
 import { sayEffects } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";

@@ -1,4 +1,4 @@
-import type { Peer, SignInGateway } from "@arctic/agent/client";
+import type { Peer, SignInGateway } from "@arctic/client";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { askMembers } from "../../diagnosis/ask-members.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

@@ -38,62 +38,75 @@ export {
   topNotes,
   topRowsToAsk,
 } from "@arctic/client/portable";
-export { reasonForReplacing } from "../../../compat/old-revocations.ts";
-export { isUnknownField } from "../../../compat/refusals.ts";
-export { changesSince, createBatch, entriesOf, type HistoryEntry } from "../../../history/batch.ts";
-export {
-  type Configuration,
-  configurationOf,
-  isAgent,
-  isEnded,
-  peersIn,
-  type Subject,
-  settingsOf,
-  successorOf,
-  withPeersMapped,
-} from "../../../history/configuration.ts";
-export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "../../../history/gaps.ts";
-export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "../../../history/grants.ts";
-export {
-  narrowedRuleText,
-  revocationText,
-  selectsAny,
-  skippedDeviceText,
-  withoutAbsentDevices,
-} from "../../../history/revoked-keys.ts";
-export { rollbackPlan } from "../../../history/rollback-plan.ts";
-export {
-  detailsOf,
-  inOrder,
-  type Plan,
-  requestOf,
-  type Step,
-  type StepDetails,
-  stepText,
-} from "../../../history/steps.ts";
-export { accessMatrixOf } from "../../../overview/matrix.ts";
-export { networkState, overviewOf, pathText } from "../../../overview/overview.ts";
-export { CATALOG } from "../../../problems/catalog.ts";
-export { type ClusterView, problemsOf } from "../../../problems/cluster-problems.ts";
-export { conflictText } from "../../../problems/conflict-text.ts";
-export type { ClusterProblem } from "../../../problems/problem.ts";
-export {
-  createDeviceKeys,
-  deviceFile,
-  deviceFileName,
-  isUsableFileName,
-  reachText,
-  wireguardKeyText,
-} from "./device-file.ts";
+export type { ClusterProblem } from "@arctic/planner";
 export {
   type AskLinkHistory,
+  accessMatrixOf,
+  accessOf,
+  adviceFor,
+  atSessionGateway,
+  CATALOG,
+  type ClusterView,
+  type Configuration,
+  changesSince,
+  configurationOf,
+  conflictText,
+  createBatch,
+  createDeviceKeys,
+  deadGatewayHop,
+  detailsOf,
+  deviceFile,
+  deviceFileName,
+  entriesOf,
+  entryFor,
+  findGap,
+  gapAt,
+  gatewayFor,
+  grantsAccess,
+  type HistoryEntry,
+  type HistoryReader,
+  hopTitle,
+  inOrder,
+  isAgent,
+  isEnded,
+  isUnknownField,
+  isUsableFileName,
+  joinHops,
   type LinkEvent,
   type LinkSurvey,
   linkEventsOf,
+  narrowedRuleText,
+  networkState,
+  overviewOf,
+  type Plan,
+  type Preview,
+  pathText,
+  peerGrants,
+  peersIn,
+  previewOf,
+  problemsOf,
+  type RollbackPoint,
+  reachText,
+  reasonForReplacing,
+  requestOf,
+  revocationText,
+  rollbackPlan,
+  type Step,
+  type StepDetails,
   SURVEYED_GATEWAYS,
+  type Subject,
   type SurveyedLink,
   secondsText,
+  selectsAny,
+  serviceGrants,
+  settingsOf,
+  skippedDeviceText,
+  stepText,
+  successorOf,
   surveyLinks,
-} from "./link-survey.ts";
-export { accessOf, atSessionGateway, type Preview, previewOf } from "./preview.ts";
-export { deadGatewayHop, entryFor, gatewayFor, hopTitle, joinHops, traceBothEnds } from "./trace.ts";
+  traceBothEnds,
+  wireguardKeyText,
+  withGrantMark,
+  withoutAbsentDevices,
+  withPeersMapped,
+} from "@arctic/planner";

@@ -2,7 +2,7 @@
 
 import type { LinkHistory, LinkHistoryQuery, LinkOutage, LinkRecord, Peer } from "@arctic/client";
 import { isUnknownRoute } from "@arctic/client/portable";
-import { isAgent } from "../../../history/configuration.ts";
+import { isAgent } from "../resources/configuration.ts";
 
 type Named = Pick<Peer, "id" | "name">;
 

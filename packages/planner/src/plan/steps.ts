@@ -5,8 +5,8 @@ import { differencesOf, type Settings, settingsText } from "@arctic/client/porta
 import type { Peer } from "@arctic/client/schema";
 import { Access, type Device, type NamedServer, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import { placeholdersFor } from "../devices/enrolled.ts";
-import { type Configuration, clusterDomainIn, type Subject } from "./configuration.ts";
-import { grantsAccess } from "./grants.ts";
+import { type Configuration, clusterDomainIn, type Subject } from "../resources/configuration.ts";
+import { grantsAccess } from "../resources/grants.ts";
 
 /** A step creates a subject if `present` is absent, and deletes the subject if `wanted` is absent. */
 export interface Step {

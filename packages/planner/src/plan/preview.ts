@@ -11,8 +11,8 @@ import {
   withNames,
 } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
-import { placeholdersFor } from "../../../devices/enrolled.ts";
-import { forwardersOf } from "../../../names/forwarding.ts";
+import { placeholdersFor } from "../devices/enrolled.ts";
+import { forwardersOf } from "../names/forwarding.ts";
 
 /** A change to one network, rule, server or domain. An item that is replaced without a new value is deleted. */
 interface Edit {

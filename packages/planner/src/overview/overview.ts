@@ -6,8 +6,8 @@
 import type { Network, Overview, Peer, Report } from "@arctic/client/schema";
 import { isSuspended } from "@arctic/core/access";
 import { hasUnknownUse } from "../compat/old-reports.ts";
-import { isAgent } from "../history/configuration.ts";
 import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
+import { isAgent } from "../resources/configuration.ts";
 
 type Link = Report["links"][number];
 

@@ -5,7 +5,7 @@
 
 import { differencesOf } from "@arctic/client/portable";
 import type { Change, History, Peer } from "@arctic/client/schema";
-import { isAgent } from "./configuration.ts";
+import { isAgent } from "../resources/configuration.ts";
 
 /** Reads the latest page of another peer's history. Resolves to `undefined` if that peer does not answer. */
 export type HistoryReader = (peer: Peer) => Promise<History | undefined>;

@@ -1,7 +1,7 @@
 /** Turns the steps of a rollback that change networks, devices and rules into the changes of a change set. Pure. */
 
 import type { PolicyChange } from "@arctic/client/schema";
-import { clusterDomainIn } from "./configuration.ts";
+import { clusterDomainIn } from "../resources/configuration.ts";
 import { requestOf, type Step } from "./steps.ts";
 
 /** Services and peer settings belong to their peers, so they are not part of a change set. */

@@ -1,5 +1,6 @@
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
+import { inOrder, type Step } from "../plan/steps.ts";
 import {
   type Configuration,
   isEnded,
@@ -8,9 +9,8 @@ import {
   type Subject,
   successorOf,
   withPeersMapped,
-} from "./configuration.ts";
+} from "../resources/configuration.ts";
 import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback-keys.ts";
-import { inOrder, type Step } from "./steps.ts";
 
 /**
  * Returns the steps that undo these changes, given newest first. Members, clients and the license stay as they are. So

@@ -3,8 +3,6 @@
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
 import { lanNameOf, type Rule } from "@arctic/core/access";
-import { entriesOf } from "./batch.ts";
-import type { Configuration } from "./configuration.ts";
 import {
   narrowedRuleText,
   type Revocation,
@@ -12,8 +10,10 @@ import {
   selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
-} from "./revoked-keys.ts";
-import { accessAfter, isChanging, type Plan, type Step } from "./steps.ts";
+} from "../plan/revoked-keys.ts";
+import { accessAfter, isChanging, type Plan, type Step } from "../plan/steps.ts";
+import type { Configuration } from "../resources/configuration.ts";
+import { entriesOf } from "./batch.ts";
 
 export interface KeyFacts {
   readonly revokedKeys: readonly Revocation[];

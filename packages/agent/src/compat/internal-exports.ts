@@ -1,0 +1,36 @@
+/** Serves the CLI and the dashboard of 0.6, which import `@arctic/agent/internal`. It is not for applications. */
+
+export {
+  isUnknownQuery,
+  PAGE_REFUSALS,
+  type PageDevice,
+  type PageFile,
+  type PageRefusal,
+  type PageRefusalCode,
+  type PageSession,
+  prepareSharedTicket,
+  readSharedTicket,
+  type SharedTicket,
+  sharedSecretOf,
+  sharedTicketText,
+  withExplicitRemovals,
+} from "@arctic/client/internal";
+export {
+  changeOfStep,
+  clientAddresses,
+  deviceRenaming,
+  differenceOf,
+  forbiddenRangeText,
+  hostIn,
+  isEnrolledName,
+  isPolicyStep,
+  type Losses,
+  lossesWithout,
+  mistakesIn,
+  placeholdersFor,
+  rulesNamingDevice,
+  siteState,
+  stepsOf,
+  traceToName,
+  withReplacementsJoined,
+} from "@arctic/planner";
