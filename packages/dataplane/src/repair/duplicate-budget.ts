@@ -31,11 +31,6 @@ export class DuplicateBudget {
     this.#share = isFull ? Math.max(LEAST_SHARE, this.#share / 2) : Math.min(1, this.#share + SHARE_STEP);
   }
 
-  /** Whether the path has had no standing queue for a while. A short transfer may then be doubled, too. */
-  get hasHeadroom(): boolean {
-    return this.#share === 1;
-  }
-
   /** Accounts for a sent packet of this size. Returns whether to duplicate the packet. */
   admit(bytes: number, now: number): boolean {
     const download = this.#downloadBytesPerMs * SHARE_BESIDE_DOWNLOAD;

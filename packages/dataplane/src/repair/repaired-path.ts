@@ -9,6 +9,12 @@ import { SparseProbes } from "./sparse-probes.ts";
 /** A duplicate follows within a tenth of the round trip. TCP waits a quarter of a round trip for a missing segment (RFC 8985). */
 const DELAY = { shareOfRoundTrip: 0.1, longestMs: 10 } as const;
 
+/**
+ * A replay stops at a standing queue of this share of the round trip. A transfer builds a shorter queue by itself, and a
+ * replay that stops halfway leaves TCP slow to retransmit.
+ */
+const REPLAY_QUEUE_SHARE = 0.25;
+
 export class RepairedPath {
   readonly loss: PathLoss;
   /** Replaces the probes of `loss` on a metered path. */
@@ -79,7 +85,8 @@ export class RepairedPath {
 
   /** Returns whether to send a packet of a short transfer again. */
   admitReplay(now: number): boolean {
-    if (!this.loss.needsDuplicates || !this.#budget.hasHeadroom) return false;
+    const { standingQueueMs, baseMs } = this.loss.measured;
+    if (!this.loss.needsDuplicates || standingQueueMs >= REPLAY_QUEUE_SHARE * baseMs) return false;
     this.#replayedAt = now;
     return true;
   }
