@@ -60,6 +60,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/cli/test/integration/{credentials,interrupted,join,second-day}.test.ts",
   "packages/cli/test/integration/operator/{change-sets,device-files,export,failover,fields,help-desk}.test.ts",
   "packages/cli/test/integration/operator/{load-balancer,merge,offboarding,plans,removal,rights}.test.ts",
+  "packages/cli/test/integration/planner/*.test.ts",
   "packages/dataplane/test/integration/pegasus-splice.test.ts",
   MANY_NODES,
   "test/revocation/revocation.test.ts",

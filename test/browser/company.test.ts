@@ -182,19 +182,18 @@ describeInBrowser("the dashboard of a company", () => {
     expect(await client.allRules()).toContainEqual(expect.objectContaining({ name: "router-in", from: ["kiosk"] }));
   });
 
-  it("suspends a device, and resumes it only with an expiry", async () => {
+  it("suspends a device, and resumes it with the expiry that it had", async () => {
+    const { expires_at } = await client.getDevice("kiosk");
     const dialog = page.getByRole("dialog");
     await press("Suspend");
+    await dialog.getByText("This locks out kiosk.").waitFor();
     await dialog.getByRole("button", { name: "Suspend" }).click();
     await dialog.waitFor({ state: "hidden" });
     await page.locator(".state", { hasText: "suspended" }).waitFor();
     await press("Resume");
     await dialog.getByRole("button", { name: "Resume" }).click();
-    await dialog.getByText("write a time, or never").waitFor();
-    await dialog.getByLabel("Expires").fill("never");
-    await dialog.getByRole("button", { name: "Resume" }).click();
     await dialog.waitFor({ state: "hidden" });
-    expect((await client.getDevice("kiosk")).expires_at).toBeUndefined();
+    expect((await client.getDevice("kiosk")).expires_at).toBe(expires_at);
   });
 
   it.each([

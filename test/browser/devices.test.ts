@@ -166,13 +166,13 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
       page
         .locator(".matrix tr")
         .evaluateAll((rows) => rows.map((one) => [...one.children].map((cell) => cell.textContent)));
-    const ofSome = "tcp/5900 (depends on the host)";
+    const ofSome = "tcp/5900 only for laptop-1, laptop-2";
     await expect.poll(matrix, PATIENT).toEqual([
       ["from ↓ to →", "hq", "lab", "admins 2 devices", "staff 50 devices"],
       ["hq", "", "–", "–", "–"],
       ["lab", "–", "", "–", "–"],
-      ["admins 2 devices", "tcp/443", "–", "tcp/5900", "tcp/5900"],
-      ["staff 50 devices", "tcp/443; some hosts: tcp/22", "–", ofSome, ofSome],
+      ["admins 2 devices", "tcp/443 only for laptop-1, laptop-2", "–", ofSome, "tcp/5900"],
+      ["staff 50 devices", "tcp/443; more for laptop-7", "–", ofSome, ofSome],
       ["laptop-7 device", "tcp/22, tcp/443", "–", "–", "–"],
     ]);
     const rows = { hq: "10.1.0.5", lab: "10.2.0.5", admins: "laptop-1", "laptop-7": "laptop-7" };

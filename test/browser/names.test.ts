@@ -46,7 +46,6 @@ describeInBrowser("the dashboard's names", () => {
     await review({ Name: "wi ki", Addresses: "10.2.0.10" });
     await see("is not a DNS name");
     await review({ Name: "Wiki.arctic.internal.", Addresses: "10.9.0.10" });
-    await press("Save");
     await see("10.9.0.10 is not inside a network");
     await review({ Addresses: "10.2.0.10" });
     await see("wiki.arctic.internal resolves to 10.2.0.10");

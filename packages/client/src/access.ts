@@ -154,11 +154,13 @@ export function accessMethods(session: Session, extra: CallHeaders) {
       );
     },
     /**
-     * Validates changes as `applyChanges` does, and stores nothing.
+     * Validates changes as `applyChanges` does, returns their effects, and stores nothing.
      * @param joining hosts that are not members yet, but will be before the changes are applied
      */
-    checkChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) =>
-      call("checkChanges", { body: { changes, joining } }),
+    checkChanges: (
+      changes: readonly PolicyChange[],
+      { joining, revision }: { readonly joining?: readonly PeerId[]; readonly revision?: string | undefined } = {},
+    ) => call("checkChanges", { body: { changes, joining, revision } }),
 
     listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
     /** All pages of `listNetworks`. */

@@ -26,6 +26,7 @@ export {
   ruleInputSchema,
 } from "./schema/access.ts";
 export type { Bootstrap, Bootstrapped } from "./schema/bootstrap.ts";
+export type { ChangeEffects } from "./schema/change-set.ts";
 export {
   type ChangeSetOutcome,
   MAX_CHANGES,

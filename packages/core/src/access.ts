@@ -79,8 +79,9 @@ export {
 } from "./access/matches-at-gateway.ts";
 export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
 export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
-export { type Authored, accessFrom, Policy, type PolicySource } from "./access/policy.ts";
+export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
+export { accessFrom } from "./access/resolve.ts";
 export {
   type Delegation,
   type EnrollingGateway,
@@ -99,6 +100,7 @@ export {
   signPolicy,
 } from "./access/versions/sign-policy.ts";
 export { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "./access/versions/subjects.ts";
+export type { Suspension } from "./access/versions/suspensions.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
 export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
 export { findObstacles, type Obstacle } from "./compat/exports/obstacles.ts";

@@ -9,20 +9,22 @@ export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export { nameLike } from "./access/readers.ts";
 export { DELEGATION_LIMITS, delegatedGroups, groupsForClaims } from "./access/sign-in/delegation.ts";
-export { peopleIn } from "./access/sign-in/enrolments.ts";
+export { enrolmentsFrom, peopleIn } from "./access/sign-in/enrolments.ts";
 export {
   COMMON_LEASE_ID,
   ENROLMENT_RECORDS,
   ENROLMENTS,
   enrolledNameOf,
   isDeviceLabel,
+  isEnrolledName,
   isPersonId,
   MAX_LABEL_LENGTH,
   type PeopleBody,
   personIdOf,
 } from "./access/sign-in/records.ts";
-export { endOfRule } from "./access/values.ts";
+export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
+export { isResumingBatch } from "./compat/old-suspensions.ts";
 export { operatorsOf } from "./license/license.ts";
 export { VERSION_PER_MS } from "./registry/record.ts";
 export { signConsent } from "./trust/consent.ts";

@@ -1,16 +1,7 @@
 /** The pure code that the agent, the CLI and the dashboard share. It is private, and may change in any version. */
 
 export { inheritedRules, reservedAddresses } from "./checks/address-reuse.ts";
-export {
-  type Draft,
-  delegationAfter,
-  deviceRangeOf,
-  type Edit,
-  itemsAfter,
-  networksToEnforce,
-  untouched,
-  written,
-} from "./checks/draft.ts";
+export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./checks/draft.ts";
 export { forbiddenRangeText } from "./checks/forbidden-range.ts";
 export { mistakesIn } from "./checks/mistakes.ts";
 export { withDetail, withDetailOnly } from "./compat/fault-detail.ts";
@@ -24,13 +15,7 @@ export {
   reachText,
   wireguardKeyText,
 } from "./devices/device-file.ts";
-export {
-  blockedDevicesOf,
-  enrolledDeviceNamed,
-  isEnrolledName,
-  knownDevicesOf,
-  placeholdersFor,
-} from "./devices/enrolled.ts";
+export { blockedDevicesOf, enrolledDeviceNamed, knownDevicesOf, placeholdersFor } from "./devices/enrolled.ts";
 export { type Losses, lossesWithout } from "./devices/losses.ts";
 export {
   type AskLinkHistory,
@@ -58,6 +43,7 @@ export {
 export { batchFrom, changesSince, createBatch, entriesOf, type HistoryEntry } from "./history/batch.ts";
 export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "./history/gaps.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
+export { type Described, sentenceOf } from "./history/sentences.ts";
 export {
   addressesByGateway,
   faultsOfDomain,
@@ -71,8 +57,11 @@ export {
 export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { hostIn } from "./overview/reach.ts";
-export { accessOf, atSessionGateway, differenceOf, type Preview, previewOf } from "./plan/preview.ts";
-export { deviceRenaming, rulesNamingDevice } from "./plan/renames.ts";
+export { stepsOfChanges } from "./plan/change-steps.ts";
+export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
+export { differenceOf, effects, NO_EFFECTS } from "./plan/effects.ts";
+export { apply, diff, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
+export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export {
   narrowedRuleText,
   revocationText,
@@ -80,25 +69,58 @@ export {
   skippedDeviceText,
   withoutAbsentDevices,
 } from "./plan/revoked-keys.ts";
-export { changeOfStep, isPolicyStep, withReplacementsJoined } from "./plan/step-changes.ts";
-export { detailsOf, inOrder, type Plan, requestOf, type Step, type StepDetails, stepText } from "./plan/steps.ts";
+export {
+  changeOfStep,
+  changesOf,
+  deviceDeletion,
+  expiryChange,
+  isPolicyStep,
+  withReplacementsJoined,
+} from "./plan/step-changes.ts";
+export {
+  detailsOf,
+  inOrder,
+  type Plan,
+  requestOf,
+  type StepDetails,
+  stepText,
+  withRulesRecreated,
+} from "./plan/steps.ts";
 export { CATALOG, entryOf, type ProblemKind } from "./problems/catalog.ts";
 export { type ClusterView, problemsOf } from "./problems/cluster-problems.ts";
 export { conflictText } from "./problems/conflict-text.ts";
 export type { ClusterProblem } from "./problems/problem.ts";
+export { accessIn, accessOf, atSessionGateway, connectable, pendingAddress } from "./resources/access.ts";
 export {
   type Configuration,
-  clusterDomainIn,
-  clusterDomainSubjects,
-  configurationOf,
-  defaultsSubjects,
   isAgent,
   isEnded,
-  POLICY_TYPES,
   peersIn,
-  type Subject,
-  settingsOf,
   successorOf,
+  withMembers,
   withPeersMapped,
 } from "./resources/configuration.ts";
+export { delegationFrom, settingsOfDelegation } from "./resources/delegation.ts";
 export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "./resources/grants.ts";
+export {
+  blocksOf,
+  groupsIn,
+  itemsOf,
+  type State,
+  type Subject,
+  settingsOf,
+  stateOf,
+  subjectOf,
+  subjectsIn,
+  titleOf,
+} from "./resources/state.ts";
+export {
+  clusterDomainIn,
+  type ItemByType,
+  type PolicyLists,
+  RESOURCE_TYPES,
+  RESOURCES,
+  type ResourceType,
+  recordSubjectOf,
+  resourceOf,
+} from "./resources/table.ts";

@@ -15,6 +15,7 @@ export {
   sharedTicketText,
   withExplicitRemovals,
 } from "@arctic/client/internal";
+export { isEnrolledName } from "@arctic/core/internal";
 export {
   changeOfStep,
   clientAddresses,
@@ -22,7 +23,6 @@ export {
   differenceOf,
   forbiddenRangeText,
   hostIn,
-  isEnrolledName,
   isPolicyStep,
   type Losses,
   lossesWithout,

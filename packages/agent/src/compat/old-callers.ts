@@ -1,6 +1,6 @@
 /** Serves the CLI and the typed client of 0.2 to 0.4: says which records a caller signs. */
 import type { SignedRecord } from "@arctic/core";
-import { basisOf } from "@arctic/core/access";
+import { basisOf, policySubjectOf } from "@arctic/core/access";
 
 /**
  * Since 0.3. The 0.2 CLI and typed client send no `User-Agent`. Their services get no approval, so a cluster that they
@@ -13,4 +13,9 @@ export function signsApprovals(isDirect: boolean, userAgent: string | null): boo
 /** Since 0.5. A 0.4 client signs neither a basis nor removals, and its first record shows that. */
 export function signsRemovals(firstRecord: SignedRecord): boolean {
   return basisOf(firstRecord) !== undefined;
+}
+
+/** Whether a caller signs suspensions, as far as its records tell. Up to 0.6, a client signs only the device. */
+export function signsSuspensions(records: readonly SignedRecord[]): boolean {
+  return records.length === 0 || records.some(({ id }) => policySubjectOf(id).startsWith("suspension:"));
 }

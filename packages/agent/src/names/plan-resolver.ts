@@ -39,7 +39,7 @@ export interface NameRecord {
 }
 
 /** Whether the cluster has a named server or a forwarded domain. */
-export function hasNames({ access, domains = [] }: NamesPolicy): boolean {
+export function hasNames({ access, domains = [] }: Pick<NamesPolicy, "access" | "domains">): boolean {
   return access.servers.length > 0 || domains.length > 0;
 }
 

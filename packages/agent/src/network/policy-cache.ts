@@ -1,6 +1,7 @@
 import type { ClusterNode, LiveRecord } from "@arctic/core";
 import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
 import { ENROLMENTS } from "@arctic/core/internal";
+import type { PolicyLists } from "@arctic/planner";
 import type { PlanSource } from "./plan-from-registry.ts";
 
 interface Cached {
@@ -54,4 +55,9 @@ export function plannedPolicyOf(policy: Policy): PlanSource["policy"] {
   };
   plannedByPolicy.set(policy, planned);
   return planned;
+}
+
+/** Returns the policy's resources, without the suspensions and the revoked keys. */
+export function listsOf(policy: Policy): PolicyLists {
+  return { ...policy, suspensions: undefined, clusterDomain: { domain: policy.clusterDomain } };
 }

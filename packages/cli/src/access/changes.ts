@@ -9,7 +9,7 @@ import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
 
 /** Returns the item with this name. Throws a Failure if there is none. */
 export function pickNamed<T extends { readonly name: string }>(
-  what: "network" | "device" | "rule" | "server",
+  what: "network" | "device" | "rule" | "server" | "group",
   all: readonly T[],
   text: string,
 ): T {
@@ -54,6 +54,14 @@ export async function addSite(
   peer: PeerId,
   peerName?: string,
 ): Promise<Network | undefined> {
+  const change = await siteChange(client, flags, peer, peerName);
+  if (change === undefined) return undefined;
+  const writer = change.if_new ? client.ifNew() : client.ifMatch(change.if_match);
+  return writer.putNetwork(change.name, change.value);
+}
+
+/** Returns the change that {@link addSite} makes. */
+export async function siteChange(client: Client, flags: SiteFlags, peer: PeerId, peerName?: string) {
   const { network: cidr, group, as, masquerade } = flags;
   if (cidr === undefined) return undefined;
   const [networks, peers] = await Promise.all([client.allNetworks(), client.allPeers()]);
@@ -64,8 +72,8 @@ export async function addSite(
       !peers.some(({ id }) => one.peer_ids.includes(id)),
   );
   const name = flags["network-name"] ?? unused?.name ?? freeName(siteName(as ?? cidr, peerName), networks);
-  const writer = unused === undefined ? client.ifNew() : client.ifMatch(unused.etag);
-  return writer.putNetwork(name, { ...networkFieldsFrom({ group, as, masquerade }, []), cidr, peer_ids: [peer] });
+  const value = { ...networkFieldsFrom({ group, as, masquerade }, []), cidr, peer_ids: [peer] };
+  return { type: "network" as const, name, value, if_new: unused === undefined, if_match: unused?.etag };
 }
 
 function siteName(cidr: string, peerName: string = cidr): string {

@@ -1,30 +1,68 @@
-/** Tells the operator which access a change opens and closes, and which rules it breaks. */
-import { type Preview, previewOf } from "@arctic/planner";
-import { say } from "../view/output.ts";
+/** Tells the operator what a change will do, before any command makes it. */
+
+import type { ChangeEffects, Client, PolicyChange } from "@arctic/client";
+import { isUnknownRoute } from "@arctic/client/portable";
+import type { PeerId } from "@arctic/core";
+import { apply, effects, effectWarnings, resourceOf, stepsOfChanges } from "@arctic/planner";
+import * as Flags from "@oclif/core/flags";
 import { oneLine } from "../view/table.ts";
+import { observeAccess, observedState } from "./observe.ts";
 
 const SHOWN = 10;
+const SHOWN_IN_PLAN = 50;
 
-/** @param after `undefined` if the network is deleted */
-export function warnOfEffects(
-  now: Parameters<typeof previewOf>[0],
-  name: string,
-  after: Parameters<typeof previewOf>[1]["network"],
-): void {
-  const { closes, broken } = previewOf(now, { replacedNetwork: name, network: after });
-  sayPaths("closes", closes);
-  for (const text of broken) say(oneLine(`Warning: ${text}`));
+/** In a preview, this id stands for a host that has no ticket yet. */
+export const FUTURE_PEER = `peer_${"0".repeat(26)}` as PeerId;
+
+export const dryRunFlags = {
+  "dry-run": Flags.boolean({ summary: "Say what the change would do, and change nothing." }),
+};
+
+/**
+ * Lets the agent check the changes, and returns their effects. If the agent returns none, the planner runs here, and
+ * knows nothing about people and files. Throws the agent's refusal.
+ */
+export async function effectsOf(client: Client, changes: readonly PolicyChange[]): Promise<ChangeEffects> {
+  const outcome = await client.checkChanges(changes, { joining: [FUTURE_PEER] }).catch((error: unknown) => {
+    if (!isUnknownRoute(error)) throw error;
+  });
+  if (outcome?.effects !== undefined) return outcome.effects;
+  const before = observedState(await observeAccess(client));
+  return effects(before, apply(before, stepsOfChanges(before, changes)), { now: Date.now() });
 }
 
-/** Says which access a change to a server, a domain or the delegation opens and closes. */
-export function sayEffects(...change: Parameters<typeof previewOf>): Preview {
-  const preview = previewOf(...change);
-  sayPaths("opens", preview.opens);
-  sayPaths("closes", preview.closes);
-  return preview;
+/** The effects of a single command. */
+export function effectLines(all: ChangeEffects): string[] {
+  const linesOf = (verb: string, paths: readonly string[]) => [
+    ...paths.slice(0, SHOWN).map((text) => `This ${verb} ${text}`),
+    ...(paths.length > SHOWN
+      ? [`This ${verb} ${all.is_truncated ? "at least " : ""}${paths.length - SHOWN} more paths.`]
+      : []),
+  ];
+  return [...linesOf("opens", all.opens), ...linesOf("closes", all.closes), ...effectWarnings(all)].map(oneLine);
 }
 
-function sayPaths(verb: string, paths: readonly string[]): void {
-  for (const text of paths.slice(0, SHOWN)) say(oneLine(`This ${verb} ${text}`));
-  if (paths.length > SHOWN) say(`This ${verb} ${paths.length - SHOWN} more paths.`);
+/** The effects below the numbered steps of a plan. */
+export function planEffectLines(all: ChangeEffects): string[] {
+  const linesOf = (verb: string, paths: readonly string[]) => {
+    const more = paths.length - SHOWN_IN_PLAN;
+    const rest = all.is_truncated ? `at least ${more} more` : `${more} more, which --json lists`;
+    return [...paths.slice(0, SHOWN_IN_PLAN), ...(more > 0 ? [rest] : [])].map(
+      (text) => `     ${verb.padEnd(6)} ${text}`,
+    );
+  };
+  return [
+    ...linesOf("opens", all.opens),
+    ...linesOf("closes", all.closes),
+    ...effectWarnings(all).map((text) => `  !  ${oneLine(text)}`),
+  ];
+}
+
+/** Whether the changes cut access that they do not name. A rule names its access, and a deletion or a lock names its item. */
+export function cutsUnnamed(
+  changes: readonly PolicyChange[],
+  { closes, locked_out, refusing_gateways }: ChangeEffects,
+): boolean {
+  const namesItsCut = ({ type, value }: PolicyChange) => type === "rule" || value === null || resourceOf(type)?.isLock;
+  return refusing_gateways.length > 0 || (closes.length + locked_out.length > 0 && !changes.every(namesItsCut));
 }

@@ -1,8 +1,8 @@
 import type { Client, Report } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
+import { unlessUnavailable } from "../access/observe.ts";
 import { askMembers, type MemberReply } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
 import { writeNew } from "../host/files.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { pickPeer } from "../session/pick.ts";

@@ -1,6 +1,8 @@
 import type { Change, Client, History, Peer } from "@arctic/client";
+import { ApiError } from "@arctic/client";
 import {
   adviceFor,
+  changesOf,
   changesSince,
   detailsOf,
   entriesOf,
@@ -13,6 +15,7 @@ import {
 } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { effectLines, effectsOf, planEffectLines } from "../access/preview.ts";
 import { hiddenNamesWarnings } from "../compat/old-agents.ts";
 import { warn } from "../devices/warnings.ts";
 import { instantFlag } from "../flags/time-flag.ts";
@@ -29,8 +32,8 @@ export default class Rollback extends ClusterCommand {
   static override summary = "Restore an earlier configuration.";
   static override description =
     "Undoes the latest command with all its steps, or the given one and all later ones. It shows the difference and asks first. The rollback " +
-    "is a new change, so you can undo it too. It restores networks, devices, names, rules, services and the settings of peers. It never " +
-    "adds or revokes a peer or a credential, and never undoes their revocation. It leaves the sign-in, blocks and enrolled devices alone. A revoked device key stays locked out, unless you undo " +
+    "is a new change, so you can undo it too. It restores networks, devices, names, rules, the sign-in, services and the settings of peers. It never " +
+    "adds or revokes a peer or a credential, and never undoes their revocation. It never ends a suspension or a block. A revoked device key stays locked out, unless you undo " +
     "exactly the deletion of that device. It marks the steps that grant access, and refuses if this peer's history has a gap. Exits with 6 if a step needs a peer that is down.";
   static override examples = [
     "arctic rollback",
@@ -64,6 +67,12 @@ export default class Rollback extends ClusterCommand {
     const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target });
     warn(hiddenNamesWarnings(peers));
     const details = detailsOf(steps, present);
+    const effects = await effectsOf(client, changesOf(steps)).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      warn([`the agent would refuse this rollback: ${error.message}`]);
+      return undefined;
+    });
+    this.saidEffects = effects === undefined ? [] : effectLines(effects);
     const entries = entriesOf(changes);
     const oldest = entries.at(-1);
     const lines = [
@@ -71,6 +80,7 @@ export default class Rollback extends ClusterCommand {
       ...details.map(
         ({ text, grants_access }, index) => `${String(index + 1).padStart(3)}. ${withGrantMark(text, grants_access)}`,
       ),
+      ...(effects === undefined ? [] : planEffectLines(effects)),
       ...notes.map((note) => `  !  ${note}`),
       ...warnings.map((warning) => `Warning: ${warning}`),
       ...(steps.length === 0 ? ["Nothing to do."] : []),
@@ -79,6 +89,7 @@ export default class Rollback extends ClusterCommand {
       undoes: changes.map(({ id }) => id),
       steps: details.map(({ text }) => text),
       step_details: details,
+      effects,
       notes,
       warnings,
     };

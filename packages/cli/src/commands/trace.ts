@@ -21,6 +21,7 @@ import {
 } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { unlessUnavailable } from "../access/observe.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import {
   type Target,
@@ -30,7 +31,6 @@ import {
   withSampleHosts,
   withUntestedServer,
 } from "../diagnosis/trace.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { isEnded, pickPeer, pickService, withName } from "../session/pick.ts";

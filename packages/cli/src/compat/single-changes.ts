@@ -1,5 +1,6 @@
 /** Serves agents of 0.3 to 0.5, which take one change in each request. The order of the changes matters to them. */
 import type { AccessStatus, Client, PolicyChange } from "@arctic/client";
+import { EXIT, Failure } from "../host/failure.ts";
 import { explainNoBypass } from "./old-agents.ts";
 import { namesUnknownTo } from "./unknown-fields.ts";
 
@@ -22,9 +23,22 @@ export async function sendAlone(client: Client, changes: readonly PolicyChange[]
 }
 
 function send(client: Client, change: PolicyChange): Promise<unknown> {
-  if (change.type === "device_range") return client.putDeviceRange(change.value.cidr);
-  if (change.type === "revoked_key") throw new TypeError("only a change set can revoke a key by itself");
-  if (change.type === "delegation" || change.type === "block") throw new TypeError("no plan changes who may sign in");
+  if (change.type === "device_range" && change.value !== null) return client.putDeviceRange(change.value.cidr);
+  if (
+    change.type === "device_range" ||
+    change.type === "revoked_key" ||
+    change.type === "suspension" ||
+    change.type === "delegation" ||
+    change.type === "block"
+  )
+    throw new Failure(
+      EXIT.general,
+      "PEER_OUTDATED",
+      `the agent at ${client.currentEndpoint()} is too old for this ${change.type}.`,
+      {
+        next: "Upgrade Arctic there, or name an upgraded agent with --url.",
+      },
+    );
   if (change.type === "server" || change.type === "domain" || change.type === "cluster_domain")
     throw namesUnknownTo(client.currentEndpoint());
   const writer = change.if_new === true ? client.ifNew() : client.ifMatch(change.if_match);

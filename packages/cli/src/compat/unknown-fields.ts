@@ -20,7 +20,14 @@ export function withoutDescriptions<T extends Sections>(file: T): T {
 
 /** Returns the part of a file that such an agent shows once it has all of the file's records. */
 export function asOldAgentSees<T extends Sections>(file: T): T {
-  const withoutNames = { ...file, names: undefined, domains: undefined, cluster_domain: undefined };
+  const withoutNames = {
+    ...file,
+    names: undefined,
+    domains: undefined,
+    cluster_domain: undefined,
+    sign_in: undefined,
+    blocks: undefined,
+  };
   return withoutDescriptions({
     ...withoutNames,
     access: file.access?.filter(({ expires_at }) => expires_at === undefined),

@@ -1,60 +1,35 @@
 /** Turns a plan's access steps into a change set, and lets the agent validate it before anything changes. */
-import { ApiError, type PolicyChange } from "@arctic/client";
+
+import { ApiError } from "@arctic/client";
 import type { PeerId } from "@arctic/core";
+import { isId } from "@arctic/core";
+import { changesOf, groupsIn, type Step, withPeersMapped } from "@arctic/planner";
+import { observedState } from "../access/observe.ts";
 import { namesUnknownTo, requireNoExpiry } from "../compat/unknown-fields.ts";
 import { Failure } from "../host/failure.ts";
-import { isNameStep } from "../names/compose-names.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { type AccessStep, isAccessStep } from "./access-plan.ts";
+import type { SessionFlags } from "../session/session.ts";
 import type { Plan } from "./plan.ts";
+import { type AccessStep, isAccessStep } from "./policy/plan.ts";
 import type { Prepared } from "./prepare.ts";
+import { accessFrom, prepare } from "./prepare.ts";
+import type { Compose } from "./schema.ts";
 
-export function changesOf(step: AccessStep, idOf: (peer: string) => PeerId): PolicyChange[] {
-  if (isNameStep(step)) return [step.change];
-  const condition = step.etag === undefined ? { if_new: true } : { if_match: step.etag };
-  switch (step.type) {
-    case "put_network": {
-      const { name, peers, ...network } = step.network;
-      const value = { ...network, peer_ids: peers.map(idOf), ...(step.formerName !== undefined && { name }) };
-      return [{ type: "network", name: step.formerName ?? name, value, ...condition }];
-    }
-    case "put_rule": {
-      const { name, ...value } = step.rule;
-      return [{ type: "rule", name, value, ...condition }];
-    }
-    case "put_device": {
-      const { name, peer, ...device } = step.device;
-      const put = { type: "device", name, value: { ...device, peer_id: idOf(peer) } } as const;
-      if (step.formerName === undefined) return [{ ...put, reinstate: step.isKeyMoved, ...condition }];
-      return [
-        { type: "device", name: step.formerName, value: null, ...condition },
-        { ...put, reinstate: true, if_new: true },
-      ];
-    }
-    case "put_failover":
-      return [{ type: "failover", name: step.name, value: { peer_ids: step.peers.map(idOf) }, ...condition }];
-    case "put_defaults":
-      return [{ type: "device_defaults", value: step.defaults, if_match: step.etag }];
-    case "put_range":
-      return [{ type: "device_range", value: { cidr: step.cidr } }];
-    default:
-      return [{ type: DELETED_TYPES[step.type], name: step.name, value: null, ...condition }];
-  }
+/** Replaces the names of the peers that had no id at planning time. */
+export function withPeerIds({ step }: AccessStep, idOf: (peer: string) => PeerId): Step {
+  return {
+    ...step,
+    wanted: step.wanted && withPeersMapped(step.wanted, (peer) => (isId("peer", peer) ? peer : idOf(peer))),
+  };
 }
 
-const DELETED_TYPES = {
-  delete_failover: "failover",
-  delete_device: "device",
-  delete_network: "network",
-  delete_rule: "rule",
-} as const;
-
-/** Returns the plan with the manual changes that it undoes. Throws a Failure if the agent would refuse the plan. */
+/** Returns the plan with the changes that it undoes, and all its effects. Throws a Failure if the agent would refuse the plan. */
 export async function checkedPlan({ compose, hub, observed, plan }: Prepared): Promise<Plan> {
   const steps = plan.steps.filter(isAccessStep);
   if (hub !== undefined && observed.access?.takesChangeSets === false) {
     requireNoExpiry(compose.access ?? [], hub.name);
-    if (steps.some(isNameStep)) throw namesUnknownTo(hub.name);
+    if (steps.some(({ step }) => ["server", "domain", "cluster_domain"].includes(step.type)))
+      throw namesUnknownTo(hub.name);
   }
   if (hub === undefined || observed.access?.takesChangeSets !== true || steps.length === 0) return plan;
   const idByName = new Map<string, PeerId>();
@@ -63,12 +38,15 @@ export async function checkedPlan({ compose, hub, observed, plan }: Prepared): P
     const seen = observed.peerByName.get(name);
     // A host gets its id when it is bootstrapped, so until then a placeholder stands for it.
     const id = seen?.type === "member" ? seen.peer.id : (`peer_${String(at).padStart(26, "0")}` as PeerId);
-    if (seen?.type !== "member") joining.push(id);
+    if (seen?.type !== "member") joining.push(seen?.type === "stranger" ? (seen.peerId as PeerId) : id);
     idByName.set(name, id);
   }
-  const changes = steps.flatMap((step) => changesOf(step, (name) => idByName.get(name) as PeerId));
-  const { undoes } = await hub.client.checkChanges(changes, { joining }).catch(refused);
-  return { ...plan, undoes };
+  const changes = changesOf(steps.map((step) => withPeerIds(step, (name) => idByName.get(name) as PeerId)));
+  const revision = observed.access.status?.revision && compose.revision;
+  const { undoes, effects } = await hub.client.checkChanges(changes, { joining, revision }).catch(refused);
+  // The agent cuts long lists off, and the plan has the whole access.
+  const { opens, closes } = effects === undefined || effects.is_truncated ? plan.access : effects;
+  return { ...plan, undoes, access: { ...plan.access, ...effects, opens, closes } };
 }
 
 function refused(error: unknown): never {
@@ -76,4 +54,14 @@ function refused(error: unknown): never {
   if (!(failure instanceof Failure)) throw failure;
   const next = ["Nothing was changed.", failure.next].filter(Boolean).join(" ");
   throw new Failure(failure.exitCode, failure.code, failure.message, { next, details: failure.details });
+}
+
+/** Returns the groups of the cluster that a file describes. */
+export async function groupsAt(
+  compose: Compose,
+  flags: SessionFlags & { readonly "credentials-file": string | undefined },
+): Promise<string[]> {
+  const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
+  const { observed } = await prepare(compose, access, { isPruning: true, isIgnoringUnreachable: true });
+  return groupsIn(observedState(observed.access));
 }

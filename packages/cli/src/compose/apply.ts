@@ -1,6 +1,9 @@
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/client";
 import type { License } from "@arctic/core";
+import { SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { titleOf } from "@arctic/planner";
 import { applyTogether } from "../access/change-set.ts";
+import { observeAccess } from "../access/observe.ts";
 import { asOldAgentSees } from "../compat/unknown-fields.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
@@ -10,8 +13,7 @@ import { isEnded } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
 import { waitUntil } from "../session/wait-until.ts";
 import { say, showProgress } from "../view/output.ts";
-import { changesOf } from "./access-changes.ts";
-import { type AccessStep, isAccessStep, observeAccess, planAccess, subjectOf } from "./access-plan.ts";
+import { withPeerIds } from "./access-changes.ts";
 import {
   closesApi,
   composePlan,
@@ -22,6 +24,7 @@ import {
   serviceBody,
   serviceChange,
 } from "./plan.ts";
+import { type AccessStep, isAccessStep, planAccess } from "./policy/plan.ts";
 import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { elapsedText, stepText } from "./step-text.ts";
 
@@ -110,13 +113,8 @@ class PlanRunner {
 
   async #applyAccess(steps: readonly AccessStep[]): Promise<void> {
     if (steps.length === 0) return;
-    const withChanges = steps.map((step) => ({ step, changes: changesOf(step, (name) => this.#idOf(name)) }));
-    await applyTogether(this.#requireHub().client, withChanges, (group, send) =>
-      this.#attempt(
-        group.map(({ step }) => step),
-        send,
-      ),
-    );
+    const resolved = steps.map((step) => ({ ...step, step: withPeerIds(step, (name) => this.#idOf(name)) }));
+    await applyTogether(this.#requireHub().client, resolved, (group, send) => this.#attempt(group, send));
   }
 
   /** Sends the request for one step, or for the steps of a change set. */
@@ -293,13 +291,17 @@ class PlanRunner {
 
   /** Returns the changes to networks and rules that a peer still lacks. Returns none if it knows no networks. */
   async #accessLeft(client: Client): Promise<Step[]> {
-    const made = new Set(this.done.filter(isAccessStep).map(subjectOf));
+    const titleIn = ({ step }: AccessStep) =>
+      titleOf({ type: step.type, settings: step.wanted ?? step.present?.settings ?? {} });
+    const made = new Set(this.done.filter(isAccessStep).map(titleIn));
     const observed = made.size === 0 ? undefined : await observeAccess(client);
     if (observed === undefined) return [];
     const { compose } = this.#prepared;
     const wanted = observed.takesChangeSets ? compose : asOldAgentSees(compose);
     const { steps } = planAccess(wanted, observed, (name) => this.#idByName.get(name), this.#options.isPruning);
-    return steps.filter((step) => made.has(subjectOf(step)));
+    // A peer that stores no suspensions cannot show the expiry of a suspended device.
+    const isShown = ({ step }: AccessStep) => step.present?.settings.expires_at !== SUSPENDED_EXPIRY;
+    return steps.filter((step) => made.has(titleIn(step)) && isShown(step));
   }
 
   /** Returns the steps that are still needed to make these services match the file. */
@@ -311,6 +313,7 @@ class PlanRunner {
         return [name, peer === undefined ? { type: "unreachable", reason: "" } : { type: "member", peer }];
       }),
     );
+    if (compose.omitsServices) return [];
     const { version, peers, server } = compose;
     const withoutAccess = { version, peers, server, services: compose.services };
     const left = composePlan(withoutAccess, { peerByName, services }, { isPruning: this.#options.isPruning }).steps;

@@ -1,11 +1,8 @@
 import type { Peer, Service } from "@arctic/client";
-import { lanNameOf } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { accessOf, isAgent, wireguardKeyText } from "@arctic/planner";
-import { exportedFailovers } from "../devices/compose-failovers.ts";
+import { isAgent } from "@arctic/planner";
+import type { ObservedAccess } from "../access/observe.ts";
 import { EXIT, Failure } from "../host/failure.ts";
-import { exportedNames } from "../names/compose-names.ts";
-import type { ObservedAccess } from "./access-plan.ts";
+import { byName, exportedAccess } from "./policy/export.ts";
 import { escapeVariables } from "./variables.ts";
 
 /** The value of a compose file, ready for YAML or JSON. */
@@ -40,6 +37,7 @@ export function composeFrom(
   };
   const value = {
     version: "v1",
+    revision: access?.status?.revision,
     license,
     ...(Object.keys(serverValue).length === 0 ? {} : { server: serverValue }),
     peers: members.map((peer) => ({
@@ -53,7 +51,7 @@ export function composeFrom(
         ? {}
         : { relay: peer.is_relay }),
     })),
-    ...accessValue(access, names, leaveOut),
+    ...exportedAccess(access, names, leaveOut),
     services: [...services].sort(byName).flatMap((service) => {
       const source = names.get(service.source_peer_id);
       const target = names.get(service.target_peer_id);
@@ -64,92 +62,6 @@ export function composeFrom(
   };
   // The round trip through JSON also removes undefined fields.
   return JSON.parse(JSON.stringify(value), (_, text) => (typeof text === "string" ? escapeVariables(text) : text));
-}
-
-/** A date later than any real change. If two networks or devices conflict, the one with the later date loses. */
-const LAST = "9999-12-31T00:00:00.000Z";
-
-/**
- * Exports the access sections. Omits gateways that are not members, and networks and parts of rules that are not in
- * force.
- */
-function accessValue(
-  observed: Omit<ObservedAccess, "requiresApproval"> | undefined,
-  names: ReadonlyMap<string, string>,
-  leaveOut: (what: string) => void,
-): ComposeValue {
-  const all = observed?.networks ?? [];
-  const usable = (observed?.devices ?? []).filter(({ name, peer_id }) => {
-    if (!names.has(peer_id)) leaveOut(`the device ${name}, because its gateway is not a member`);
-    return names.has(peer_id);
-  });
-  const access = accessOf(
-    all.filter(({ peer_ids }) => peer_ids.some((id) => names.has(id))),
-    (observed?.rules ?? []).map((rule) => ({ ...rule, is_expired: false })),
-    // Export an expired device and its rules, unless an active network or device has taken its name or addresses.
-    usable.map((device) => (device.is_expired ? { ...device, is_expired: false, changed_at: LAST } : device)),
-    observed?.servers,
-    observed?.delegatedGroups,
-  );
-  const devices = usable.flatMap((device) => {
-    const { name } = device;
-    const conflict = access.conflictOf(name) ?? access.conflictOf(lanNameOf(name));
-    if (conflict !== undefined) {
-      leaveOut(`the device ${name}, because it ${conflict}`);
-      return [];
-    }
-    const { peer_id, public_key, groups, ...rest } = fieldsOf(POLICY_FIELDS.device, device);
-    return {
-      name,
-      peer: names.get(peer_id),
-      public_key: wireguardKeyText(public_key),
-      ...rest,
-      groups: groups.length === 0 ? undefined : groups,
-    };
-  });
-  for (const { name, peer_ids } of all) {
-    const absent = peer_ids.filter((id) => !names.has(id));
-    const conflict = access.conflictOf(name);
-    if (conflict !== undefined) leaveOut(`the network ${name}, because it ${conflict}`);
-    else if (absent.length === peer_ids.length) leaveOut(`the network ${name}, because its gateway is not a member`);
-    else for (const id of absent) leaveOut(`the gateway ${id} of the network ${name}, because it is not a member`);
-  }
-  const networks = access.networks
-    .filter(({ device }) => device === undefined)
-    .sort(byName)
-    .map((network) => {
-      const { peer_ids, groups, masquerade, ...rest } = fieldsOf(POLICY_FIELDS.network, network);
-      const peers = peer_ids.flatMap((id) => names.get(id) ?? []);
-      const gateways = peers.length === 1 && !peers.join().includes(",") ? { peer: peers[0] } : { peers };
-      return {
-        name: network.name,
-        ...rest,
-        ...gateways,
-        groups: groups.length === 0 ? undefined : groups,
-        masquerade: masquerade || undefined,
-      };
-    });
-  const known = (side: readonly string[]) => side.filter((selector) => access.select(selector).addresses.length > 0);
-  const rules = (observed?.rules ?? []).flatMap((given) => {
-    const { name, from, to } = given;
-    const rule = { name, ...fieldsOf(POLICY_FIELDS.rule, given), from: known(from), to: known(to) };
-    const lost = [...from, ...to].filter((selector) => known([selector]).length === 0).join(", ");
-    const isKept = rule.from.length > 0 && rule.to.length > 0;
-    if (lost !== "")
-      leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
-    return isKept ? rule : [];
-  });
-  const { etag: _, ...defaults } = observed?.deviceDefaults ?? {};
-  const failovers = exportedFailovers(observed?.failovers ?? [], names, leaveOut);
-  const optional = {
-    ...(failovers.length > 0 && { failovers }),
-    device_range: observed?.deviceRange,
-    ...(Object.keys(defaults).length > 0 && { device_defaults: defaults }),
-    ...(devices.length > 0 && { devices }),
-    delegated_groups: observed?.delegatedGroups,
-    ...exportedNames(observed ?? {}, access, leaveOut),
-  };
-  return networks.length + devices.length === 0 ? optional : { networks, ...optional, access: rules };
 }
 
 function serviceValue(service: Service, source: string, target: string): ComposeValue {
@@ -222,8 +134,4 @@ function requireUniqueNames(
     }
     seen.set(name, id);
   }
-}
-
-function byName(a: { readonly name: string }, b: { readonly name: string }): number {
-  return a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
 }

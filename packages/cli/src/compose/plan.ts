@@ -1,8 +1,9 @@
 import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer, UpdateService } from "@arctic/client";
 import { hostPortReader } from "@arctic/core/readers";
-import { peerGrants, serviceGrants } from "@arctic/planner";
+import { peerGrants, peersIn, serviceGrants } from "@arctic/planner";
+import type { ObservedAccess } from "../access/observe.ts";
 import { noInterfaceParent } from "../compat/old-agents.ts";
-import { type AccessPlan, type AccessStep, type ObservedAccess, planAccess } from "./access-plan.ts";
+import { type AccessPlan, type AccessStep, planAccess } from "./policy/plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
 /** The state of a peer in the file before the first change. */
@@ -99,10 +100,7 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
     (peer) => idOf(stateOf(peer)),
     isPruning,
   );
-  const isPossible = (step: AccessStep) =>
-    step.type === "put_device"
-      ? !skipped.has(step.device.peer)
-      : step.type !== "put_network" || !step.network.peers.some((peer) => skipped.has(peer));
+  const isPossible = ({ step }: AccessStep) => !peersIn(step.wanted ?? {}).some((peer) => skipped.has(peer));
 
   const bootstraps = compose.peers
     .filter(({ name }) => stateOf(name).type === "not_bootstrapped")
@@ -120,7 +118,7 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
     ...peerUpdates.filter((step) => !closesApi(step)),
     ...accessSteps.filter(isPossible),
     ...services,
-    ...(isPruning ? pruned : []),
+    ...(isPruning && !compose.omitsServices ? pruned : []),
     // These steps come last, because a peer whose `api_access` is `internal` refuses further requests from the CLI.
     ...peerUpdates.filter(closesApi),
   ];

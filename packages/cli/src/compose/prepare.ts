@@ -10,6 +10,8 @@ import {
   TlsMismatchError,
   type Trust,
 } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
+import { observeAccess } from "../access/observe.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { withoutDescriptions } from "../compat/unknown-fields.ts";
 import { endpointsOf, fingerprintsOf, type KnownCluster } from "../config/config.ts";
@@ -35,7 +37,6 @@ import {
   type SessionFlags,
   timeoutMsOf,
 } from "../session/session.ts";
-import { observeAccess } from "./access-plan.ts";
 import { composePlan, hasAddress, hubCandidates, type Observed, type ObservedPeer, type Plan } from "./plan.ts";
 import type { Compose } from "./schema.ts";
 
@@ -267,7 +268,9 @@ async function observe(compose: Compose, probes: ReadonlyMap<string, Probe>, hub
     ]),
   );
   requireNoneReinstalled(compose, peerByName, members);
-  return { peerByName, services, access: hub && (await observeAccess(hub.client)) };
+  const access = hub && (await observeAccess(hub.client));
+  const memberNames = new Map(members.filter(isAgent).map(({ id, name }) => [id, name]));
+  return { peerByName, services, access: access && { ...access, memberNames } };
 }
 
 /**

@@ -4,7 +4,6 @@ import { parseYaml, YamlError } from "../config/yaml-file.ts";
 import { type Issue, issueText, type Position, positionOf } from "../config/yaml-issue.ts";
 import { configFailure, type Failure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
-import { hasAccessSections } from "./access-schema.ts";
 import { expand } from "./expand.ts";
 import { type Compose, checkCompose } from "./schema.ts";
 import { substitute, type Variables } from "./variables.ts";
@@ -15,15 +14,30 @@ export function readComposeText(path: string): string {
   return readText(path, "the compose file", configFailure);
 }
 
-/** Parses and validates a compose file. Throws a Failure that lists the errors with their lines and columns. */
-export function parseCompose(text: string, path: string, variables: Variables = {}): Compose {
+/**
+ * Parses and validates a compose file. Throws a Failure that lists the errors with their lines and columns.
+ * @param isGroup whether the cluster has a group that the file does not define
+ */
+export function parseCompose(
+  text: string,
+  path: string,
+  variables: Variables = {},
+  isGroup?: (name: string) => boolean,
+): Compose {
   const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
   const { document, lines } = file;
   const missing = substitute(document, variables);
   if (missing.length > 0)
     throw composeFailure(path, missing, ({ offset, message }) => ({ ...lines.linePos(offset), text: message }));
-  const { checked, isPartial } = checkAsFarAsPossible(asComposeFile(path, () => expand(file)));
-  if ("compose" in checked) return checked.compose;
+  const { checked, isPartial } = checkAsFarAsPossible(
+    asComposeFile(path, () => expand(file)),
+    isGroup,
+  );
+  if ("compose" in checked) {
+    const named = sectionsIn(document);
+    const omitsServices = checked.compose.services.length === 0 && !named.includes("services");
+    return { ...withEmptySections(checked.compose, named), ...(omitsServices && { omitsServices }) };
+  }
   const describe = (issue: Issue) => ({ ...positionOf(document, lines, issue.path), text: issueText(issue) });
   throw composeFailure(path, checked.issues, describe, isPartial);
 }
@@ -34,17 +48,18 @@ export function parseCompose(text: string, path: string, variables: Variables = 
  */
 function checkAsFarAsPossible(
   value: unknown,
+  isGroup: ((name: string) => boolean) | undefined,
   maxEntries = Number.POSITIVE_INFINITY,
 ): { checked: ReturnType<typeof checkCompose>; isPartial: boolean } {
   const isPartial = Number.isFinite(maxEntries);
   try {
-    const checked = checkCompose(isPartial ? shortened(value, maxEntries) : value);
+    const checked = checkCompose(isPartial ? shortened(value, maxEntries) : value, isGroup);
     if (!isPartial || "issues" in checked) return { checked, isPartial };
     const message = "has too many mistakes to list, late in a long list";
     return { checked: { issues: [{ path: [], message }] }, isPartial };
   } catch (error) {
     if (!(error instanceof RangeError) || maxEntries <= 1) throw error;
-    return checkAsFarAsPossible(value, isPartial ? maxEntries / 4 : 16_384);
+    return checkAsFarAsPossible(value, isGroup, isPartial ? maxEntries / 4 : 16_384);
   }
 }
 
@@ -59,12 +74,24 @@ function shortened(value: unknown, maxEntries: number): unknown {
  * removed the last entry and expect it to be deleted.
  */
 export function unprunedSections(text: string, compose: Compose): string[] {
-  const { contents } = parseYaml(text, "failsafe").document;
-  const named = isMap(contents) ? contents.items.map(({ key }) => foldedWord(isScalar(key) ? key.value : "")) : [];
-  const sections = hasAccessSections(compose)
-    ? (["failovers", "devices", "names", "domains"] as const)
-    : (["networks", "failovers", "devices", "names", "domains", "access"] as const);
+  const named = sectionsIn(parseYaml(text, "failsafe").document);
+  const sections = ["networks", "failovers", "devices", "names", "domains", "access"] as const;
   return sections.filter((section) => named.includes(section) && compose[section] === undefined);
+}
+
+/** Beside another section about access, `networks:` or `access:` without a value is an empty list. */
+function withEmptySections(compose: Compose, named: readonly string[]): Compose {
+  const { networks, access, failovers, devices, device_range, device_defaults } = compose;
+  if (!(networks ?? access ?? failovers ?? devices ?? device_range ?? device_defaults)) return compose;
+  return {
+    ...compose,
+    ...(named.includes("networks") && { networks: networks ?? [] }),
+    ...(named.includes("access") && { access: access ?? [] }),
+  };
+}
+
+function sectionsIn({ contents }: ReturnType<typeof parseYaml>["document"]): string[] {
+  return isMap(contents) ? contents.items.map(({ key }) => foldedWord(isScalar(key) ? key.value : "")) : [];
 }
 
 /** Calls `read`, and converts a YamlError to a Failure. */

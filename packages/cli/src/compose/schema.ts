@@ -1,29 +1,10 @@
-import {
-  createServiceSchema,
-  networkInputSchema,
-  readBy,
-  routeInputSchema,
-  sizeProblemOfNew,
-  updatePeerSchema,
-} from "@arctic/client";
+import { createServiceSchema, readBy, routeInputSchema, sizeProblemOfNew, updatePeerSchema } from "@arctic/client";
 import { LIMITS, parseCidr } from "@arctic/core";
 import { choiceReader, foldedWord, hostPortReader, readBoolean } from "@arctic/core/readers";
 import * as z from "zod";
 import { type Issue, predicateOf } from "../config/yaml-issue.ts";
 import { withName } from "../session/pick.ts";
-import {
-  accessIssues,
-  delegatedGroupsSchema,
-  deviceDefaultsSchema,
-  deviceSchema,
-  dnsName,
-  domainSchema,
-  failoverSchema,
-  networkSchema,
-  ruleSchema,
-  serverSchema,
-  withShortNames,
-} from "./access-schema.ts";
+import { accessIssues, accessSectionsSchema, withShortNames } from "./policy/schema.ts";
 
 // Fields that become part of a request use the API's own schemas, so a valid file produces valid requests.
 const api = createServiceSchema.shape;
@@ -94,6 +75,8 @@ const fileSchema = z.strictObject({
     .string()
     .regex(/^v?1$/i, "must be v1. If a newer version of arctic wrote this file, use that version")
     .transform(() => "v1" as const),
+  /** The revision of the cluster from which the file was exported. */
+  revision: z.iso.datetime().optional(),
   license: z.string().min(1).optional(),
   server: z
     .strictObject({
@@ -103,32 +86,29 @@ const fileSchema = z.strictObject({
     })
     .optional(),
   peers: z.array(peerSchema).min(1, "needs at least one peer"),
-  networks: z.array(networkSchema).optional(),
-  device_range: networkInputSchema.shape.cidr.optional(),
-  device_defaults: deviceDefaultsSchema.optional(),
-  failovers: z.array(failoverSchema).optional(),
-  devices: z.array(deviceSchema).optional(),
-  delegated_groups: delegatedGroupsSchema.optional(),
-  cluster_domain: dnsName.optional(),
-  names: z.array(serverSchema).optional(),
-  domains: z.array(domainSchema).optional(),
-  access: z.array(ruleSchema).optional(),
+  ...accessSectionsSchema.shape,
   services: z.array(serviceSchema).default([]),
 });
 
 /** A compose file, with defaults filled in. */
-export type Compose = z.infer<typeof fileSchema>;
+export type Compose = z.infer<typeof fileSchema> & {
+  /** Present if the file has no section `services`. */
+  readonly omitsServices?: true;
+};
 export type ComposePeer = Compose["peers"][number];
 export type ComposeService = Compose["services"][number];
 
 /** Checks a parsed compose file. Returns all issues if there are any. */
-export function checkCompose(value: unknown): { compose: Compose } | { issues: readonly Issue[] } {
+export function checkCompose(
+  value: unknown,
+  isGroup: (name: string) => boolean = () => false,
+): { compose: Compose } | { issues: readonly Issue[] } {
   const parsed = fileSchema.safeParse(value, { error: predicateOf });
   if (!parsed.success) {
     return { issues: parsed.error.issues };
   }
   const compose = withShortNames(withPeersAsListed(parsed.data));
-  const issues = [...referenceIssues(compose), ...limitIssues(compose), ...accessIssues(compose)];
+  const issues = [...referenceIssues(compose), ...limitIssues(compose), ...accessIssues(compose, isGroup)];
   return issues.length === 0 ? { compose } : { issues };
 }
 
@@ -208,6 +188,9 @@ function referenceIssues(compose: Compose): Issue[] {
       }),
     ),
     ...(compose.devices ?? []).flatMap(({ peer }, index) => unknown(["devices", index, "peer"], peer)),
+    ...(compose.sign_in?.gateways ?? []).flatMap(({ peer }, index) =>
+      unknown(["sign_in", "gateways", index, "peer"], peer),
+    ),
     ...unknown(["server", "peer"], server?.peer),
     ...unknown(["server", "fallback_peer"], server?.fallback_peer),
     ...(server?.peer !== undefined && server.peer === server.fallback_peer

@@ -1,10 +1,8 @@
 import { type StepDetails, withGrantMark } from "@arctic/planner";
-import { ruleText } from "../access/view.ts";
-import { failoverStepText } from "../devices/compose-failovers.ts";
-import { isNameStep } from "../names/compose-names.ts";
+import { planEffectLines } from "../access/preview.ts";
 import { oneLine } from "../view/table.ts";
-import { type AccessStep, isAccessStep, subjectOf } from "./access-plan.ts";
 import type { Plan, Step } from "./plan.ts";
+import { isAccessStep } from "./policy/plan.ts";
 
 /** Describes a step in one line. */
 export function stepText(step: Step): string {
@@ -26,7 +24,7 @@ export function stepText(step: Step): string {
     case "approve_service":
       return `approve service ${step.current.name}`;
     default:
-      return accessStepText(step);
+      return step.text;
   }
 }
 
@@ -34,48 +32,6 @@ const REASON_TO_DELETE = {
   moved: "it moves to another source peer",
   pruned: "it is not in the file",
   repeated: "its source peer has two services with that name, and the file has one",
-};
-
-function accessStepText(step: AccessStep): string {
-  if (isNameStep(step)) return step.text;
-  const former = "formerName" in step ? step.formerName : undefined;
-  if (former !== undefined) return `rename ${subjectOf(step).replace(" ", ` ${former} to `)}`;
-  const verb = step.etag === undefined ? "create" : "update";
-  switch (step.type) {
-    case "put_network": {
-      const { name, cidr, as, peers, groups, masquerade } = step.network;
-      const more = [
-        as && ` as ${as}`,
-        ` behind ${peers.join(",")}`,
-        groups.length > 0 && `, in ${groups.join(",")}`,
-        masquerade && ", masqueraded",
-      ];
-      return `${verb} network ${name}: ${cidr}${more.filter(Boolean).join("")}`;
-    }
-    case "put_rule":
-      return `${verb} rule ${step.rule.name}: ${ruleText(step.rule)}`;
-    case "put_device":
-      return `${verb} device ${step.device.name} at ${step.device.peer}`;
-    case "put_defaults":
-      return "set the device defaults";
-    case "put_range":
-      return `set the device range to ${step.cidr}`;
-    case "put_failover":
-    case "delete_failover":
-      return failoverStepText(step);
-    case "delete_device":
-    case "delete_network":
-      return `delete ${subjectOf(step)}: it is not in the file`;
-    case "delete_rule":
-      return `delete rule ${step.name}: ${REASON_TO_DELETE_RULE[step.why]}`;
-  }
-}
-
-const REASON_TO_DELETE_RULE = {
-  pruned: "it is not in the file",
-  /** Only without change sets. A later step recreates the rule. */
-  replaced: "it refers to a network that is not in the file",
-  revoked: "in the file, one of its sides has only devices whose keys are revoked",
 };
 
 const ALWAYS_GRANTING: readonly Step["type"][] = ["add", "create_service", "approve_service"];
@@ -108,15 +64,14 @@ export function planText(plan: Plan): string {
   const failing = plan.steps.flatMap((step, index) =>
     plan.blocked.has(step) ? `  !  step ${index + 1} will fail: ${plan.blocked.get(step)} is down` : [],
   );
-  const { opens, closes, unlisted } = plan.access;
+  const { unlisted } = plan.access;
   const staying = unlisted.map(
     (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
   );
   const skipped = plan.access.skipped.map(({ text, reason }) => `  !  skipped ${text}: ${reason}`);
   return [
     ...steps,
-    ...accessLines("opens", opens),
-    ...accessLines("closes", closes),
+    ...planEffectLines(plan.access),
     ...undoneLines(plan).map((line) => `  !  ${line}`),
     ...skipped,
     ...staying,
@@ -132,14 +87,6 @@ export function undoneLines({ undoes = [] }: Plan): string[] {
       `this undoes a manual change: ${changed_by_name} ${action} the ${type} ${name} at ${changed_at.replace(/\.\d+Z$/, "Z")}`,
     ),
   );
-}
-
-const ACCESS_LINES_SHOWN = 50;
-
-function accessLines(verb: string, all: readonly string[]): string[] {
-  const more = all.length - ACCESS_LINES_SHOWN;
-  const texts = [...all.slice(0, ACCESS_LINES_SHOWN), ...(more > 0 ? [`${more} more, which --json lists`] : [])];
-  return texts.map((text) => `     ${verb.padEnd(6)} ${text}`);
 }
 
 /** Returns true if the cluster matches the file exactly. Services that are not in the file are ignored. */

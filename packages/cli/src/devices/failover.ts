@@ -1,6 +1,6 @@
 /** Decides and explains which gateways share a key for devices. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, Failover, Peer } from "@arctic/client";
+import type { Client, Failover, Peer, PolicyChange } from "@arctic/client";
 import { failoverOf, readName } from "@arctic/core/access";
 import { explainNoFailover, failoverWarnings } from "../compat/old-agents.ts";
 import { pickPeer } from "../session/pick.ts";
@@ -29,13 +29,9 @@ export async function shareKey(
   gateways: readonly PeerId[],
   force = false,
 ): Promise<Failover> {
-  const all = await client.allFailovers();
-  const [before] = gateways.flatMap((id) => failoverOf(all, id) ?? []);
-  const added = gateways.filter((id) => before?.peer_ids.includes(id) !== true);
+  const { before, added, name, peer_ids } = failoverFor(gateways, await client.allFailovers(), peers);
   if (before !== undefined && added.length === 0) return before;
-  const name = before?.name ?? freeName(namesOf(gateways.slice(0, 1), peers).toLowerCase(), all);
   const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
-  const peer_ids = [...(before?.peer_ids ?? []), ...added];
   const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainNoFailover);
   const failover = await withKeyDelivered(client, signed);
   const recipients = added.filter((id) => id !== failover.key_owner_id);
@@ -60,12 +56,35 @@ export async function shareKeyIfSeveral(
   if (gateways.length > 1) await shareKey(client, peers, gateways);
 }
 
+/** Returns the change that {@link shareKey} makes if the text names several gateways. */
+export async function sharingChanges(
+  client: Client,
+  peers: readonly Peer[],
+  text: string | undefined,
+  force = false,
+): Promise<PolicyChange[]> {
+  const gateways = text === undefined ? [] : pickGateways(peers, text);
+  if (gateways.length < 2) return [];
+  const { name, peer_ids } = failoverFor(gateways, await client.allFailovers(), peers);
+  return [{ type: "failover", name, value: { peer_ids }, force }];
+}
+
+function failoverFor(gateways: readonly PeerId[], all: readonly Failover[], peers: NamedPeers) {
+  const [before] = gateways.flatMap((id) => failoverOf(all, id) ?? []);
+  const added = gateways.filter((id) => before?.peer_ids.includes(id) !== true);
+  const name = before?.name ?? freeName(namesOf(gateways.slice(0, 1), peers).toLowerCase(), all);
+  return { before, added, name, peer_ids: [...(before?.peer_ids ?? []), ...added] };
+}
+
 /** Takes a gateway out of its failover. Deletes the failover if no gateway needs it any longer. */
-export async function removeGateway(client: Client, failover: Failover, gateway: PeerId): Promise<void> {
-  const peer_ids = failover.peer_ids.filter((id) => id !== gateway);
-  const writer = client.ifMatch(failover.etag);
-  if (peer_ids.every((id) => id === failover.key_owner_id)) await writer.deleteFailover(failover.name);
-  else await writer.putFailover(failover.name, { peer_ids });
+export function gatewayRemoval({ name, etag, key_owner_id, peer_ids: all }: Failover, gateway: PeerId): PolicyChange {
+  const peer_ids = all.filter((id) => id !== gateway);
+  return {
+    type: "failover",
+    name,
+    value: peer_ids.every((id) => id === key_owner_id) ? null : { peer_ids },
+    if_match: etag,
+  };
 }
 
 /** Returns the warning for a gateway that leaves a failover for any reason. */

@@ -1,8 +1,8 @@
 /** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/client";
 import { wireguardKeyText } from "@arctic/planner";
+import { unlessUnavailable } from "../access/observe.ts";
 import { keyAuthorsOf } from "../compat/old-agents.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
 import { messageOf } from "../host/failure.ts";
 import { awaitRemoval } from "../session/write-outcome.ts";
 import { gatewayWarnings, ruleWarnings, warn } from "./warnings.ts";

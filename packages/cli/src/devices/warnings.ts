@@ -1,8 +1,8 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
 import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/client";
 import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
+import { unlessUnavailable } from "../access/observe.ts";
 import { revocationWarnings } from "../compat/old-agents.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

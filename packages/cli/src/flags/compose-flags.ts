@@ -27,12 +27,23 @@ export function composePath(...given: readonly { readonly file?: string | undefi
 }
 
 /** Reads the compose file, and writes notes for its author to stderr. */
-export function composeAt(
+export async function composeAt(
   path: string,
   flags: { readonly "env-file"?: string | undefined; readonly prune?: boolean | undefined },
-): Compose {
+  groupsOfCluster?: (compose: Compose) => Promise<readonly string[]>,
+): Promise<Compose> {
   const text = readComposeText(path);
-  const compose = parseCompose(text, path, variablesFrom(flags));
+  const variables = variablesFrom(flags);
+  let compose: Compose;
+  try {
+    compose = parseCompose(text, path, variables);
+  } catch (error) {
+    if (groupsOfCluster === undefined) throw error;
+    // The file may have lost the last member of a group. Only the cluster can tell that from a misspelt name.
+    const ask = async () => groupsOfCluster(parseCompose(text, path, variables, () => true));
+    const groups = await ask().catch(() => Promise.reject(error));
+    compose = parseCompose(text, path, variables, (name) => groups.includes(name));
+  }
   for (const section of flags.prune ? unprunedSections(text, compose) : [])
     say(
       `Note: the section ${section} is empty, so --prune leaves it alone. To delete all its entries, write ${section}: []`,

@@ -2,7 +2,9 @@
 
 import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/client";
 import { isUnknownQuery } from "@arctic/client/internal";
-import { type ClusterView, type Configuration, configurationOf, type HistoryReader } from "@arctic/planner";
+import type { ClusterView, Configuration, HistoryReader } from "@arctic/planner";
+import { withMembers } from "@arctic/planner";
+import { observeAccess, observedState, unlessUnavailable } from "../access/observe.ts";
 import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 
@@ -50,34 +52,8 @@ export function missingText(missing: readonly string[]): string {
 }
 
 export async function readConfiguration(client: Client): Promise<Configuration> {
-  const [view, deviceDefaults, clusterDomain] = await Promise.all([
-    readWholeCluster(client),
-    unlessUnavailable(client.getDeviceDefaults()),
-    unlessUnavailable(client.getClusterDomain()),
-  ]);
-  return configurationOf({ ...view, deviceDefaults, clusterDomain });
-}
-
-/** Reads the lists that the preview of a change needs. */
-export async function readAccessLists(client: Client) {
-  const [networks, rules, devices, servers, status] = await Promise.all([
-    client.allNetworks(),
-    client.allRules(),
-    unlessUnavailable(client.allDevices()),
-    client.allServers(),
-    client.getAccess(),
-  ]);
-  return { networks, rules, devices, servers, delegatedGroups: status.delegated_groups };
-}
-
-/** Returns the reply, or `undefined` if the agent is too old for the request or the caller lacks the required scope. */
-export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undefined> {
-  try {
-    return await reply;
-  } catch (error) {
-    if (error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "FORBIDDEN")) return undefined;
-    throw error;
-  }
+  const [view, policy] = await Promise.all([readWholeCluster(client), observeAccess(client)]);
+  return withMembers(observedState(policy), view);
 }
 
 /** Reads the history from the newest change backwards, until `isEnough` returns true or the history ends. */

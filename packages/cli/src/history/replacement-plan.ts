@@ -60,7 +60,8 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
       .filter(({ id }) => id === newId)
       .map((present) => ({ type: "peer", present, wanted: { ...present.settings, ...inherited } })),
     ...subjects
-      .filter(({ settings }) => peersIn(settings).includes(legacy.id))
+      // The sign-in needs a secret that only the old host had.
+      .filter(({ type, settings }) => type !== "delegation" && peersIn(settings).includes(legacy.id))
       .map((present) => ({ type: present.type, present, wanted: moved(present.settings) })),
     ...missing
       .filter(({ isBlocked }) => !isBlocked)

@@ -9,7 +9,7 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/client";
-import { changeOfStep, isPolicyStep, requestOf, type Step, stepText } from "@arctic/planner";
+import { isPolicyStep, requestOf, type Step, stepText } from "@arctic/planner";
 import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
@@ -48,7 +48,7 @@ export async function carryOut(
     done.push(...texts);
     say(texts.map((text) => `  ✓  ${text}`).join("\n"));
   };
-  const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step), changes: [changeOfStep(step)] }));
+  const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step), step }));
   await applyTogether(client, ofPolicy, attempt);
   for (const step of steps.filter((one) => !isPolicyStep(one)))
     await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step));

@@ -1,20 +1,33 @@
 /** Plans the change set that carries the younger cluster's configuration into the older cluster. Pure. */
 
+import type { Device, DeviceSettings, PeerId, PolicyChange, Rule } from "@arctic/client";
 import {
-  type Device,
-  type DeviceSettings,
-  inputOfDevice,
-  inputOfNetwork,
-  inputOfRule,
-  type PeerId,
-  type PolicyChange,
-  type Rule,
-  valueOfDomain,
-  valueOfServer,
-} from "@arctic/client";
-import type { Network } from "@arctic/core/access";
-import { Access, ALL, DEFAULT_DEVICE_MTU, DEVICE_RESOLVER_ADDRESS, MOST, networksOfDevice } from "@arctic/core/access";
-import { placeholdersFor } from "@arctic/planner";
+  type Access,
+  ALL,
+  DEFAULT_CLUSTER_DOMAIN,
+  DEFAULT_DEVICE_MTU,
+  DEVICE_RESOLVER_ADDRESS,
+  MOST,
+} from "@arctic/core/access";
+import type { ItemByType } from "@arctic/planner";
+import {
+  accessIn,
+  apply,
+  changesOf,
+  diff,
+  groupsIn,
+  isChanging,
+  itemsOf,
+  peersIn,
+  resourceOf,
+  type State,
+  stateOf,
+  subjectAfter,
+  subjectOf,
+  subjectsIn,
+  titleOf,
+} from "@arctic/planner";
+import { observedState } from "../access/observe.ts";
 import type { Side } from "./side.ts";
 
 export interface CarriedConfiguration {
@@ -26,12 +39,6 @@ export interface CarriedConfiguration {
   readonly obstacles: readonly string[];
 }
 
-type Items = Pick<Side, "networks" | "devices" | "servers"> & { readonly people?: readonly Network[] };
-type ItemChange = Extract<
-  PolicyChange,
-  { readonly type: "network" | "device" | "failover" | "server" | "domain" | "rule" }
->;
-
 /**
  * Leaves out the items that the older cluster already has with the same settings, so that a merge can be repeated.
  * @param endpointByDevice the endpoints in the files of the younger cluster's devices
@@ -42,119 +49,103 @@ export function carriedConfiguration(
   endpointByDevice: ReadonlyMap<string, string | undefined>,
 ): CarriedConfiguration {
   const notes: string[] = [];
-  const youngerAccess = accessOf(younger);
-  const rules = younger.rules.flatMap((rule) => carriedRule(rule, youngerAccess, notes));
-  const devices = younger.devices.map((device) => ({
+  const present = observedState(older.policy);
+  const presentByTitle = new Map(present.subjects.map((subject) => [titleOf(subject), subject]));
+  const devices = younger.policy.devices.map((device) => ({
     ...device,
     ...pinnedSettings(device, older, younger, endpointByDevice.get(device.name)),
   }));
-  const present = new Map(changesFor(older).map((change) => [subjectOf(change), JSON.stringify(change.value)]));
-  const wanted = changesFor({ ...younger, devices, rules });
-  const added = wanted.filter((change) => !present.has(subjectOf(change)));
-  const clashes = wanted
-    .filter((change) => ![undefined, JSON.stringify(change.value)].includes(present.get(subjectOf(change))))
-    .map(({ type, name }) => `both clusters have a ${type} named ${name}: rename or delete one`);
-
-  const isAdded = (type: string) => (item: { readonly name: string }) => !present.has(`${type}:${item.name}`);
-  const newItems = {
-    networks: younger.networks.filter(isAdded("network")),
-    devices: devices.filter(isAdded("device")),
-    servers: younger.servers.filter(isAdded("server")),
-  };
-  const olderItems = { ...older, people: placeholdersFor(older.access.delegated_groups, []) };
-  const olderAccess = accessOf(olderItems);
-  const merged = accessOf(olderItems, newItems);
-  if (younger.access.delegated_groups !== undefined)
-    notes.push(
-      `The sign-in of ${younger.name} and its blocks are not carried over, so its enrolled devices are locked out.`,
+  // An agent that stores no suspensions gets them as expiries.
+  const theirs = stateOf(
+    { ...younger.policy, devices },
+    present.isComplete ? younger.access : { ...younger.access, empty_groups: undefined },
+  );
+  const youngerAccess = accessIn(theirs);
+  const carried = theirs.subjects
+    .filter(({ type }) => isCarriedOver(type, older))
+    .flatMap((subject) =>
+      subject.type === "rule"
+        ? carriedRule(subject.settings as Rule, youngerAccess, theirs, notes).map((rule) => subjectOf("rule", rule))
+        : subject,
     );
-  const olderRules = older.rules.map((rule) => (newItems.networks.length > 0 ? withoutAll(rule, olderAccess) : rule));
-  const narrowed = olderRules.filter((rule, at) => rule !== older.rules[at]);
-  notes.push(...narrowed.map(({ name }) => allNote(name)));
-  if (hasNames(younger) && younger.clusterDomain !== older.clusterDomain)
-    notes.push(`The names under ${younger.clusterDomain} will be under ${older.clusterDomain}.`);
-  const revoked = new Set(older.revokedKeys.map(({ public_key }) => public_key));
-  const changes: PolicyChange[] = [
-    ...added.map((change) => ({
-      ...change,
-      if_new: true,
-      ...(change.type === "device" && { issued_file: younger.facts.issued_files[change.name] }),
-    })),
-    ...narrowed.map((rule) => ({
-      type: "rule" as const,
-      name: rule.name,
-      value: inputOfRule(rule),
-      if_match: rule.etag,
-    })),
-    ...younger.revokedKeys
-      .filter(({ public_key }) => !revoked.has(public_key))
-      .map(({ device, public_key }) => ({ type: "revoked_key" as const, name: device, value: { public_key } })),
-  ];
-  const obstacles = [
-    ...clashes,
-    ...groupClashes(older, younger, newItems),
-    ...widenedRules(olderRules, older.name, olderAccess, merged),
-    ...widenedRules(rules.filter(isAdded("rule")), younger.name, youngerAccess, merged),
-    ...revokedDevices(older, younger),
-    ...revokedDevices(younger, older),
-    ...deletedSinceCarried(older, younger),
-  ];
+  const clashing = carried.filter(({ type, settings }) => {
+    const other = presentByTitle.get(titleOf({ type, settings }));
+    return other && !resourceOf(type)?.isLock && isChanging({ type, present: other, wanted: settings });
+  });
+  const added: State = {
+    subjects: carried
+      .filter((one) => !presentByTitle.has(titleOf(one)))
+      .map(({ type, settings }) => subjectAfter(type, settings, undefined)),
+    emptyGroups: theirs.emptyGroups,
+  };
+
+  const olderAccess = accessIn(present);
+  const addsNetworks = itemsOf(added, "network").length > 0;
+  const kept = present.subjects.map((subject) => {
+    const settings =
+      subject.type === "rule" && addsNetworks ? withoutAll(subject.settings as Rule, olderAccess) : subject.settings;
+    if (settings !== subject.settings) notes.push(allNote(String(settings.name)));
+    return { ...subject, settings };
+  });
+  const steps = diff(present, { ...added, subjects: [...added.subjects, ...kept] });
+  const merged = accessIn(apply(present, steps));
+  if (hasNames(younger) && domainOf(younger) !== mergedDomain(older, younger))
+    notes.push(`The names under ${domainOf(younger)} will be under ${domainOf(older)}.`);
   return {
-    changes,
+    changes: changesOf(steps).map((change) =>
+      change.type === "device" ? { ...change, issued_file: younger.facts.issued_files[change.name] } : change,
+    ),
     joining: [...new Set([...hostsIn(younger), ...younger.peers.map(({ id }) => id)])],
     notes,
-    obstacles,
+    obstacles: [
+      ...clashing.map(({ type, settings }) =>
+        type === "delegation"
+          ? "both clusters have a sign-in, and a cluster can have only one: run arctic sign-in delete in one of them"
+          : `both clusters have a ${type} named ${settings.name}: rename or delete one`,
+      ),
+      ...groupClashes(present, theirs, added),
+      ...widenedRules(itemsOf({ subjects: kept }, "rule"), older.name, olderAccess, merged),
+      ...widenedRules(itemsOf(added, "rule"), younger.name, youngerAccess, merged),
+      ...revokedDevices(older, younger),
+      ...revokedDevices(younger, older),
+      ...deletedSinceCarried(older, younger),
+    ],
   };
 }
 
-function subjectOf({ type, name }: ItemChange): string {
-  return `${type}:${name}`;
+/** A setting for devices and names is carried over only if the older cluster has not set it, and has no use for it. */
+function isCarriedOver(type: string, older: Side): boolean {
+  const { devices, deviceRange } = older.policy;
+  if (type === "range") return devices.length === 0 && deviceRange === undefined;
+  if (type === "defaults") return devices.length === 0 && subjectsIn({ deviceDefaults: older.defaults }).length === 0;
+  return type !== "cluster_domain" || (!hasNames(older) && domainOf(older) === DEFAULT_CLUSTER_DOMAIN);
 }
 
-function changesFor(side: Items & Pick<Side, "failovers" | "domains" | "rules">): ItemChange[] {
-  return [
-    ...side.networks.map((one) => ({ type: "network" as const, name: one.name, value: inputOfNetwork(one) })),
-    ...side.devices.map((one) => ({ type: "device" as const, name: one.name, value: inputOfDevice(one) })),
-    ...side.failovers.map(({ name, peer_ids, public_key }) => ({
-      type: "failover" as const,
-      name,
-      value: { peer_ids, public_key },
-    })),
-    ...side.servers.map((one) => ({ type: "server" as const, name: one.name, value: valueOfServer(one) })),
-    ...side.domains.map((one) => ({ type: "domain" as const, name: one.name, value: valueOfDomain(one) })),
-    ...side.rules.map((one) => ({ type: "rule" as const, name: one.name, value: inputOfRule(one) })),
-  ];
+function domainOf({ policy }: Side): string {
+  return policy.clusterDomain?.domain ?? DEFAULT_CLUSTER_DOMAIN;
 }
 
-function hostsIn({ networks, devices, failovers }: Side): PeerId[] {
-  return [...[...networks, ...failovers].flatMap(({ peer_ids }) => peer_ids), ...devices.map(({ peer_id }) => peer_id)];
+function mergedDomain(older: Side, younger: Side): string {
+  return domainOf(isCarriedOver("cluster_domain", older) ? younger : older);
 }
 
-/** Resolves names and addresses. Expired devices are included, because they can be renewed. */
-function accessOf(...parts: readonly Items[]): Access {
-  return new Access(
-    parts.flatMap(({ networks, devices, people = [] }) => [
-      ...networks,
-      ...devices.flatMap(networksOfDevice),
-      ...people,
-    ]),
-    [],
-    parts.flatMap(({ servers }) => servers),
-  );
+function hostsIn({ policy }: Side): PeerId[] {
+  return subjectsIn(policy).flatMap(({ settings }) => peersIn(settings)) as PeerId[];
 }
 
-function hasNames({ servers, domains }: Side): boolean {
-  return servers.length + domains.length > 0;
+function hasNames({ policy }: Side): boolean {
+  return policy.servers.length + policy.domains.length > 0;
 }
 
 /** Returns the overrides that keep a device's file the same under the older cluster's defaults. */
 function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: string | undefined): DeviceSettings {
+  if (isCarriedOver("defaults", older)) return {};
   const dns = hasNames(younger) ? [DEVICE_RESOLVER_ADDRESS] : [];
   const usesResolver = (device.dns ?? younger.defaults.dns ?? dns).includes(DEVICE_RESOLVER_ADDRESS);
   const builtIn = {
     routes: [],
     dns,
-    search_domains: usesResolver ? [older.clusterDomain] : [],
+    search_domains: usesResolver ? [mergedDomain(older, younger)] : [],
     mtu: DEFAULT_DEVICE_MTU,
     endpoint,
   };
@@ -165,8 +156,8 @@ function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: st
 }
 
 /** Drops the selectors that select nothing, because the agent refuses them. Returns nothing if a side becomes empty. */
-function carriedRule(rule: Rule, access: Access, notes: string[]): Rule[] {
-  const isLive = (selector: string) => access.select(selector).addresses.length > 0;
+function carriedRule(rule: Rule, access: Access, { emptyGroups }: State, notes: string[]): Rule[] {
+  const isLive = (selector: string) => emptyGroups?.includes(selector) || access.select(selector).addresses.length > 0;
   const live = { ...rule, from: rule.from.filter(isLive), to: rule.to.filter(isLive) };
   const dead = [...rule.from, ...rule.to].filter((selector) => !isLive(selector)).join(", ");
   if (live.from.length === 0 || live.to.length === 0) {
@@ -196,7 +187,7 @@ function allNote(rule: string): string {
 }
 
 /** Finds the rules that would select networks or devices of the other cluster. */
-function widenedRules(rules: readonly Rule[], cluster: string, before: Access, after: Access): string[] {
+function widenedRules(rules: readonly ItemByType["rule"][], cluster: string, before: Access, after: Access): string[] {
   return rules.flatMap(({ name, from, to }) =>
     [...new Set([...from, ...to])].flatMap((selector) => {
       const known = new Set(before.select(selector).networks.map((network) => network.name));
@@ -208,18 +199,18 @@ function widenedRules(rules: readonly Rule[], cluster: string, before: Access, a
   );
 }
 
-function groupClashes(older: Side, younger: Side, added: Items): string[] {
-  const itemsOf = ({ networks, devices }: Items) => [...networks, ...devices];
-  const youngerNames = new Set(itemsOf(younger).map(({ name }) => name));
-  const taken = new Set(itemsOf(older).flatMap(({ name, groups }) => (youngerNames.has(name) ? [] : groups)));
-  const groups = new Set(itemsOf(added).flatMap((item) => item.groups));
-  return [...groups]
+function groupClashes(older: State, younger: State, added: State): string[] {
+  const youngerTitles = new Set(younger.subjects.map(titleOf));
+  const taken = new Set(
+    groupsIn({ subjects: older.subjects.filter((subject) => !youngerTitles.has(titleOf(subject))) }),
+  );
+  return groupsIn(added)
     .filter((one) => taken.has(one))
-    .map((one) => `both clusters have a group named ${one}: rename one`);
+    .map((one) => `both clusters have a group named ${one}: rename one with arctic groups rename`);
 }
 
 function revokedDevices(side: Side, other: Side): string[] {
-  const revoked = new Set(other.revokedKeys.map(({ public_key }) => public_key));
+  const revoked = new Set(other.policy.revokedKeys.map(({ public_key }) => public_key));
   return side.devices
     .filter(({ public_key }) => revoked.has(public_key))
     .map(({ name }) => `${other.name} has revoked the key of the device ${name}: delete the device in ${side.name}`);

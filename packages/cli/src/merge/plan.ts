@@ -1,4 +1,6 @@
 /** Plans a merge, and refuses it if anything stands in its way. Changes nothing. */
+
+import type { ChangeEffects } from "@arctic/client";
 import { ApiError, MAX_DIALLED, type MemberAddress, type Peer, type Service, type UndoneChange } from "@arctic/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { oneLine } from "../view/table.ts";
@@ -14,6 +16,8 @@ export interface MergePlan extends Omit<CarriedConfiguration, "obstacles"> {
   readonly moves: readonly Move[];
   /** The removals in the older cluster that the change set undoes. */
   readonly undoes: readonly UndoneChange[];
+  /** The effects in the older cluster. */
+  readonly effects: ChangeEffects | undefined;
 }
 
 export interface Move {
@@ -73,7 +77,15 @@ export async function planMerge(older: Side, younger: Side): Promise<MergePlan> 
   );
   refuseIfAny(refusals);
   const approvals = services.filter(({ approval }) => approval === "approved" || older.access.requires_approval);
-  return { ...carried, older, younger, approvals, moves: moves.flat(), undoes: checked?.undoes ?? [] };
+  return {
+    ...carried,
+    older,
+    younger,
+    approvals,
+    moves: moves.flat(),
+    effects: checked?.effects,
+    undoes: checked?.undoes ?? [],
+  };
 }
 
 /** Reads the endpoints that the older cluster's default would replace. */

@@ -1,7 +1,10 @@
 /** Connects to the two clusters of a merge, and reads their state. */
+
+import type { DeviceSettings } from "@arctic/client";
 import { type Client, ConnectionError, TlsMismatchError } from "@arctic/client";
 import type { ClusterId } from "@arctic/core";
 import { isEnded } from "@arctic/planner";
+import { readPolicy } from "../access/observe.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { type Config, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configFailure, EXIT, Failure } from "../host/failure.ts";
@@ -48,24 +51,13 @@ export async function readSide({ client, clusterId }: Contact, config: Config) {
     throw new Failure(EXIT.general, "MERGE_REFUSED", `the agent at ${client.currentEndpoint()} is too old to merge.`, {
       next: `Nothing was changed. Upgrade Arctic on all hosts of ${clusterId}.`,
     });
-  const [facts, status, license, peers, services, networks, devices, defaults, failovers, rules, revokedKeys] =
-    await Promise.all([
-      client.getMergeFacts(),
-      client.getStatus(),
-      client.getLicense(),
-      client.allPeers(),
-      client.allServices(),
-      client.allNetworks(),
-      client.allDevices(),
-      client.getDeviceDefaults(),
-      client.allFailovers(),
-      client.allRules(),
-      client.allRevokedKeys(),
-    ]);
-  const [servers, domains, { domain: clusterDomain }] = await Promise.all([
-    client.allServers(),
-    client.allDomains(),
-    client.getClusterDomain(),
+  const [facts, status, license, peers, services, policy] = await Promise.all([
+    client.getMergeFacts(),
+    client.getStatus(),
+    client.getLicense(),
+    client.allPeers(),
+    client.allServices(),
+    readPolicy(client),
   ]);
   return {
     client,
@@ -78,14 +70,8 @@ export async function readSide({ client, clusterId }: Contact, config: Config) {
     peers: peers.filter((peer) => !isEnded(peer)),
     endedPeers: peers.filter(isEnded),
     services,
-    networks,
-    devices,
-    defaults,
-    failovers,
-    rules,
-    servers,
-    domains,
-    clusterDomain,
-    revokedKeys,
+    policy,
+    devices: policy.devices.filter(({ person }) => person === undefined),
+    defaults: policy.deviceDefaults ?? ({} as DeviceSettings),
   };
 }

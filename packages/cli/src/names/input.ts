@@ -3,7 +3,7 @@ import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import { accessOf } from "@arctic/planner";
-import { unlessUnavailable } from "../history/configuration.ts";
+import { unlessUnavailable } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 
 /** Returns a server's name without the cluster domain. Throws a Failure if the text is not a DNS name. */

@@ -1,36 +1,34 @@
 /** Reads what the commands for names need to know, and reports the effects of their changes. */
-import type { Client, ClusterDomain, Domain, Server } from "@arctic/client";
-import { CATALOG, type previewOf } from "@arctic/planner";
+import type { Client, ClusterDomain, Device, Domain, Server } from "@arctic/client";
+import type { PolicyLists } from "@arctic/planner";
+import { CATALOG } from "@arctic/planner";
 import { explainNoNames } from "../compat/old-agents.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
-import type { ObservedNames } from "./compose-names.ts";
 
 const RESOLVERS_SHOWN = 4;
 
-export type NamesState = Omit<Parameters<typeof previewOf>[0], "servers" | "domains"> & {
+export interface NamesState {
+  readonly devices: readonly Device[];
   readonly servers: readonly Server[];
   readonly domains: readonly Domain[];
   readonly clusterDomain: ClusterDomain;
-};
+}
 
 /** Throws a Failure if the agent does not know names. */
 export async function readNamesState(client: Client): Promise<NamesState> {
-  const [clusterDomain, servers, domains, networks, rules, devices, status] = await Promise.all([
+  const [clusterDomain, servers, domains, devices] = await Promise.all([
     client.getClusterDomain().catch(explainNoNames),
     client.allServers(),
     client.allDomains(),
-    client.allNetworks(),
-    client.allRules(),
     client.allDevicesWithEnrolled(),
-    client.getAccess(),
   ]);
-  return { clusterDomain, servers, domains, networks, rules, devices, delegatedGroups: status.delegated_groups };
+  return { clusterDomain, servers, domains, devices };
 }
 
 /** Warns of the gateways that have no resolver. After the cluster's first name, also says where clients ask. */
-export async function reportResolvers(client: Client, before: ObservedNames): Promise<void> {
+export async function reportResolvers(client: Client, before: Pick<PolicyLists, "servers" | "domains">): Promise<void> {
   if (!before.servers?.length && !before.domains?.length) {
     const { resolvers } = await client.listNames({ limit: 1 });
     const places = resolvers.flatMap(({ name, addresses: [first] }) => (first ? `${first} (${name})` : []));

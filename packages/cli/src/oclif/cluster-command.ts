@@ -7,7 +7,9 @@ import { BaseCommand, type GlobalFlags } from "./base-command.ts";
 
 /** The base of commands that call an agent. It translates the errors of API clients, and closes the clients at the end. */
 export abstract class ClusterCommand extends BaseCommand {
-  #reportFiles: (() => Promise<void>) | undefined;
+  #reportFiles: ((said: readonly string[]) => Promise<void>) | undefined;
+  /** The effects that the operator has seen before the change. */
+  protected saidEffects: readonly string[] = [];
 
   protected override async init(): Promise<void> {
     await super.init();
@@ -31,7 +33,7 @@ export abstract class ClusterCommand extends BaseCommand {
   protected override async finally(error: Error | undefined): Promise<void> {
     // Skip the report if a single request failed: either nothing changed or the agent is gone. A plan that fails
     // halfway has made changes, so it is reported.
-    if (!(error instanceof ApiError || error instanceof ConnectionError)) await this.#reportFiles?.();
+    if (!(error instanceof ApiError || error instanceof ConnectionError)) await this.#reportFiles?.(this.saidEffects);
     closeClients();
   }
 }

@@ -3,6 +3,7 @@
  * results before and after.
  */
 import type { Client, Device } from "@arctic/client";
+import { outdatedFileText, shortNames } from "@arctic/planner";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -20,21 +21,23 @@ export function newFileAdvice(devices: readonly Device[]): string[] {
   ];
 }
 
-const MAX_NAMES = 10;
-
 /**
- * Returns a function that warns about files with new problems since this call. A failed read never fails the command.
+ * Returns a function that warns about files with new problems since this call, unless the command has said so already.
+ * A failed read never fails the command.
  * @param before the devices to watch, if the command has already read them
  */
-export async function watchFiles(client: Client, before?: readonly Device[]): Promise<() => Promise<void>> {
+export async function watchFiles(
+  client: Client,
+  before?: readonly Device[],
+): Promise<(said: readonly string[]) => Promise<void>> {
   const watched = before ?? (await client.allDevicesWithEnrolled().catch(() => []));
-  return async () => {
+  return async (said) => {
     if (watched.length === 0) return;
     const lines = await client.allDevicesWithEnrolled().then(
       (after) => fileChanges(watched, after),
       () => ["Warning: cannot tell whether device files are now outdated: see arctic devices list."],
     );
-    for (const line of lines) say(oneLine(line));
+    for (const line of lines.map(oneLine)) if (!said.includes(line)) say(line);
   };
 }
 
@@ -56,8 +59,11 @@ export function fileChanges(before: readonly Device[], after: readonly Device[])
     return file_status?.state === "unrecorded" && earlier !== undefined && earlier.revision !== file_status.revision;
   });
   const outdated = [
-    ...newFindings("reasons").map(
-      ([message, devices]) => `Warning: outdated file for ${namesText(devices)}: ${message}.`,
+    ...newFindings("reasons").map(([message, devices]) =>
+      outdatedFileText(
+        devices.map(({ name }) => name),
+        message,
+      ),
     ),
     ...(unrecorded.length === 0
       ? []
@@ -71,6 +77,5 @@ export function fileChanges(before: readonly Device[], after: readonly Device[])
 }
 
 export function namesText(devices: readonly { readonly name: string }[]): string {
-  const names = devices.slice(0, MAX_NAMES).map(({ name }) => name);
-  return names.join(", ") + (devices.length > MAX_NAMES ? ` and ${devices.length - MAX_NAMES} more` : "");
+  return shortNames(devices.map(({ name }) => name));
 }

@@ -1,8 +1,8 @@
 /** Lists and withdraws open tickets. */
 import type { Client, ListedTicket } from "@arctic/client";
 import { isId } from "@arctic/core";
+import { unlessUnavailable } from "../access/observe.ts";
 import { NO_TICKET_LIST } from "../compat/old-agents.ts";
-import { unlessUnavailable } from "../history/configuration.ts";
 import { confirm } from "../host/prompt.ts";
 import { withName } from "../session/pick.ts";
 import { roleOf, scopesText } from "../view/credentials.ts";

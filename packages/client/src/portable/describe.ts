@@ -4,7 +4,12 @@
 export type Settings = Readonly<Record<string, unknown>>;
 
 /** One text for each setting that differs, such as `routes: +10.0.0.0/24`. `nameOf` turns ids into names. */
-export function differencesOf(before: Settings, after: Settings, nameOf: (id: string) => string): string[] {
+export function differencesOf(
+  before: Settings,
+  after: Settings,
+  nameOf: (id: string) => string,
+  labelOf = fieldLabel,
+): string[] {
   const textOf = (value: unknown) => (typeof value === "string" ? nameOf(value) : plainText(value)) || "none";
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((field) => {
     const [old, next] = [before, after].map((settings) => settings[field] ?? (field === "proxy" || undefined));
@@ -28,7 +33,7 @@ export function differencesOf(before: Settings, after: Settings, nameOf: (id: st
 }
 
 /** One text for each setting that is not empty, such as `target_peer: lyon`. */
-export function settingsText(settings: Settings, nameOf: (id: string) => string): string[] {
+export function settingsText(settings: Settings, nameOf: (id: string) => string, labelOf = fieldLabel): string[] {
   return Object.entries(settings).flatMap(([field, value]) => {
     const texts = [value].flat().filter((one) => one || (one === false && field === "proxy"));
     if (field === "name" || texts.length === 0) return [];
@@ -42,7 +47,7 @@ function overrideText(field: string, list: unknown): string {
   return shortList(list) || (field === "routes" ? "auto" : "none");
 }
 
-function labelOf(field: string): string {
+function fieldLabel(field: string): string {
   return field.replace(/_id(s?)$/, "$1");
 }
 

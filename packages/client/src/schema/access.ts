@@ -153,6 +153,10 @@ const accessSchema = z.object({
   gateways_without_enrolments: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
   /** The groups of people who sign in, if there are any and the caller has the scope `access.read`. Rules may name them. */
   delegated_groups: z.array(z.string()).optional(),
+  /** The groups that rules name and that have no member, if the caller has the scope `access.read`. Absent before 0.7. */
+  empty_groups: z.array(z.string()).optional(),
+  /** The date of the latest change to the policy. Absent before 0.7. */
+  revision: instant.optional(),
   /** The first open conflicts between edits, if the caller has the scope `access.read`. */
   faults,
 });

@@ -43,7 +43,16 @@ export const policyChangeSchema = z.discriminatedUnion("type", [
     name: policyName,
     value: deviceInputSchema.pick({ public_key: true }),
   }),
-  changeOf("rule", ruleInputSchema),
+  /** Suspends the device with this name. The value `null` resumes it. `public_key` names a device of another cluster. */
+  z.strictObject({
+    type: z.literal("suspension"),
+    name: policyName,
+    value: deviceInputSchema.pick({ public_key: true }).partial().nullable(),
+  }),
+  changeOf("rule", ruleInputSchema).extend({
+    /** The names in the rule that are new groups without members. The agent refuses any other unknown name. */
+    empty_groups: z.array(policyName).optional(),
+  }),
   changeOf("server", serverInputSchema).extend({ name: dnsName }),
   changeOf("domain", domainInputSchema).extend({ name: dnsName }),
   z.strictObject({
@@ -59,7 +68,7 @@ export const policyChangeSchema = z.discriminatedUnion("type", [
     force: z.boolean().optional(),
   }),
   z.strictObject({ type: z.literal("device_defaults"), value: deviceSettingsSchema, ...conditions }),
-  z.strictObject({ type: z.literal("device_range"), value: deviceOperations.putDeviceRange.body }),
+  z.strictObject({ type: z.literal("device_range"), value: deviceOperations.putDeviceRange.body.nullable() }),
 ]);
 export type PolicyChange = z.infer<typeof policyChangeSchema>;
 
@@ -89,14 +98,36 @@ const undoneChangeSchema = z.object({
   changed_by: clientId,
   changed_by_name: z.string().optional(),
 });
-/** A deletion or restriction that somebody made by hand, and that a change set undoes. */
+/** A deletion or restriction that the caller may not know of, and that a change set undoes. */
 export type UndoneChange = z.infer<typeof undoneChangeSchema>;
+
+/** The most lines in each list of a reply's effects. */
+export const MAX_EFFECTS = 500;
+
+const effectsSchema = z.object({
+  /** Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. */
+  opens: z.array(z.string()).readonly(),
+  closes: z.array(z.string()).readonly(),
+  /** A sentence for each rule that loses a part of its effect. */
+  broken: z.array(z.string()).readonly(),
+  /** The devices that can connect now, but not afterwards. `person` is the owner of an enrolled device. */
+  locked_out: z.array(z.object({ device: z.string(), person: z.string().optional() })),
+  outdated_files: z.array(z.object({ device: z.string(), reason: z.string() })),
+  /** The gateways that are too old for a rule, and would refuse its traffic. */
+  refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
+  /** Present if a list was cut off. */
+  is_truncated: z.boolean().optional(),
+});
+/** What a change set does to traffic, people and files. */
+export type ChangeEffects = z.infer<typeof effectsSchema>;
 
 const outcomeSchema = z.object({
   /** The number of changes that differ from the present state. */
   changed: z.int(),
-  /** Covers the time since the last `arctic compose apply`, and at most the last 30 days. */
+  /** Covers the time since the caller's last `arctic compose apply`, and at most the last 30 days. */
   undoes: z.array(undoneChangeSchema),
+  /** Only in the reply to a check. Absent before 0.7. */
+  effects: effectsSchema.optional(),
 });
 export type ChangeSetOutcome = z.infer<typeof outcomeSchema>;
 
@@ -123,10 +154,12 @@ export const changeSetOperations = {
     ...read,
     ...shared,
     path: "/v1/access/changes/check",
-    summary: "Validates a change set, and changes nothing",
+    summary: "Validates a change set, says what it would do, and changes nothing",
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,
+      /** The revision of the policy from which the caller's file was exported. It limits `undoes`. */
+      revision: instant.optional(),
     }),
   },
 } as const satisfies Record<string, Operation>;

@@ -183,6 +183,8 @@ const deviceSchema = z.object({
   groups: z.array(z.string()),
   expires_at: instant.optional(),
   is_expired: z.boolean(),
+  /** Present while the device is suspended. Its `expires_at` is then in 1970, and this field has its real expiry. */
+  suspension: z.object({ expires_at: instant.optional(), changed_at: instant, changed_by: clientId }).optional(),
   description: z.string().optional(),
   ...deviceSettingsReply,
   ...changed,

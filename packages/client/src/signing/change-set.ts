@@ -3,6 +3,7 @@ import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
 import { CLUSTER_DOMAIN, DELEGATION } from "@arctic/core/internal";
 import * as z from "zod";
+import { standInStatement } from "../compat/old-suspensions.ts";
 import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
 import { valueOfDomain, valueOfServer } from "../schema/policy/names.ts";
@@ -42,6 +43,15 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
       const subject = removalSubject(keyTarget(change.value.public_key), facts.knowledge.origin);
       return [{ subject, value: undefined, notes: { device: change.name } }];
     }
+    case "suspension": {
+      const { device, public_key = "" } = facts;
+      const suspension = change.value && (facts.suspension ?? {});
+      if (device !== undefined) return deviceStatements(change.name, device, { ...facts, suspension });
+      return [
+        { subject: `suspension:${public_key}`, value: suspension ?? undefined },
+        standInStatement(public_key, suspension !== null),
+      ];
+    }
     case "rule":
       return change.value === null
         ? [{ subject: `rule:${change.name}`, value: undefined }]
@@ -63,7 +73,7 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
     case "device_defaults":
       return [{ subject: DEVICE_DEFAULTS, value: valueOfDefaults(change.value) }];
     case "device_range":
-      return [{ subject: DEVICE_RANGE, value: change.value }];
+      return [{ subject: DEVICE_RANGE, value: change.value ?? undefined }];
   }
 }
 

@@ -20,9 +20,10 @@ import {
 import { POLICY_FIELDS, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
 import { deviceNetworkStatements } from "../compat/device-networks.ts";
+import { partsBesideSuspension } from "../compat/old-suspensions.ts";
 import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
-import { type DeviceInput, deviceOperations, valueOfDevice } from "../schema/device.ts";
+import { type DeviceInput, deviceInputSchema, deviceOperations, valueOfDevice } from "../schema/device.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {
@@ -70,6 +71,10 @@ export const signingFactsSchema = z.object({
   /** For a device: the address to use unless the request names one, and whether the device had a LAN behind it. */
   address: z.ipv4().optional(),
   had_network: z.boolean().optional(),
+  /** For a device that is suspended afterwards: the expiry to keep. `null` if its suspension ends. */
+  suspension: z.object({ expires_at: z.string().optional() }).nullable().optional(),
+  /** For a suspension or a resumption: the device as an operator has signed it. Absent for an enrolled device. */
+  device: deviceInputSchema.optional(),
   /** For a renamed device: the file that was issued under its former name. */
   issued_file: deviceOperations.recordDeviceFile.body.optional(),
   /** For a failover group: the key to use unless the request names one. For deleting an enrolled device: its key. */
@@ -117,7 +122,15 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
 export function deviceStatements(name: string, body: DeviceInput | undefined, facts: SigningFacts): Statement[] {
   const value = body && valueOfDevice(body, body.address ?? facts.address ?? "");
   const asNetworks = deviceNetworkStatements(name, value, facts.had_network === true);
-  return [{ subject: `device:${name}`, ...(value ? signedPartsOfDevice(value) : { value }) }, ...asNetworks];
+  const subject: Subject = `device:${name}`;
+  const { suspension } = facts;
+  if (value === undefined) return [{ subject, value }, ...asNetworks];
+  if (suspension === undefined) return [{ subject, ...signedPartsOfDevice(value) }, ...asNetworks];
+  return [
+    { subject, ...partsBesideSuspension(value, suspension !== null) },
+    { subject: `suspension:${value.public_key}`, value: suspension ?? undefined },
+    ...asNetworks,
+  ];
 }
 
 /** Returns the statement of an item that has a single record. Without a value, it deletes the item. */
@@ -164,8 +177,8 @@ export function withKnowledge(
   });
   return [
     ...statements.map((statement) => ({ ...statement, basis: knowledge.basis_by_subject[statement.subject] })),
-    // A removal would make the end of a block win over a concurrent, later block.
-    ...(first.value === undefined && type !== "block" ? [removal(first.subject)] : []),
+    // A removal would make the end of a block or a suspension win over a concurrent, later one.
+    ...(first.value === undefined && type !== "block" && type !== "suspension" ? [removal(first.subject)] : []),
     ...(type === "device" ? knowledge.ended_keys.map((key) => removal(keyTarget(key), { device })) : []),
   ];
 }

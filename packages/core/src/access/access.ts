@@ -112,18 +112,22 @@ export class Access {
   readonly servers: readonly NamedServer[];
   /** The groups of enrolled devices, including the empty ones. */
   readonly delegatedGroups: readonly string[];
+  readonly #mayBeEmpty: ReadonlySet<string>;
   readonly #serverByName: ReadonlyMap<string, NamedServer>;
 
   /**
    * @param networks oldest first. If two networks overlap, the later network is not in force.
    * @param delegatedGroups the groups of enrolled devices. A rule may name them even while they are empty.
+   * @param emptyGroups further groups that a rule may name while they are empty
    */
   constructor(
     networks: readonly Network[],
     rules: readonly Rule[],
     servers: readonly NamedServer[] = [],
     delegatedGroups: readonly string[] = [],
+    emptyGroups: readonly string[] = [],
   ) {
+    this.#mayBeEmpty = new Set([...delegatedGroups, ...emptyGroups]);
     this.delegatedGroups = delegatedGroups;
     const sites: Site[] = [];
     for (const site of networks.flatMap((network) => siteOf(network) ?? [])) {
@@ -221,7 +225,7 @@ export class Access {
   /** Like {@link problemOfRule}, but returns facts. */
   flawFacts({ from, to }: Rule): FlawFacts | undefined {
     const mayBeEmpty = (selector: string): boolean =>
-      this.delegatedGroups.includes(selector) || this.#index.named(selector).length > 0;
+      this.#mayBeEmpty.has(selector) || this.#index.named(selector).length > 0;
     const unknown = [...from, ...to].find((one) => this.select(one).addresses.length === 0 && !mayBeEmpty(one));
     if (unknown === ALL) return { cause: "no_networks", selector: unknown };
     if (unknown !== undefined) {

@@ -1,6 +1,8 @@
 /** Computes which access a change to networks and rules opens and closes. */
+
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, formatCidr } from "../encoding/cidr.ts";
+import type { Selection } from "./access.ts";
 import { type Access, isCarried, partsOf, type Site } from "./access.ts";
 import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
 
@@ -11,56 +13,93 @@ export interface AccessDifference {
   readonly closes: readonly string[];
 }
 
-/** Compares two states of networks and rules. Pure. */
-export function accessDifference(before: Access, after: Access): AccessDifference {
+/**
+ * Compares two states of networks and rules. Pure.
+ * @param limit the most lines in each list
+ */
+export function accessDifference(before: Access, after: Access, limit = Number.POSITIVE_INFINITY): AccessDifference {
   const was = grantsOf(before);
   const is = grantsOf(after);
-  return { opens: beyond(is, was), closes: beyond(was, is) };
+  return { opens: beyond(is, was, limit), closes: beyond(was, is, limit) };
 }
 
-/** The traffic that one rule allows between two networks, or parts of them. */
+/** A network, or a part of it, on one side of a rule. */
+interface End {
+  readonly network: Site;
+  readonly cidr: Cidr;
+  /** Equal for two ends that are the same in everything that decides about their traffic. */
+  readonly key: string;
+}
+
+/** The traffic that one rule allows. Each side has its ends by the name of their network. */
 interface Grant {
-  readonly pair: string;
-  /** The source and destination, formatted for display. */
-  readonly ends: string;
-  readonly source: Cidr;
-  readonly destination: Cidr;
+  readonly rule: string;
+  readonly from: ReadonlyMap<string, readonly End[]>;
+  readonly to: ReadonlyMap<string, readonly End[]>;
   readonly ports: Match["ports"];
 }
 
 function grantsOf({ rules }: Access): Grant[] {
-  return rules.flatMap(({ from, to, ports }) => {
-    const servers = to.flatMap(partsOf);
-    return from.flatMap(partsOf).flatMap((client) =>
-      servers
-        .filter(({ network }) => isCarried(client.network, network))
-        .map(({ network, cidr }) => ({
-          pair: `${client.network.name} ${network.name}`,
-          ends: `${endText(client.network, client.cidr)} → ${endText(network, cidr)}`,
-          source: client.cidr,
-          destination: cidr,
-          ports,
-        })),
-    );
-  });
+  const endsBySelection = new Map<Selection, End[]>();
+  const endsOf = (selection: Selection): End[] => {
+    const ends =
+      endsBySelection.get(selection) ??
+      partsOf(selection).map(({ network, cidr }) => ({
+        network,
+        cidr,
+        key: `${formatCidr(cidr)} ${network.device ?? network.peer_ids}`,
+      }));
+    endsBySelection.set(selection, ends);
+    return ends;
+  };
+  const sideOf = (side: readonly Selection[]) => groupBy(side.flatMap(endsOf), ({ network }) => network.name);
+  return rules.map(({ name, from, to, ports }) => ({ rule: name, from: sideOf(from), to: sideOf(to), ports }));
 }
-
-const endText = ({ name, device }: Site, cidr: Cidr): string =>
-  name === device ? name : `${name} (${formatCidr(cidr)})`;
 
 /** Returns display lines for the traffic that `grants` allow and `others` do not. */
-function beyond(grants: readonly Grant[], others: readonly Grant[]): string[] {
-  const othersByPair = groupBy(others, ({ pair }) => pair);
-  const byEnds = groupBy(grants, ({ ends }) => ends);
-  return [...byEnds].flatMap(([ends, same]) => {
-    const { pair, source, destination } = same[0] as Grant;
-    const around = (othersByPair.get(pair) ?? []).filter(
-      (one) => contains(one.source, source) && contains(one.destination, destination),
-    );
-    const text = portsBeyond(joinPorts(same.map(({ ports }) => ports)), joinPorts(around.map(({ ports }) => ports)));
-    return text === "" ? [] : `${ends}: ${text}`;
-  });
+function beyond(grants: readonly Grant[], others: readonly Grant[], limit: number): string[] {
+  const exactPorts = portsLookup(grants, (own, asked) => own.key === asked.key);
+  const otherPorts = portsLookup(others, (own, asked) => contains(own.cidr, asked.cidr));
+  const otherByRule = new Map(others.map((grant) => [grant.rule, grant]));
+  const lineByEnds = new Map<string, string>();
+  for (const grant of grants)
+    for (const [client, server] of changedPairs(grant, otherByRule.get(grant.rule))) {
+      if (lineByEnds.size >= limit) break;
+      const ends = `${endText(client)} → ${endText(server)}`;
+      const text = lineByEnds.has(ends) ? "" : portsBeyond(exactPorts(client, server), otherPorts(client, server));
+      if (text !== "") lineByEnds.set(ends, `${ends}: ${text}`);
+    }
+  return [...lineByEnds.values()];
 }
+
+/** Yields a rule's pairs of ends, except for the pairs that the rule's other version has with the same ports. */
+function* changedPairs(grant: Grant, other: Grant | undefined): Generator<[End, End]> {
+  const same = JSON.stringify(other?.ports) === JSON.stringify(grant.ports) ? other : undefined;
+  const isKept = (side: "from" | "to", { network, key }: End) =>
+    same?.[side].get(network.name)?.some((end) => end.key === key);
+  const servers = [...grant.to.values()].flat();
+  const newServers = servers.filter((server) => !isKept("to", server));
+  for (const client of [...grant.from.values()].flat())
+    for (const server of isKept("from", client) ? newServers : servers) yield [client, server];
+}
+
+/** Returns a lookup of the ports that the grants allow between two ends. */
+function portsLookup(grants: readonly Grant[], matches: (own: End, asked: End) => boolean) {
+  const grantsByClient = new Map<string, Grant[]>();
+  return (client: End, server: End): Match["ports"] => {
+    const { name } = client.network;
+    const ofClient = grantsByClient.get(name) ?? grants.filter(({ from }) => from.has(name));
+    grantsByClient.set(name, ofClient);
+    const allowing = ofClient.filter(({ from, to }) => {
+      const target = to.get(server.network.name)?.find((end) => matches(end, server));
+      return target && from.get(name)?.some((end) => matches(end, client) && isCarried(end.network, target.network));
+    });
+    return joinPorts(allowing.map(({ ports }) => ports));
+  };
+}
+
+const endText = ({ network: { name, device }, cidr }: End): string =>
+  name === device ? name : `${name} (${formatCidr(cidr)})`;
 
 function portsBeyond(ports: Match["ports"], others: Match["ports"]): string {
   if (others === undefined) return "";

@@ -2,6 +2,7 @@
 
 import type { Millis } from "../base/time.ts";
 import { withoutDeviceNetworks } from "../compat/device-networks.ts";
+import { isStandIn } from "../compat/old-suspensions.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
@@ -9,7 +10,7 @@ import { type ClientId, type ClusterId, founderOf } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord, SignedRecord } from "../registry/record.ts";
 import type { Client, Clients } from "../trust/clients.ts";
-import { Access } from "./access.ts";
+import type { Access } from "./access.ts";
 import {
   type AnyDevice,
   DEVICE_FIELDS,
@@ -21,7 +22,7 @@ import {
   endOfDevice,
   type IssuedFile,
   issuedFileShape,
-  networksOfDevice,
+  SUSPENDED_EXPIRY,
 } from "./devices.ts";
 import {
   clusterDomainShape,
@@ -38,6 +39,7 @@ import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
 import { namesShape, presentNames, withNames } from "./names.ts";
+import { accessFrom, groupsInRules } from "./resolve.ts";
 import { blockShape, type Delegation, delegatedGroups, delegationShape } from "./sign-in/delegation.ts";
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
 import { ENROLMENTS, isPersonId } from "./sign-in/records.ts";
@@ -64,6 +66,8 @@ import {
   DEVICE_RANGE,
   type Subject,
 } from "./versions/subjects.ts";
+import type { Suspension } from "./versions/suspensions.ts";
+import { SUSPENSION_PREFIX, suspensionsIn } from "./versions/suspensions.ts";
 import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions } from "./versions/versions.ts";
 
 /** The fields that an operator sets on each type of resource, except its name. */
@@ -102,6 +106,10 @@ export class Policy {
   readonly networks: readonly (Network & Authored)[];
   /** The devices that operators have signed, the oldest first. Includes expired devices, which `access` leaves out. */
   readonly devices: readonly (Device & Authored)[];
+  /** By public key. In `devices` and `allDevices`, a suspended device has the expiry `SUSPENDED_EXPIRY`. */
+  readonly suspensions: ReadonlyMap<string, Suspension>;
+  /** The groups that rules name, whether they have members or not. */
+  readonly groupsInRules: readonly string[];
   /** `undefined` unless people may sign in. */
   readonly delegation: (Delegation & Authored) | undefined;
   /** The people who have signed in, at each gateway. */
@@ -150,7 +158,8 @@ export class Policy {
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
     this.#versions = new Versions(edits.filter(({ record }) => this.#hasTrueNames(record)));
-    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit);
+    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit && !isStandIn(edit.record));
+    this.suspensions = suspensionsIn(edits, this.#versions);
     const networks = this.#valuesOf("network:", networkShape);
     const names = presentNames(networks, (first) => this.namesOf(first));
     this.networks = networks.map((network) => {
@@ -171,8 +180,9 @@ export class Policy {
     this.clusterDomain = hasShape(clusterDomainShape, setting) ? setting.domain : DEFAULT_CLUSTER_DOMAIN;
     this.devices = this.#valuesOf("device:", deviceShape).map((device) => ({
       ...overridesIn(this.#versions.inForce(`device:${device.name}`)),
-      ...device,
+      ...this.#withSuspension(device),
     }));
+    this.groupsInRules = groupsInRules(this.rules, this.networks, registry.live("policy"));
     this.deviceDefaults = deviceSettingsFrom(this.#versions.inForce(DEVICE_DEFAULTS)?.record.body.value);
     this.failovers = withoutOverlaps(this.#valuesOf("failover:", failoverShape));
     this.sessions = new SessionClaims(this.failovers, this.failovers.length > 0 ? registry.live(SESSION_CLAIMS) : []);
@@ -182,7 +192,9 @@ export class Policy {
     this.delegation = delegation;
     this.blocks = this.#valuesOf("block:", blockShape, isPersonId);
     const enrolments = delegation && enrolmentsFrom(registry.live(ENROLMENTS), delegation, this.#restrictions(), now);
-    const enrolled = delegation && enrolments?.devices.map((one) => ({ ...one, changed_by: delegation.changed_by }));
+    const enrolled =
+      delegation &&
+      enrolments?.devices.map((one) => ({ ...this.#withSuspension(one), changed_by: delegation.changed_by }));
     this.people = enrolments?.people ?? [];
     this.allDevices = enrolled === undefined ? this.devices : [...this.devices, ...enrolled];
     this.#enrolledFiles = enrolments?.fileByKey;
@@ -205,6 +217,7 @@ export class Policy {
         .map((one) => ({ ...one, peer_id: this.sessions.gatewayOf(one) })),
       this.servers,
       delegatedGroups(this.delegation),
+      this.groupsInRules,
     );
     return this.#access;
   }
@@ -233,6 +246,7 @@ export class Policy {
         ...((this.#isUnproxied(edit) ? { proxy: false } : overridesIn(edit)) as JsonObject),
         ...aboutIn(edit.subject, edit.record.body),
       }))
+      .filter(({ subject }) => !subject.startsWith(SUSPENSION_PREFIX))
       .sort((a, b) => (a.subject < b.subject ? -1 : 1));
     return this.#conflicts;
   }
@@ -294,6 +308,10 @@ export class Policy {
     return Object.entries(body.typed ?? {}).every(([name, first]) => this.namesOf(String(first)).includes(name));
   }
 
+  #withSuspension<T extends Pick<Device, "public_key">>(device: T): T {
+    return this.suspensions.has(device.public_key) ? { ...device, expires_at: SUSPENDED_EXPIRY } : device;
+  }
+
   #restrictions(): Restrictions {
     const blocked = new Set(this.blocks.map(({ name }) => name));
     const keys = new Set(this.devices.map(({ public_key }) => public_key));
@@ -325,26 +343,6 @@ export function editsFrom(records: readonly LiveRecord[], clients: Clients): Edi
       ? []
       : [{ subject: policySubjectOf(record.id), record, author, basis: basisOf(record) }];
   });
-}
-
-/**
- * Networks, rules and devices, resolved. If two networks overlap, the network that was changed earlier is in force. An
- * enrolled device always yields to what an operator has signed.
- */
-export function accessFrom(
-  networks: readonly (Network & Pick<Authored, "changed_at">)[],
-  rules: readonly Rule[],
-  devices: readonly (AnyDevice & Pick<Authored, "changed_at">)[] = [],
-  servers: readonly NamedServer[] = [],
-  groups: readonly string[] = [],
-): Access {
-  const ofDevices = devices.flatMap((one) =>
-    networksOfDevice(one).map((network) => ({ ...network, changed_at: one.changed_at })),
-  );
-  const all = [...networks, ...ofDevices];
-  const signed = all.filter(({ enrolment }) => enrolment === undefined);
-  const byAge = signed.sort((a, b) => Date.parse(a.changed_at) - Date.parse(b.changed_at));
-  return new Access([...byAge, ...all.filter(({ enrolment }) => enrolment !== undefined)], rules, servers, groups);
 }
 
 /** The client that signed a policy record, if the record counts. */

@@ -16,9 +16,7 @@ export function AccessPage({ state }: { readonly state: State }) {
   const { networks, rules, peers } = state;
   const stateByNetwork = new Map(state.overview.networks.map((network) => [network.name, network.state]));
   const mayWrite = hasScope(state, "access.write");
-  const buttons = mayWrite
-    ? [{ head: "Change", cell: (item: Network | Rule) => <PolicyButtons state={state} item={item} /> }]
-    : [];
+  const buttons = mayWrite ? [{ head: "Change", cell: (item: Network | Rule) => <PolicyButtons item={item} /> }] : [];
   return (
     <>
       <div class="page-head">

@@ -2,9 +2,11 @@
 import type { Device, DeviceWithTunnel } from "@arctic/client";
 import { isSuspended } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { deviceDeletion } from "@arctic/planner";
 import { useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { effectsOf } from "../edit/effects.tsx";
 import { Confirm, type Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { Card, DescriptionList, Refusal } from "../parts/parts.tsx";
@@ -75,12 +77,14 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
               Edit
             </a>
             <Confirm verb="Rename" ask={() => renaming(state, device)} />
-            <Confirm
-              verb={isSuspended(device) ? "Resume" : "Suspend"}
-              ask={() => (isSuspended(device) ? resumption(device) : suspension(device, delayNotes(state, device)))}
-            />
             <Confirm verb="New key" ask={rekey} />
           </>
+        )}
+        {mayDelete && (
+          <Confirm
+            verb={isSuspended(device) ? "Resume" : "Suspend"}
+            ask={() => (isSuspended(device) ? resumption(device) : suspension(device, delayNotes(state, device)))}
+          />
         )}
         {mayDelete && <Confirm verb="Delete" ask={() => deletion(state, device)} />}
       </div>
@@ -91,10 +95,14 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
   );
 }
 
-export function deletion(state: State, device: Device): Question {
+export async function deletion(state: State, device: Device): Promise<Question> {
   return {
     title: `Delete the device ${device.name}?`,
-    lines: ["Its connections end, and its file stops working.", ...delayNotes(state, device)],
+    lines: [
+      "Its connections end, and its file stops working.",
+      ...delayNotes(state, device),
+      ...(await effectsOf(deviceDeletion(device))),
+    ],
     act: async () => {
       await request("DELETE", `/v1/devices/${device.name}`, { headers: unchangedSince(device.etag) });
       location.hash = "#/devices";

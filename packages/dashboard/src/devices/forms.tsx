@@ -4,13 +4,16 @@
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/client";
 import { MOST, readName } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { createDeviceKeys } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { LiveEffects } from "../edit/effects.tsx";
 import { ExpiryField, expiryIn } from "../edit/expiry-field.tsx";
 import { GatewayField } from "../edit/gateway-field.tsx";
 import { gatewayForDevice, groupsOf } from "../edit/likely.ts";
+import type { Draft } from "../edit/policy.tsx";
 import { type TypedForm, typedForm } from "../edit/typed-form.ts";
 import { NameInput } from "../parts/name-input.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
@@ -60,8 +63,15 @@ export function NewDeviceForm({ state }: { readonly state: State }) {
           {result ? "Done" : "Cancel"}
         </a>
       </div>
+      {result === undefined && <LiveEffects changeIn={newDeviceIn} />}
     </form>
   );
+}
+
+/** The device gets its key when it is added, so a preview uses any key. */
+function newDeviceIn(form: TypedForm): object {
+  const value = { ...deviceIn(form, undefined), public_key: createDeviceKeys().public_key };
+  return { type: "device", name: form.one("Name", readName), value, if_new: true };
 }
 
 export function DeviceForm({ state, device }: { readonly state: State; readonly device: Device }) {
@@ -73,7 +83,13 @@ export function DeviceForm({ state, device }: { readonly state: State; readonly 
   });
   const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
   return (
-    <SettingsForm title={`Edit the device ${old.name}`} state={state} target={target} read={read}>
+    <SettingsForm
+      title={`Edit the device ${old.name}`}
+      item={{ type: "device", name: old.name }}
+      state={state}
+      target={target}
+      read={read}
+    >
       {(refusal) => <DeviceFields state={state} old={old} refusal={refusal} />}
     </SettingsForm>
   );
@@ -150,7 +166,13 @@ export function DefaultsForm({ state, defaults }: { readonly state: State; reado
   const target = { path: "/v1/access/device-defaults", etag: old.etag, back: "#/devices" };
   const read = (form: TypedForm): object => ({ ...fieldsOf(DEFAULTS_FIELDS, old), ...settingsIn(form) });
   return (
-    <SettingsForm title="Defaults for devices" state={state} target={target} read={read}>
+    <SettingsForm
+      title="Defaults for devices"
+      item={{ type: "device_defaults" }}
+      state={state}
+      target={target}
+      read={read}
+    >
       {(refusal) => (
         <Card title="Their files">
           <SettingFields values={old} defaults={undefined} refusal={refusal} />
@@ -165,6 +187,7 @@ export function DefaultsForm({ state, defaults }: { readonly state: State; reado
 
 interface FormProps {
   readonly title: string;
+  readonly item: Draft["item"];
   readonly state: State;
   /** `etag` is the item's ETag when the form was opened. `back` is the page to return to. */
   readonly target: Readonly<Record<"path" | "etag" | "back", string>>;
@@ -172,7 +195,7 @@ interface FormProps {
   children(refusal: RequestError | undefined): ComponentChildren;
 }
 
-function SettingsForm({ title, state, target, read, children }: FormProps) {
+function SettingsForm({ title, item, state, target, read, children }: FormProps) {
   const { isRunning, refusal, run } = useAction<void>();
   const mayWrite = hasScope(state, "access.write");
   const submit = (event: Event): void => {
@@ -203,6 +226,7 @@ function SettingsForm({ title, state, target, read, children }: FormProps) {
           Cancel
         </a>
       </div>
+      <LiveEffects changeIn={(form) => ({ ...item, value: read(form) })} />
     </form>
   );
 }

@@ -21,10 +21,6 @@ export function renaming(state: State, device: Device): Question {
     act: async (typed) => {
       const name = newName(typed, device);
       const current = await readCurrentState();
-      // The device would gain the access of a rule that has the new name already.
-      const [foreign] = rulesNamingDevice(current.rules, name);
-      if (foreign !== undefined)
-        throw refusal(`The rule ${foreign.name} refers to ${name} already. Choose another name, or change that rule.`);
       const changes = deviceRenaming(current.rules, device, name, fieldsOf(POLICY_FIELDS.device, device));
       await request("POST", "/v1/access/changes", {
         headers: { "x-arctic-batch": createBatch("rename") },

@@ -1,37 +1,46 @@
 /** Suspends and resumes a device, as `arctic devices suspend` and `resume` do. */
-import type { Device } from "@arctic/client";
-import { withExplicitRemovals } from "@arctic/client/internal";
+import type { Device, PolicyChange } from "@arctic/client";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { RequestError, request, unchangedSince } from "../api/request.ts";
+import { expiryChange } from "@arctic/planner";
+import { RequestError, request } from "../api/request.ts";
+import { effectsOf } from "../edit/effects.tsx";
 import { expiryFrom } from "../edit/expiry-field.tsx";
 import type { Question } from "../parts/confirm.tsx";
+import { timeText } from "../parts/format.ts";
 
-export function suspension(device: Device, notes: readonly string[]): Question {
+export async function suspension({ name }: Device, notes: readonly string[]): Promise<Question> {
+  const change: PolicyChange = { type: "suspension", name, value: {} };
   return {
-    title: `Suspend ${device.name}?`,
+    title: `Suspend ${name}?`,
     lines: [
       "Its connections end. It keeps its key and its rules, so its file works again when you resume it.",
       ...notes,
+      ...(await effectsOf(change)),
     ],
-    act: () => putExpiry(device, SUSPENDED_EXPIRY),
+    act: () => send(change),
   };
 }
 
-/** A suspension replaces the expiry. An empty answer is refused, so that a temporary device does not become permanent. */
-export function resumption(device: Device): Question {
+export async function resumption(device: Device): Promise<Question> {
+  const change: PolicyChange = { type: "suspension", name: device.name, value: null };
+  const title = `Resume ${device.name}?`;
+  const { expires_at } = device.suspension ?? device;
+  if (expires_at !== SUSPENDED_EXPIRY) {
+    const expiry = expires_at === undefined ? "" : `, until ${timeText(expires_at)}`;
+    return { title, lines: [`Its file works again${expiry}.`, ...(await effectsOf(change))], act: () => send(change) };
+  }
+  // This suspension has replaced the expiry. An empty answer is refused, so that a temporary device does not become permanent.
   return {
-    title: `Resume ${device.name}?`,
+    title,
     lines: ["Its file works again. The history shows the expiry that it had."],
     noteLabel: "Expires, such as 30d, 2027-03-31 or never",
     act: async (typed) => {
       if (typed === "") throw new RequestError(0, "INVALID_REQUEST", "Expires: write a time, or never.");
-      await putExpiry(device, expiryFrom(typed, "device"));
+      await send(expiryChange(device, expiryFrom(typed, "device")), change);
     },
   };
 }
 
-function putExpiry(device: Device, expires_at: string | undefined): Promise<unknown> {
-  const body = withExplicitRemovals("device", device, { ...fieldsOf(POLICY_FIELDS.device, device), expires_at });
-  return request("PUT", `/v1/devices/${device.name}`, { body, headers: unchangedSince(device.etag) });
+function send(...changes: readonly PolicyChange[]): Promise<unknown> {
+  return request("POST", "/v1/access/changes", { body: { changes } });
 }

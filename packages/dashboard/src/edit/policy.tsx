@@ -1,10 +1,9 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
-import type { Network, Rule } from "@arctic/client";
+import type { Network, PolicyChange, Rule } from "@arctic/client";
 import { withExplicitRemovals } from "@arctic/client/internal";
 import { MOST, readName, readPortList, readSelector } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS, withoutClusterDomain } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
-import { previewOf } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
@@ -15,32 +14,21 @@ import { Card, Field, Refusal } from "../parts/parts.tsx";
 import { change } from "../state/live.ts";
 import { nameOf, selectorNames } from "../state/names.ts";
 import type { State } from "../state/store.ts";
+import { effectsOf } from "./effects.tsx";
 import { ExpiryField, expiryIn } from "./expiry-field.tsx";
 import { GatewayField } from "./gateway-field.tsx";
 import { freeNameLike, gatewayForNetwork, groupsOf, unusedLanOf } from "./likely.ts";
 import { type TypedForm, typedForm } from "./typed-form.ts";
 
-type Edit = Parameters<typeof previewOf>[1];
-
-export function effectsOf(state: State, edit: Edit): string[] {
-  const { opens, closes, broken } = previewOf({ ...state, delegatedGroups: state.access?.delegated_groups }, edit);
-  const lines = [
-    ...opens.map((way) => `Opens ${way}`),
-    ...closes.map((way) => `Closes ${way}`),
-    ...broken.map((text) => `Warning: ${text}`),
-  ];
-  return lines.length > 0 ? lines : ["It opens and closes nothing."];
-}
-
 const pathOf = (type: "network" | "rule", name: string): string =>
   `/v1/${type === "rule" ? "access/rules" : "networks"}/${encodeURIComponent(name)}`;
 
-export function PolicyButtons({ state, item }: { readonly state: State; readonly item: Network | Rule }) {
+export function PolicyButtons({ item }: { readonly item: Network | Rule }) {
   const { name, etag } = item;
   const type = "cidr" in item ? "network" : "rule";
-  const ask = () => ({
+  const ask = async () => ({
     title: `Delete the ${type} ${name}?`,
-    lines: effectsOf(state, type === "rule" ? { replacedRule: name } : { replacedNetwork: name }),
+    lines: await effectsOf({ type, name, value: null }),
     act: () => request("DELETE", pathOf(type, name), { headers: unchangedSince(etag) }),
   });
   return (
@@ -54,7 +42,8 @@ export function PolicyButtons({ state, item }: { readonly state: State; readonly
 }
 
 export interface Draft {
-  readonly edit: Edit;
+  /** The item that `body` replaces or creates. */
+  readonly item: { readonly type: PolicyChange["type"]; readonly name?: string };
   /** The effects other than those on access. */
   readonly notes?: readonly string[];
   readonly path: string;
@@ -62,7 +51,6 @@ export interface Draft {
 }
 
 interface FormProps {
-  readonly state: State;
   readonly title: string;
   /** The item's ETag when the form was opened. Absent for a new item. */
   readonly etag: string | undefined;
@@ -73,14 +61,19 @@ interface FormProps {
 }
 
 /** A form that shows the effects of a change before it saves the change. */
-export function PolicyForm({ state, title, etag, read, back = "#/access", children }: FormProps) {
+export function PolicyForm({ title, etag, read, back = "#/access", children }: FormProps) {
   const [draft, setDraft] = useState<Draft>();
   const { isRunning, refusal, run } = useAction<void>();
   const submit = (event: Event): void => {
     event.preventDefault();
     const form = typedForm(event.currentTarget as HTMLFormElement);
     run(async () => {
-      if (draft === undefined) return setDraft(read(form));
+      if (draft === undefined) {
+        const { notes = [], ...next } = read(form);
+        const condition = etag === undefined ? { if_new: true } : {};
+        const effects = await effectsOf({ ...next.item, value: next.body, ...condition } as PolicyChange);
+        return setDraft({ ...next, notes: [...notes, ...effects] });
+      }
       await change(() => request("PUT", draft.path, { body: draft.body, headers: unchangedSince(etag) }));
       location.hash = back;
     });
@@ -95,7 +88,7 @@ export function PolicyForm({ state, title, etag, read, back = "#/access", childr
       </Card>
       {draft !== undefined && (
         <Card title="What changes">
-          <Lines lines={[...(draft.notes ?? []), ...effectsOf(state, draft.edit)]} />
+          <Lines lines={draft.notes ?? []} />
         </Card>
       )}
       <Refusal error={refusal} />
@@ -143,12 +136,15 @@ export function RuleForm({ state, name, sides }: RuleFormProps) {
       name: isNamed ? form.one("Name", readName) : freeNameLike(`${from[0]}-to-${to[0]}`, state.rules),
     };
     const notes = isNamed ? [] : [`The rule gets the name ${rule.name}.`];
-    const staysExpired = old?.is_expired === true && value.expires_at === old.expires_at;
-    const edit = { replacedRule: old?.name, rule: staysExpired ? undefined : rule };
-    return { edit, notes, path: pathOf("rule", rule.name), body: withExplicitRemovals("rule", old, value) };
+    return {
+      item: { type: "rule", name: rule.name },
+      notes,
+      path: pathOf("rule", rule.name),
+      body: withExplicitRemovals("rule", old, value),
+    };
   };
   return (
-    <PolicyForm state={state} title={old ? `Edit the rule ${old.name}` : "New rule"} etag={old?.etag} read={read}>
+    <PolicyForm title={old ? `Edit the rule ${old.name}` : "New rule"} etag={old?.etag} read={read}>
       <Field label="From" hint="Networks, groups, devices, servers or all">
         <NameInput name="From" required isList names={names} defaultValue={old?.from.join(", ") ?? sides?.from} />
       </Field>
@@ -192,10 +188,10 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
     const network = { ...value, name: form.one("Name", readName) };
     const isRenamed = old !== undefined && old.name !== network.name;
     const path = pathOf("network", old?.name ?? network.name);
-    return { edit: { replacedNetwork: old?.name, network }, path, body: isRenamed ? network : value };
+    return { item: { type: "network", name: old?.name ?? network.name }, path, body: isRenamed ? network : value };
   };
   return (
-    <PolicyForm state={state} title={old ? `Edit the network ${old.name}` : "New network"} etag={old?.etag} read={read}>
+    <PolicyForm title={old ? `Edit the network ${old.name}` : "New network"} etag={old?.etag} read={read}>
       {slots.map((id, at) => (
         <GatewayField
           key={at}

@@ -1,8 +1,8 @@
-import type { AccessStatus, Failover, History, Peer, RevokedKey } from "@arctic/client";
+import type { AccessStatus, Delegation, Failover, History, Peer, Person, RevokedKey } from "@arctic/client";
 import {
-  changeOfStep,
+  blocksOf,
+  changesOf,
   changesSince,
-  configurationOf,
   createBatch,
   detailsOf,
   entriesOf,
@@ -10,26 +10,34 @@ import {
   type HistoryEntry,
   isPolicyStep,
   requestOf,
+  resourceOf,
   rollbackPlan,
   type Step,
+  stateOf,
   withGrantMark,
-  withReplacementsJoined,
+  withMembers,
 } from "@arctic/planner";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";
 import { readCurrentState } from "../state/live.ts";
+import { effectsOf } from "./effects.tsx";
+
+const SHOWN_EFFECTS = 10;
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
 export async function rollbackTo(entry: HistoryEntry, history: History): Promise<Question> {
   // The page reads the history separately, so its lists may not contain the history's latest change yet.
   const state = await readCurrentState();
   // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
-  const [peers, access, revokedKeys, { failovers }] = await Promise.all([
+  const [peers, access, revokedKeys, { failovers }, devicePage, { delegation }, people] = await Promise.all([
     readPages<Peer>("/v1/peers", "peers"),
     request<AccessStatus>("GET", "/v1/access"),
     readPages<RevokedKey>("/v1/access/revoked-keys", "revoked_keys"),
     request<{ failovers: Failover[] }>("GET", "/v1/failovers"),
+    request<{ range?: string; is_range_set?: boolean }>("GET", "/v1/devices?limit=1"),
+    request<{ delegation?: Delegation }>("GET", "/v1/sign-in"),
+    readPages<Person>("/v1/people", "people"),
   ]);
   const changes = changesSince(history.changes, entry);
   const gap = await findGap(history, changes.at(-1) ?? entry, changes, peers, historyOf);
@@ -37,15 +45,18 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
     const lines = [`A rollback could restore the wrong settings: ${gap.reason}.`, gap.remedy];
     return { title: "This peer's history has a gap", lines, act: undefined };
   }
-  const present = configurationOf({ ...state, peers, access, failovers });
+  const deviceRange = devicePage.is_range_set ? devicePage.range : undefined;
+  const policy = stateOf({ ...state, failovers, deviceRange, delegation, blocks: blocksOf(people) }, access);
+  const present = withMembers(policy, { ...state, peers, access });
   const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
+  const set = changesOf(steps);
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");
-    const set = withReplacementsJoined(steps.filter(isPolicyStep).map(changeOfStep));
     if (set.length > 0)
       await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body: { changes: set } });
     for (const step of steps.filter((one) => !isPolicyStep(one))) await send(step, batch);
   };
+  const effects = set.length === 0 ? [] : await effectsOf(...set);
   const details = detailsOf(steps, present);
   const granting = details.filter(({ grants_access }) => grants_access);
   return {
@@ -54,6 +65,8 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
       ...(steps.length === 0 ? [] : summaryOf(entriesOf(changes).length, entry, steps, granting.length)),
       ...warnings.map((warning) => `Warning: ${warning}`),
       ...notes,
+      ...effects.slice(0, SHOWN_EFFECTS),
+      ...(effects.length > SHOWN_EFFECTS ? [`and ${effects.length - SHOWN_EFFECTS} more effects`] : []),
     ],
     steps: [...granting, ...details.filter(({ grants_access }) => !grants_access)].map(({ text, grants_access }) =>
       withGrantMark(text, grants_access),
@@ -62,13 +75,6 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   };
 }
 
-/** The subjects of which a cluster has only one. */
-const SINGLE_SUBJECTS: Readonly<Record<string, string>> = {
-  defaults: "the defaults for devices",
-  cluster_domain: "the cluster domain",
-  delegation: "the sign-in",
-};
-
 /** Counts the steps by their effect, such as `Deletes 2 rules and 1 device.` */
 function summaryOf(entryCount: number, { at }: HistoryEntry, steps: readonly Step[], grantCount: number): string[] {
   const stepsByVerb = Map.groupBy(steps, ({ present, wanted }) =>
@@ -76,7 +82,7 @@ function summaryOf(entryCount: number, { at }: HistoryEntry, steps: readonly Ste
   );
   const effects = [...stepsByVerb].map(([verb, some]) => {
     const subjects = [...Map.groupBy(some, ({ type }) => type)].map(
-      ([type, { length }]) => SINGLE_SUBJECTS[type] ?? countText(length, type),
+      ([type, { length }]) => (resourceOf(type)?.settingId && resourceOf(type)?.label) || countText(length, type),
     );
     return `${verb} ${new Intl.ListFormat("en-GB").format(subjects)}.`;
   });

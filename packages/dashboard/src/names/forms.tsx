@@ -12,7 +12,8 @@ import {
 import { type Reading, readHost } from "@arctic/core/readers";
 import { useRef } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
-import { type Draft, effectsOf, PolicyForm } from "../edit/policy.tsx";
+import { effectsOf } from "../edit/effects.tsx";
+import { type Draft, PolicyForm } from "../edit/policy.tsx";
 import type { TypedForm } from "../edit/typed-form.ts";
 import { Confirm } from "../parts/confirm.tsx";
 import { NameInput } from "../parts/name-input.tsx";
@@ -23,18 +24,17 @@ const BACK = "#/names";
 
 const pathOf = (type: "server" | "domain", name: string): string => `/v1/names/${type}s/${encodeURIComponent(name)}`;
 
-export function NameButtons({ state, item }: { readonly state: State; readonly item: Server | Domain }) {
+export function NameButtons({ item }: { readonly item: Server | Domain }) {
   const { name, etag } = item;
   const type = "addresses" in item ? "server" : "domain";
-  const ask = () => ({
+  const ask = async () => ({
     title: `Delete the ${type} ${name}?`,
-    lines:
+    lines: [
       "addresses" in item
-        ? [`${item.full_name} stops resolving.`, ...effectsOf(state, { replacedServer: name })]
-        : [
-            `Queries for ${name} go to each gateway's upstream resolvers.`,
-            ...effectsOf(state, { replacedDomain: name }),
-          ],
+        ? `${item.full_name} stops resolving.`
+        : `Queries for ${name} go to each gateway's upstream resolvers.`,
+      ...(await effectsOf({ type, name, value: null })),
+    ],
     act: () => request("DELETE", pathOf(type, name), { headers: unchangedSince(etag) }),
   });
   return (
@@ -70,7 +70,7 @@ export function ServerForm({ state, clusterDomain: { domain }, name }: FormProps
       description: form.text("Description") || undefined,
     };
     return {
-      edit: { replacedServer: old?.name, server: { ...body, name } },
+      item: { type: "server", name },
       notes: [`${name}.${domain} resolves to ${body.addresses.join(", ")}.`],
       path: pathOf("server", name),
       body,
@@ -78,7 +78,7 @@ export function ServerForm({ state, clusterDomain: { domain }, name }: FormProps
   };
   const title = old ? `Edit the server ${old.name}` : "New server";
   return (
-    <PolicyForm state={state} title={title} etag={old?.etag} read={read} back={BACK}>
+    <PolicyForm title={title} etag={old?.etag} read={read} back={BACK}>
       <Field label="Name" hint={`Clients add .${domain}`}>
         <input name="Name" required readOnly={old !== undefined} placeholder="wiki" defaultValue={old?.name} />
       </Field>
@@ -103,7 +103,7 @@ export function DomainForm({ state, clusterDomain, name }: FormProps) {
       description: form.text("Description") || undefined,
     };
     return {
-      edit: { replacedDomain: old?.name, domain: { ...body, name } },
+      item: { type: "domain", name },
       notes: [`Every gateway forwards ${name} to ${body.to.join(", ")}.`],
       path: pathOf("domain", name),
       body,
@@ -112,7 +112,7 @@ export function DomainForm({ state, clusterDomain, name }: FormProps) {
   const title = old ? `Edit the domain ${old.name}` : "Forward a domain";
   const servers = state.servers.map((server) => server.name);
   return (
-    <PolicyForm state={state} title={title} etag={old?.etag} read={read} back={BACK}>
+    <PolicyForm title={title} etag={old?.etag} read={read} back={BACK}>
       <Field label="Domain" hint="Includes its subdomains">
         <input
           name="Domain"
@@ -135,7 +135,7 @@ export function DomainForm({ state, clusterDomain, name }: FormProps) {
   );
 }
 
-export function ClusterDomainForm({ state, clusterDomain }: Omit<FormProps, "name">) {
+export function ClusterDomainForm({ clusterDomain }: Pick<FormProps, "clusterDomain">) {
   const old = useRef(clusterDomain).current;
   const read = (form: TypedForm): Draft => {
     const domain = form.one("Domain", readDnsName);
@@ -143,10 +143,15 @@ export function ClusterDomainForm({ state, clusterDomain }: Omit<FormProps, "nam
       `Servers, devices and gateways get names under ${domain}.`,
       `Warning: the names under ${old.domain} stop resolving. Update the DNS servers that forward it, and the devices' files that search it.`,
     ];
-    return { edit: {}, notes: domain === old.domain ? [] : notes, path: "/v1/names/cluster-domain", body: { domain } };
+    return {
+      item: { type: "cluster_domain" },
+      notes: domain === old.domain ? [] : notes,
+      path: "/v1/names/cluster-domain",
+      body: { domain },
+    };
   };
   return (
-    <PolicyForm state={state} title="Cluster domain" etag={old.etag} read={read} back={BACK}>
+    <PolicyForm title="Cluster domain" etag={old.etag} read={read} back={BACK}>
       <Field label="Domain" hint="The gateways answer for all of it, and never forward it">
         <input name="Domain" required defaultValue={old.domain} />
       </Field>

@@ -25,9 +25,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
   const { hosts, resolvers, refusal } = useHosts(state);
   const [search, setSearch] = useState("");
   const mayWrite = hasScope(state, "access.write");
-  const buttons = mayWrite
-    ? [{ head: "Change", cell: (item: Server | Domain) => <NameButtons state={state} item={item} /> }]
-    : [];
+  const buttons = mayWrite ? [{ head: "Change", cell: (item: Server | Domain) => <NameButtons item={item} /> }] : [];
   const problems = overview.problems.filter(({ code }) => RESOLVER_PROBLEMS.includes(code));
   return (
     <>

@@ -2,6 +2,7 @@
 import type { Delegation, Person, SignInGateway } from "@arctic/client";
 import { readPages, request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
+import { effectsOf } from "../edit/effects.tsx";
 import { Confirm, type Question } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
@@ -99,11 +100,14 @@ function Devices({ person: { devices, block } }: { readonly person: Person }) {
   );
 }
 
-function blocking({ id, name, block, devices }: Person): Question {
+async function blocking({ id, name, block, devices }: Person): Promise<Question> {
   const count = countText(devices.length, "device");
   return {
     title: `${block ? "Unblock" : "Block"} ${name || id}?`,
-    lines: [block ? `This lets ${count} in again.` : `This locks ${count} out. A new sign-in does not undo it.`],
+    lines: [
+      block ? `This lets ${count} in again.` : `This locks ${count} out. A new sign-in does not undo it.`,
+      ...(block ? [] : await effectsOf({ type: "block", name: id, value: {} })),
+    ],
     noteLabel: block ? undefined : "Reason (optional)",
     act: (description) =>
       request(block ? "DELETE" : "PUT", `/v1/people/${id}/block`, description === "" ? {} : { body: { description } }),

@@ -1,4 +1,4 @@
-/** The state that a change set would produce. Pure. */
+/** A change set as the checks see it: the edits of each type, beside the present items. Pure. */
 
 import {
   type Access,
@@ -40,7 +40,7 @@ export interface Present {
   readonly domains: readonly ForwardedDomain[];
   readonly clusterDomain: string;
   readonly deviceRange: string | undefined;
-  readonly access: Pick<Access, "networks" | "lanAt">;
+  readonly access: Pick<Access, "networks" | "lanAt" | "select">;
 }
 
 /** The present state, with the edits of a change set. */
@@ -59,6 +59,8 @@ export interface Draft {
   readonly gateways?: Gateways;
   /** Present if the set names the device range. */
   readonly range?: Edit<string> | undefined;
+  /** Groups that rules may name even without a member. */
+  readonly emptyGroups?: readonly string[];
   /** The LANs that gateways report. The default device range avoids them. */
   readonly reportedLans: readonly Cidr[];
 }
@@ -113,7 +115,7 @@ export function lastingDevices({ present, devices }: Draft): Device[] {
 
 /** Returns the range that new devices get their addresses from. The set's own devices do not affect the default. */
 export function deviceRangeOf(draft: Draft): string | undefined {
-  const chosen = draft.range?.after ?? draft.present.deviceRange;
+  const chosen = draft.range ? draft.range.after : draft.present.deviceRange;
   if (chosen !== undefined) return chosen;
   const devices = draft.devices.map(({ before }) => ({ before }));
   const lans = lansAmong(networksToEnforce({ ...draft, devices })).map(({ addresses }) => addresses);

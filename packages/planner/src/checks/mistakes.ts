@@ -1,5 +1,6 @@
 /** Validates the state that a change set would produce. Dry runs, real runs and compose files share this code. Pure. */
 
+import type { Rule } from "@arctic/core/access";
 import {
   Access,
   contains,
@@ -36,6 +37,23 @@ export function* mistakesIn(draft: Draft): Generator<Mistake> {
   yield* deviceMistakes(draft, access);
   yield* nameMistakes(draft, access);
   yield* ruleMistakes(draft, access);
+  yield* renameMistakes(draft);
+}
+
+/** A rename must not give a device or a network the access of a rule that has the new name already. */
+function* renameMistakes({ present, networks, devices, rules }: Draft): Generator<Mistake> {
+  for (const edit of [...networks, ...devices]) {
+    const name = edit.after?.name;
+    if (edit.before === undefined || name === undefined || name === edit.before.name) continue;
+    // A name that is in use can only be taken by a set that also changes its holder, and so says where its access goes.
+    if (present.access.select(name).networks.length > 0) continue;
+    const hasName = ({ from, to }: Rule) => [...from, ...to].some((one) => one === name || one === lanNameOf(name));
+    const naming = new Set(present.rules.filter(hasName).map((rule) => rule.name));
+    const foreign = itemsAfter(present.rules, rules).find((rule) => naming.has(rule.name) && hasName(rule));
+    if (foreign === undefined) continue;
+    const message = `the rule ${foreign.name} refers to the name ${name} already: choose another name, or first change that rule`;
+    yield { edit, code: "CONFLICT", message };
+  }
 }
 
 function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
@@ -128,7 +146,7 @@ function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
   const { present } = draft;
   let withExpired: Access | undefined;
   for (const edit of draft.rules) {
-    const { after } = edit;
+    const { before, after } = edit;
     if (after === undefined || access.problemOfRule(after) === undefined) continue;
     // A rule may name an expired device, which can be renewed, and an enrolled device.
     withExpired ??= new Access(
@@ -139,8 +157,16 @@ function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
       [],
       access.servers,
       access.delegatedGroups,
+      [...(draft.emptyGroups ?? []), ...[...present.networks, ...present.devices].flatMap(({ groups }) => groups)],
     );
-    const problem = withExpired.problemOfRule(after);
+    // A selector that had no effect before must not keep an operator from changing the rest of its rule.
+    const isChecked = (side: "from" | "to") => (selector: string) =>
+      !before?.[side].includes(selector) || present.access.select(selector).addresses.length > 0;
+    const problem = withExpired.problemOfRule({
+      ...after,
+      from: after.from.filter(isChecked("from")),
+      to: after.to.filter(isChecked("to")),
+    });
     if (problem !== undefined) yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}` };
   }
 }

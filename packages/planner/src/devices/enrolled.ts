@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Network, Policy, PolicySource, Rule } from "@arctic/core/access";
-import { ENROLMENTS, enrolledNameOf, peopleIn } from "@arctic/core/internal";
+import { ENROLMENTS, enrolledNameOf, isEnrolledName, peopleIn } from "@arctic/core/internal";
 
 interface Source {
   readonly policy: Policy;
@@ -45,10 +45,6 @@ export function knownDevicesOf(source: Source): readonly AnyDevice[] {
 export function enrolledDeviceNamed(source: Source, name: string): AnyDevice | undefined {
   const device = isEnrolledName(name) ? knownDevicesOf(source).find((one) => one.name === name) : undefined;
   return device?.person === undefined ? undefined : device;
-}
-
-export function isEnrolledName(name: string): boolean {
-  return /-[0-9a-f]{8}\.people$/.test(name);
 }
 
 const PLACEHOLDERS = "241.0.";

@@ -3,6 +3,7 @@
  * entry.
  */
 import type { Change } from "@arctic/client/schema";
+import { renameSentenceOf } from "./sentences.ts";
 
 /** Returns a new batch for a command such as `compose apply`. */
 export function createBatch(command: string): string {
@@ -28,7 +29,14 @@ export function entriesOf(changes: readonly Change[]): HistoryEntry[] {
   return [...groups.values()].map((steps) => {
     const { id, at, by, by_name, summary, batch } = steps.at(-1) as Change;
     if (batch === undefined || steps.length === 1) return { id, at, by, by_name, summary, steps };
-    return { id: batch.id, at, by, by_name, summary: `${batch.command}: ${steps.length} steps`, steps };
+    return {
+      id: batch.id,
+      at,
+      by,
+      by_name,
+      summary: renameSentenceOf(steps) ?? `${batch.command}: ${steps.length} steps`,
+      steps,
+    };
   });
 }
 

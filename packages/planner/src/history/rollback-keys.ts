@@ -3,6 +3,8 @@
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
 import { lanNameOf, type Rule } from "@arctic/core/access";
+import type { Step } from "../plan/planner.ts";
+import { apply, isChanging } from "../plan/planner.ts";
 import {
   narrowedRuleText,
   type Revocation,
@@ -11,8 +13,9 @@ import {
   skippedDeviceText,
   withoutAbsentDevices,
 } from "../plan/revoked-keys.ts";
-import { accessAfter, isChanging, type Plan, type Step } from "../plan/steps.ts";
-import type { Configuration } from "../resources/configuration.ts";
+import type { Plan } from "../plan/steps.ts";
+import { accessIn } from "../resources/access.ts";
+import type { State } from "../resources/state.ts";
 import { entriesOf } from "./batch.ts";
 
 export interface KeyFacts {
@@ -34,12 +37,10 @@ export interface RollbackPlan extends Plan {
 export function withoutRevokedKeys(
   steps: readonly Step[],
   changes: readonly Change[],
-  present: Omit<Configuration, "peers">,
+  present: State,
   { revokedKeys, target }: KeyFacts,
 ): RollbackPlan {
   const named = namedDeletions(changes, target);
-  // A key that moves to another name is revoked by one step, and reinstated by a later one.
-  const moving = new Set(steps.filter(releasesKey).map(({ present }) => present?.settings.public_key));
   const notes: string[] = [];
   const warnings: string[] = [];
   const skipped: Step[] = [];
@@ -49,7 +50,7 @@ export function withoutRevokedKeys(
     if (type !== "device" || wanted === undefined || wanted.public_key === present?.settings.public_key) return [step];
     const key = String(wanted.public_key);
     const name = String(wanted.name);
-    if (moving.has(key)) return [{ ...step, reinstates: true }];
+    if (step.reinstates) return [step];
     const removal = changes.find(({ before, after }) => before?.public_key === key && after?.public_key !== key);
     if (removal === undefined) return [step];
     // Not every agent or CLI signs a revocation, so a removal in the history also counts as a revocation.
@@ -74,8 +75,8 @@ export function withoutRevokedKeys(
     return [{ ...step, wanted: { ...wanted, public_key: present.settings.public_key } }];
   });
 
-  const access = accessAfter(present, kept);
-  const absent = accessAfter({ subjects: [] }, skipped);
+  const access = accessIn(apply(present, kept));
+  const absent = accessIn(apply({ subjects: [] }, skipped));
   const revokedNames = new Set(revokedKeys.flatMap(({ device }) => [device, lanNameOf(device)]));
   const isAbsent = (selector: string) =>
     selectsAny(absent, selector) || (revokedNames.has(selector) && access.select(selector).networks.length === 0);
@@ -87,10 +88,6 @@ export function withoutRevokedKeys(
     return { ...step, wanted };
   });
   return { steps: narrowed, notes, warnings };
-}
-
-function releasesKey({ type, present, wanted }: Step): boolean {
-  return type === "device" && present !== undefined && wanted === undefined;
 }
 
 function signedAt({ at, signed_at = at }: Change): string {

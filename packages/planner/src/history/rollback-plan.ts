@@ -1,60 +1,92 @@
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
-import { inOrder, type Step } from "../plan/steps.ts";
-import {
-  type Configuration,
-  isEnded,
-  POLICY_TYPES,
-  peersIn,
-  type Subject,
-  successorOf,
-  withPeersMapped,
-} from "../resources/configuration.ts";
+import { ALL, SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { isName } from "@arctic/core/internal";
+import type { Step } from "../plan/planner.ts";
+import { diff, selectorsOf } from "../plan/planner.ts";
+import { inOrder } from "../plan/steps.ts";
+import { accessIn } from "../resources/access.ts";
+import { type Configuration, isEnded, peersIn, successorOf, withPeersMapped } from "../resources/configuration.ts";
+import type { State, Subject } from "../resources/state.ts";
+import { keyOf, settingsOf } from "../resources/state.ts";
+import type { ResourceType } from "../resources/table.ts";
+import { resourceOf } from "../resources/table.ts";
 import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback-keys.ts";
 
 /**
  * Returns the steps that undo these changes, given newest first. Members, clients and the license stay as they are. So
- * does everything that a revocation changed, unless a new host has replaced the revoked host.
+ * does everything that a revocation changed, unless a new host has replaced the revoked host. A rollback restores
+ * suspensions and blocks, but never lifts them.
  */
 export function rollbackPlan(
   changes: readonly Change[],
-  { subjects, peers, delegatedGroups }: Configuration,
+  { peers, ...state }: Configuration,
   keys: KeyFacts = { revokedKeys: [] },
 ): RollbackPlan {
   const successor = (id: string) => successorOf(id, peers);
   const isGone = (id: string) => peers.some((peer) => peer.id === id && isEnded(peer));
-  const presentByKey = new Map(subjects.map((subject) => [`${subject.type} ${subject.id}`, subject]));
-  const steps: Step[] = [];
+  const presentByKey = new Map(state.subjects.map((subject) => [keyOf(subject), subject]));
+  const wantedByKey = new Map(presentByKey);
+  const want = (type: string, id: string, settings: Settings | undefined): void => {
+    if (settings === undefined) wantedByKey.delete(keyOf({ type, id }));
+    else wantedByKey.set(keyOf({ type, id }), { type, id, settings });
+  };
   const notes: string[] = [];
   const keptServices = new Set<string>();
 
-  for (const [key, own] of Map.groupBy(changes.toReversed(), ({ type, subject_id }) => `${type} ${subject_id}`)) {
-    const { type, name, before, was_unproxied } = own[0] as Change;
+  for (const [key, own] of Map.groupBy(changes.toReversed(), ({ type, subject_id: id }) => keyOf({ type, id }))) {
+    const { type, subject_id: id, name, before, was_unproxied } = own[0] as Change;
     const present = presentByKey.get(key);
     if (type === "peer" && present !== undefined && before !== undefined) {
-      steps.push({ type, present, wanted: withChangesUndone(present.settings, own) });
-    } else if (type === "service" || POLICY_TYPES.includes(type)) {
+      want(type, id, withChangesUndone(present.settings, own));
+    } else if (!isUndoable(type, state)) {
+      const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
+      notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
+    } else if (resourceOf(type)?.isLock) {
+      if (present !== undefined) notes.push(`not undone: ${own.at(-1)?.summary}`);
+      else if (before !== undefined) want(type, id, settingsOf(type as ResourceType, { ...before, name: id }));
+    } else {
       const wanted = before && withPeersMapped({ ...before, ...(was_unproxied && { proxy: false }) }, successor);
       const isRevoked = own.some(
         ({ revoked, was_blocked }) => was_blocked || (revoked !== undefined && successor(revoked) === revoked),
       );
       const isRestorable = !isRevoked && !peersIn(wanted ?? {}).some(isGone);
-      if (isRestorable || (wanted ?? present) === undefined) steps.push({ type, present, wanted });
+      if (isRestorable || (wanted ?? present) === undefined) want(type, id, wanted);
       else {
         notes.push(`the ${type} ${name} is not restored: it depends on a peer or credential that no longer exists`);
         if (type === "service") keptServices.add(name);
       }
-    } else {
-      const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
-      notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
+      if (type === "device" && wanted && wanted.expires_at !== SUSPENDED_EXPIRY && presentByKey.has(`suspension ${id}`))
+        notes.push(`the device ${name} stays suspended. To end that: arctic devices resume ${name}`);
+      if (type === "delegation" && wanted && wanted.client_id !== present?.settings.client_id)
+        notes.push("the client secret is not restored: arctic sign-in setup --client-secret-file FILE");
     }
   }
+  const subjects = [...wantedByKey.values()];
+  const steps = diff(state, {
+    subjects,
+    emptyGroups: state.isComplete ? unknownNames({ ...state, subjects }, changes) : [],
+  });
   // Keep a service that the operator may have recreated by hand for a site's new host.
   const isStandIn = ({ type, present, wanted }: Step) =>
     type === "service" && wanted === undefined && keptServices.has(String(present?.settings.name));
   const paired = withRecreatedPaired(steps.filter((step) => !isStandIn(step)));
-  const allowed = withoutRevokedKeys(paired, changes, { subjects, delegatedGroups }, keys);
+  const allowed = withoutRevokedKeys(paired, changes, state, keys);
   return { steps: inOrder(allowed.steps), notes: [...notes, ...allowed.notes], warnings: allowed.warnings };
+}
+
+function isUndoable(type: string, { isComplete = false }: State): boolean {
+  const resource = resourceOf(type);
+  if (resource === undefined || type === "revoked_key") return type === "service";
+  return isComplete || !(resource.isLock || type === "range" || type === "delegation");
+}
+
+/** Returns the names in the rules that select nothing, and that no undone change is about. They were empty groups. */
+function unknownNames(wanted: State, changes: readonly Change[]): string[] {
+  const access = accessIn(wanted);
+  const changed = new Set(changes.filter(({ type }) => type !== "rule").map(({ name }) => name));
+  const isUnknown = (name: string) => isName(name) && name !== ALL && access.select(name).addresses.length === 0;
+  return wanted.subjects.flatMap(selectorsOf).filter((name) => isUnknown(name) && !changed.has(name));
 }
 
 /** Reverts only the fields that the changes touched, because a peer also updates its own record. */

@@ -59,6 +59,8 @@ export function reachBetween(
 /** The part of a party that one side of a rule names. */
 interface Share {
   readonly sites: readonly Site[];
+  /** Whether the party is a group, and the side names only members of it, or other groups that they are in. */
+  readonly isForMembers: boolean;
   /** Whether the side names every host of the party. */
   readonly isWhole: boolean;
   /**
@@ -91,9 +93,14 @@ function sharesOn(side: "from" | "to", rules: readonly ResolvedRule[]): (party: 
       const named = party.members.flatMap(({ name }) => siteByName.get(name) ?? []);
       const sites = party.focus === undefined ? named : named.filter(partIn);
       if (sites.length === 0) continue;
-      const isWhole = party.members.every(({ name }) => whole.has(name));
+      // A rule for members is not a rule of their group, even if the group has no other members.
+      const isForMembers =
+        party.kind === "group" &&
+        party.focus === undefined &&
+        !rule[side].some(({ selector }) => selector === party.name);
+      const isWhole = !isForMembers && party.members.every(({ name }) => whole.has(name));
       const names = isWhole ? [] : (focusedNames(rule[side], party.focus) ?? serverNamesIn(rule[side], sites));
-      shares.set(rule, { sites, isWhole, names, partIn });
+      shares.set(rule, { sites, isWhole, isForMembers, names, partIn });
     }
     sharesByParty.set(party, shares);
     return shares;
@@ -124,13 +131,14 @@ function covered(side: readonly Selection[]): Set<string> {
 }
 
 function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach | undefined {
-  const allowing = [...asClient].flatMap(([rule, clients]) => {
+  const all = [...asClient].flatMap(([rule, clients]) => {
     const servers = asServer.get(rule);
     if (servers === undefined || carriedPair(clients.sites, servers.sites) === undefined) return [];
     const isForAll = clients.isWhole && servers.isWhole;
     return { rule, clients, servers, isForAll, hosts: hostsText(clients, servers) };
   });
-  const [first] = allowing;
+  const allowing = all.filter(({ clients, servers }) => !clients.isForMembers && !servers.isForMembers);
+  const first = allowing[0] ?? all[0];
   if (first === undefined) return undefined;
   const forAll = allowing.filter(({ isForAll }) => isForAll);
   const portsOf = (some: typeof allowing) =>
@@ -148,10 +156,15 @@ function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach |
   const named = [...Map.groupBy(isWhole ? [] : allowing, ({ hosts }) => hosts)].flatMap(([hosts, some]) =>
     hosts === undefined ? [] : `${portsOf(some)} ${hosts}`,
   );
+  const beyond = all.filter((one) => !allowing.includes(one) && portsOf([...forAll, one]) !== common);
+  const members = beyond
+    .flatMap(({ clients, servers }) => [clients, servers].filter(({ isForMembers }) => isForMembers))
+    .flatMap(({ sites }) => sites.map(({ name, device = name }) => device));
+  const exception = `${allowing.length === 0 ? `${portsOf(beyond)} only` : "more"} for ${shortened([...new Set(members)].sort()).join(", ")}`;
   return {
     isWhole,
-    text: [...general, ...shortened(named)].join("; "),
-    rules: allowing.map(({ rule }) => rule.name),
+    text: [...general, ...shortened(named), ...(beyond.length === 0 ? [] : [exception])].join("; "),
+    rules: all.map(({ rule }) => rule.name),
     services: [],
     samples: () => samplesOf(first.rule, first.clients, first.servers),
   };

@@ -1,23 +1,45 @@
-/** Turns the steps of a rollback that change networks, devices and rules into the changes of a change set. Pure. */
+/** Turns the planner's steps into the API's change sets. Pure. */
 
-import type { PolicyChange } from "@arctic/client/schema";
-import { clusterDomainIn } from "../resources/configuration.ts";
-import { requestOf, type Step } from "./steps.ts";
+import type { Device, PolicyChange } from "@arctic/client/schema";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import type { ResourceType } from "../resources/table.ts";
+import { RESOURCES } from "../resources/table.ts";
+import type { Step } from "./planner.ts";
+import { requestOf } from "./steps.ts";
 
 /** Services and peer settings belong to their peers, so they are not part of a change set. */
 export function isPolicyStep({ type }: Step): boolean {
   return type !== "peer" && type !== "service";
 }
 
+/** Returns the change set for the steps that concern the policy. */
+export function changesOf(steps: readonly Step[]): PolicyChange[] {
+  const withoutRenames = steps.filter(isPolicyStep).flatMap((step): Step[] => {
+    const { type, present, wanted } = step;
+    const isRename = type === "device" && present && wanted && present.settings.name !== wanted.name;
+    return isRename
+      ? [
+          { type, present },
+          { type, wanted, reinstates: true },
+        ]
+      : [step];
+  });
+  return withReplacementsJoined(withoutRenames.map(changeOfStep));
+}
+
 export function changeOfStep(step: Step): PolicyChange {
-  const { type, present, reinstates } = step;
-  if (type === "cluster_domain")
-    return { type, value: { domain: clusterDomainIn(step.wanted) }, if_match: present?.etag };
-  const { id: name, body } = requestOf(step);
-  const condition = present === undefined ? { if_new: true } : { if_match: present.etag };
-  if (type === "defaults") return { type: "device_defaults", value: body ?? {}, ...condition };
-  const reinstate = type === "device" && body !== undefined ? { reinstate: reinstates === true } : {};
-  return { type, name, value: body ?? null, ...condition, ...reinstate } as PolicyChange;
+  const { present, wanted, reinstates = false, emptyGroups } = step;
+  const { change: type, settingId, isLock, changeValueOf } = RESOURCES[step.type as ResourceType];
+  const { id: name, body = null } = requestOf(step);
+  const takesIfNew = !isLock && type !== "device_range" && type !== "cluster_domain";
+  return {
+    type,
+    ...(settingId === undefined && { name }),
+    value: changeValueOf ? changeValueOf(wanted) : body,
+    ...(present === undefined ? takesIfNew && { if_new: true } : !isLock && present.etag && { if_match: present.etag }),
+    ...(type === "device" && wanted && { reinstate: reinstates }),
+    ...(emptyGroups && { empty_groups: emptyGroups }),
+  } as PolicyChange;
 }
 
 /** Joins the deletion and the creation of one name, because a change set has only one change for each item. */
@@ -32,4 +54,20 @@ export function withReplacementsJoined(changes: readonly PolicyChange[]): Policy
     const others = group.filter((change) => change !== deletion);
     return others.map((change) => ({ ...change, if_new: undefined, if_match: deletion.if_match }));
   });
+}
+
+/** Returns the change that deletes a device. Only its gateway can delete an enrolled device, so that device loses its key. */
+export function deviceDeletion({ name, public_key, person }: Device): PolicyChange {
+  return person === undefined
+    ? { type: "device", name, value: null }
+    : { type: "revoked_key", name, value: { public_key } };
+}
+
+export function expiryChange(device: Device, expires_at: string | undefined): PolicyChange {
+  return {
+    type: "device",
+    name: device.name,
+    value: { ...fieldsOf(POLICY_FIELDS.device, device), expires_at },
+    if_match: device.etag,
+  };
 }

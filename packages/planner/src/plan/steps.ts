@@ -1,21 +1,14 @@
-/** The steps by which a rollback, or the replacement of a host, changes the configuration. Pure. */
+/** Orders and describes the steps of a plan. Pure. */
 
 import { withExplicitRemovals } from "@arctic/client/internal";
 import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
 import type { Peer } from "@arctic/client/schema";
-import { Access, type Device, type NamedServer, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
-import { placeholdersFor } from "../devices/enrolled.ts";
-import { type Configuration, clusterDomainIn, type Subject } from "../resources/configuration.ts";
+import { accessIn } from "../resources/access.ts";
+import type { Configuration } from "../resources/configuration.ts";
 import { grantsAccess } from "../resources/grants.ts";
-
-/** A step creates a subject if `present` is absent, and deletes the subject if `wanted` is absent. */
-export interface Step {
-  readonly type: string;
-  readonly present?: Subject | undefined;
-  readonly wanted?: Settings | undefined;
-  /** True if the step may give a device a revoked key. */
-  readonly reinstates?: boolean;
-}
+import { clusterDomainIn } from "../resources/table.ts";
+import type { Step } from "./planner.ts";
+import { apply, isChanging, rankOf, selectorsOf } from "./planner.ts";
 
 export interface Plan {
   readonly steps: readonly Step[];
@@ -23,84 +16,26 @@ export interface Plan {
   readonly notes: readonly string[];
 }
 
-/**
- * The order of steps. It matters because rules name networks, and a peer that becomes internal accepts no further
- * requests.
- */
-const ORDER = [
-  "delete rule",
-  "delete domain",
-  "delete server",
-  "delete device",
-  "delete failover",
-  "delete network",
-  "delete service",
-  "change network",
-  "create network",
-  "change failover",
-  "create failover",
-  "change device",
-  "create device",
-  "change server",
-  "create server",
-  "change domain",
-  "create domain",
-  "change rule",
-  "create rule",
-  "delete defaults",
-  "change defaults",
-  "create defaults",
-  "change service",
-  "create service",
-  "change peer",
-];
-
 /** Returns the steps that change something, in an order that the agents accept. */
 export function inOrder(steps: readonly Step[]): Step[] {
+  const isCreation = ({ present }: Step) => Number(present === undefined);
+  return withRulesRecreated(steps.filter(isChanging)).sort(
+    (a, b) => rankOf(a) - rankOf(b) || isCreation(a) - isCreation(b),
+  );
+}
+
+/** Deletes and recreates the rules that name a deleted network, so that the steps also succeed one by one. */
+export function withRulesRecreated(steps: readonly Step[]): Step[] {
   const deleted = steps
     .filter((step) => kindOf(step) === "delete network")
     .map(({ present }) => present?.settings.name);
-  const namesDeleted = ({ settings }: Subject) =>
-    [settings.from, settings.to].flat().some((name) => deleted.includes(name));
   return steps
-    .filter(isChanging)
-    .flatMap((step): Step | Step[] => {
-      const { type, present, wanted } = step;
-      const isInTheWay = type === "rule" && present && wanted && namesDeleted(present);
-      return isInTheWay
-        ? [
-            { type, present },
-            { type, wanted },
-          ]
-        : step;
+    .flatMap((step) => {
+      const { present, ...creation } = step;
+      const isInTheWay = present && step.wanted && selectorsOf(present).some((name) => deleted.includes(name));
+      return isInTheWay ? [{ type: step.type, present }, creation] : step;
     })
-    .sort((a, b) => ORDER.indexOf(kindOf(a)) - ORDER.indexOf(kindOf(b)));
-}
-
-export function isChanging({ present, wanted }: Step): boolean {
-  if (present === undefined || wanted === undefined) return (present ?? wanted) !== undefined;
-  return differencesOf(present.settings, wanted, String).length > 0;
-}
-
-/** Returns the networks, devices, servers and rules that exist after the steps. */
-export function accessAfter(
-  { subjects, delegatedGroups }: Omit<Configuration, "peers">,
-  steps: readonly Step[],
-): Access {
-  const replaced = new Set(steps.map(({ present }) => present));
-  const settingsOf = <T>(wantedType: string) =>
-    [
-      ...subjects
-        .filter((subject) => subject.type === wantedType && !replaced.has(subject))
-        .map(({ settings }) => settings),
-      ...steps.filter(({ type }) => type === wantedType).flatMap(({ wanted }) => wanted ?? []),
-    ] as T[];
-  const ofDevices = settingsOf<Device>("device").flatMap(networksOfDevice);
-  return new Access(
-    [...settingsOf<Network>("network"), ...ofDevices, ...placeholdersFor(delegatedGroups, settingsOf<Rule>("rule"))],
-    settingsOf<Rule>("rule"),
-    settingsOf<NamedServer>("server"),
-  );
+    .sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 function kindOf({ type, present, wanted }: Step): string {
@@ -110,6 +45,8 @@ function kindOf({ type, present, wanted }: Step): string {
 /** Returns one line that describes a step and what it changes. */
 export function stepText(step: Step, peers: readonly Peer[]): string {
   if (step.type === "cluster_domain") return `set the cluster domain to ${clusterDomainIn(step.wanted)}`;
+  if (step.type === "suspension" && step.wanted) return `suspend ${step.wanted.name}`;
+  if (step.type === "block" && step.wanted) return `block ${step.wanted.name}`;
   return `${kindOf(step)} ${(step.present?.settings ?? step.wanted)?.name}: ${fieldsOf(step, peers).join(", ")}`;
 }
 
@@ -122,7 +59,7 @@ export interface StepDetails {
 }
 
 export function detailsOf(steps: readonly Step[], { peers, ...present }: Configuration): StepDetails[] {
-  const access = accessAfter(present, steps);
+  const access = accessIn(apply(present, steps));
   return steps.map((step) => {
     const { type, present, wanted } = step;
     // Treat a service that awaits approval as new, because the write approves it.

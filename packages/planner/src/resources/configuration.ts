@@ -1,58 +1,14 @@
 /** The cluster's current configuration, in the form that the history uses for earlier configurations. Pure. */
 
 import type { Settings } from "@arctic/client/portable";
-import type { ClusterDomain, Peer } from "@arctic/client/schema";
-import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
-import { DEFAULTS_FIELDS, POLICY_FIELDS } from "@arctic/core/internal";
+import type { AccessStatus, Peer, Service } from "@arctic/client/schema";
 import { successorNameIn } from "../compat/old-revocations.ts";
-import type { ClusterView } from "../problems/cluster-problems.ts";
+import type { State } from "./state.ts";
+import { subjectOf } from "./state.ts";
 
-/** A peer, a service, a network or a rule. Networks and rules have their first name as their id. */
-export interface Subject {
-  readonly type: string;
-  readonly id: string;
-  readonly settings: Settings;
-  readonly etag?: string | undefined;
-  /** True for a service that waits for an approval. */
-  readonly isBlocked?: boolean;
-}
-
-export interface Configuration {
-  readonly subjects: readonly Subject[];
+export interface Configuration extends State {
   /** Includes the peers that left or were revoked. */
   readonly peers: readonly Peer[];
-  /** The groups of people who sign in. The delegation and enrolled devices are not subjects, so no plan changes them. */
-  readonly delegatedGroups?: readonly string[] | undefined;
-}
-
-const FILE_SETTINGS = Object.keys(DEFAULTS_FIELDS);
-
-const FIELDS = {
-  peer: ["name", "description", "addresses", "api_access", "role", "dashboard", "is_relay"],
-  service: [
-    "name",
-    "source_peer_id",
-    "target_peer_id",
-    "requires_interface",
-    "desired_ipv4_cidr",
-    "desired_ipv6_cidr",
-    "interface_parent",
-    "fully_transparent",
-    "bandwidth_limit_mbps",
-    "routes",
-  ],
-  network: ["name", ...Object.keys(POLICY_FIELDS.network)],
-  device: ["name", ...Object.keys(POLICY_FIELDS.device)],
-  defaults: ["name", ...FILE_SETTINGS],
-  failover: ["name", "public_key", "peer_ids"],
-  rule: ["name", ...Object.keys(POLICY_FIELDS.rule)],
-  server: ["name", ...Object.keys(POLICY_FIELDS.server)],
-  domain: ["name", ...Object.keys(POLICY_FIELDS.domain)],
-};
-
-/** Returns the fields of an item that an operator can set. */
-export function settingsOf(type: keyof typeof FIELDS, item: object): Settings {
-  return Object.fromEntries(FIELDS[type].map((field) => [field, (item as Settings)[field]]));
 }
 
 /** Whether the peer has left the cluster or was revoked. Both are permanent. */
@@ -65,78 +21,27 @@ export function isAgent(peer: Pick<Peer, "state" | "is_follower">): boolean {
   return !isEnded(peer) && peer.is_follower !== true;
 }
 
-export function configurationOf({
-  peers,
-  services,
-  networks,
-  rules,
-  devices = [],
-  deviceDefaults = {},
-  failovers = [],
-  servers = [],
-  domains = [],
-  clusterDomain,
-  access,
-}: ClusterView & {
-  readonly deviceDefaults?: Settings | undefined;
-  readonly clusterDomain?: ClusterDomain | undefined;
-}): Configuration {
-  const subjectOf = (type: keyof typeof FIELDS, id: string, item: Settings): Subject => {
-    const settings = settingsOf(type, item);
-    return { type, id, settings, etag: item.etag as string | undefined };
-  };
+/** Adds the peers and the services to the policy. */
+export function withMembers(policy: State, { peers, services, access }: Members): Configuration {
   const subjects = [
     ...peers
       .filter((peer) => !isEnded(peer))
-      .map((peer) => subjectOf("peer", peer.id, { ...peer, role: peer.entry?.role ?? "none" })),
+      .map((peer) => subjectOf("peer", { ...peer, role: peer.entry?.role ?? "none" })),
     ...services.map((service) => {
       const routes = service.routes.map(({ route_id: _, ...route }) => route);
       const isBlocked = access?.requires_approval === true && service.approval === "missing";
-      return { ...subjectOf("service", service.id, { ...service, routes }), isBlocked };
+      return { ...subjectOf("service", { ...service, routes }), isBlocked };
     }),
-    ...networks.map((network) => subjectOf("network", network.first_name ?? network.name, network)),
-    ...defaultsSubjects(deviceDefaults),
-    ...devices.flatMap((device) => (device.person === undefined ? subjectOf("device", device.name, device) : [])),
-    ...failovers.map((failover) => subjectOf("failover", failover.name, failover)),
-    ...clusterDomainSubjects(clusterDomain?.domain, clusterDomain?.etag),
-    ...servers.map((server) => subjectOf("server", server.name, server)),
-    ...domains.map((domain) => subjectOf("domain", domain.name, domain)),
-    ...rules.map((rule) => subjectOf("rule", rule.name, rule)),
+    ...policy.subjects,
   ];
-  return { subjects, peers, delegatedGroups: access?.delegated_groups };
+  return { ...policy, subjects, peers };
 }
 
-/** Returns the device defaults as a single subject, or no subject if no default is set. */
-export function defaultsSubjects(defaults: object): Subject[] {
-  const { etag } = defaults as { readonly etag?: string };
-  const settings = settingsOf("defaults", { ...defaults, name: "of devices" });
-  const isSet = FILE_SETTINGS.some((field) => settings[field] !== undefined);
-  return isSet ? [{ type: "defaults", id: "device-defaults", settings, etag }] : [];
+interface Members {
+  readonly peers: readonly Peer[];
+  readonly services: readonly Service[];
+  readonly access?: AccessStatus | undefined;
 }
-
-/** Returns the cluster domain as a single subject, or no subject if it is the default. */
-export function clusterDomainSubjects(name: string = DEFAULT_CLUSTER_DOMAIN, etag?: string): Subject[] {
-  return name === DEFAULT_CLUSTER_DOMAIN
-    ? []
-    : [{ type: "cluster_domain", id: "cluster-domain", settings: { name }, etag }];
-}
-
-/** Returns the cluster domain that the settings of its subject stand for. */
-export function clusterDomainIn(settings: Settings | undefined): string {
-  return String(settings?.name ?? DEFAULT_CLUSTER_DOMAIN);
-}
-
-/** The types of subjects that a change set can change. */
-export const POLICY_TYPES: readonly string[] = [
-  "network",
-  "device",
-  "failover",
-  "defaults",
-  "rule",
-  "server",
-  "domain",
-  "cluster_domain",
-];
 
 /** Returns the peers that a service or a network depends on. */
 export function peersIn({ source_peer_id, target_peer_id, peer_id, peer_ids = [] }: Settings): string[] {

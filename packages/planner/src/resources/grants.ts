@@ -29,6 +29,12 @@ export function grantsAccess(type: string, before: Settings | undefined, after: 
   switch (type) {
     case "device":
       return before === undefined || deviceGrants(before, after);
+    case "delegation":
+      return before === undefined || delegationGrants(before, after);
+    case "range":
+    case "suspension":
+    case "revoked_key":
+    case "block":
     case "defaults":
     case "cluster_domain":
       return false;
@@ -87,6 +93,14 @@ function deviceGrants(before: Settings, after: Settings): boolean {
     endOfDevice(after) > endOfDevice(before) ||
     hasNewItem(before.groups, after.groups) ||
     hasLargerLan
+  );
+}
+
+function delegationGrants(before: Settings, after: Settings): boolean {
+  return (
+    ["issuer", "client_id", "range"].some((field) => after[field] !== before[field]) ||
+    ["devices_per_person", "lease_seconds"].some((field) => Number(after[field]) > Number(before[field])) ||
+    ["groups", "peer_ids"].some((field) => hasNewItem(before[field], after[field]))
   );
 }
 

@@ -2,7 +2,14 @@
 
 import { type DeviceInput, type PolicyChange, type RevokedKey, valueOfDevice } from "@arctic/client/schema";
 import { bytesFromBase64url, type PeerId } from "@arctic/core";
-import { type Device, deviceVersionsIn, freeAddress, networksOfDevice, type Policy } from "@arctic/core/access";
+import {
+  type Device,
+  deviceVersionsIn,
+  freeAddress,
+  networksOfDevice,
+  type Policy,
+  SUSPENDED_EXPIRY,
+} from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import {
@@ -22,12 +29,14 @@ import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { checkAddresses, type Planned, type Scene } from "./planned.ts";
+import { suspensionAfter } from "./suspensions.ts";
 
 /** @param draft the set's other edits */
 export function planDevices(
   scene: Scene,
   changes: readonly Requested<"device">[],
   draft: Draft,
+  suspensions: readonly Requested<"suspension">[],
 ): (Planned & Edit<Device>)[] {
   const { peer, policy, joining } = scene;
   for (const { name } of changes) refuseIfEnrolled(peer, name);
@@ -41,6 +50,7 @@ export function planDevices(
   const renamed = new Set(paired.filter(({ change }) => change.value !== null).map(({ before }) => before));
   const gone = deleted.filter((device) => !renamed.has(device)).map((before) => ({ before }));
   const newAddress = addressAllocator(scene, changes, { ...draft, devices: gone });
+  const suspendsByName = new Map(suspensions.map(({ name, value }) => [name, value !== null]));
   const keysInUse = new Set(policy.devices.map(({ public_key }) => public_key));
 
   return paired.map(({ change, before }) => {
@@ -56,9 +66,15 @@ export function planDevices(
     if (gateway !== undefined) throw new Problem("CONFLICT", faultText(gateway));
     for (const { cidr } of networksOfDevice(after)) checkAddresses(cidr);
     const renames = before?.name === name ? undefined : before;
-    if (renames === undefined && !needsWrite({ policy }, `device:${name}`, before && signedPartOf(before), value))
-      return { change, before, after, facts: undefined };
-    const facts = { address, had_network, issued_file: renames && issuedFileOf(policy, renames) };
+    const suspension = suspensionAfter(scene, before, after, suspendsByName.get(name));
+    const stored = policy.suspensions.get(input.public_key) ?? before;
+    const signed = suspension ? { ...value, expires_at: SUSPENDED_EXPIRY } : value;
+    const isWritten =
+      renames !== undefined ||
+      (suspension && suspension.expires_at !== stored?.expires_at) ||
+      needsWrite({ policy }, `device:${name}`, before && signedPartOf(before), signed);
+    if (!isWritten) return { change, before, after, facts: undefined };
+    const facts = { address, had_network, suspension, issued_file: renames && issuedFileOf(policy, renames) };
     const reinstates = isReinstated || keysInUse.has(input.public_key);
     return { change, before, after, facts, reinstates, renames: renames?.name };
   });

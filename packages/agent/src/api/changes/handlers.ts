@@ -2,10 +2,13 @@
 
 import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
 import type { PeerId, SignedRecord } from "@arctic/core";
+import type { State } from "@arctic/planner";
+import { apply, resourceOf } from "@arctic/planner";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
+import { effectsAt, stateOfPolicy, stepsOfPlan } from "./effects.ts";
 import type { Requested } from "./items.ts";
 import { announcementsFor, planChanges } from "./plan.ts";
 import { signedSetOf, type Unsigned, unsignedSetOf } from "./signed-set.ts";
@@ -14,7 +17,8 @@ import { undoneBy } from "./undoes.ts";
 export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
   checkChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
-    return reply(validated(call, call.body.joining, []).outcome);
+    const { outcome, before, after } = validated(call, call.body.joining, []);
+    return reply({ ...outcome, effects: effectsAt(call.peer(), before, after, call.context.clock.now()) });
   },
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
@@ -31,7 +35,7 @@ function validated(
   call: Call<"applyChanges"> | Call<"checkChanges">,
   joining: readonly PeerId[] | undefined,
   signed: readonly SignedRecord[],
-): { outcome: ChangeSetOutcome; unsigned: Unsigned } {
+): { outcome: ChangeSetOutcome; unsigned: Unsigned; before: State; after: State } {
   const peer = call.peer();
   const changes = call.body.changes.map((change): Requested => {
     const { if_match, if_new } = change as { readonly if_match?: string; readonly if_new?: boolean };
@@ -41,10 +45,18 @@ function validated(
   const changed = plan.planned.filter(({ facts }) => facts !== undefined);
   if (changed.some(({ change }) => !removesAccess(change)))
     checkLicense(peer, { license: "needed", effect: "write" }, call.caller);
-  const outcome = { changed: changed.length, undoes: undoneBy(peer, plan.draft, call.context.clock.now()) };
-  return { outcome, unsigned: unsignedSetOf(peer, plan) };
+  const before = stateOfPolicy(peer.policy);
+  const steps = stepsOfPlan(before, plan.planned);
+  const after = apply(before, steps);
+  const revision = "revision" in call.body ? call.body.revision : undefined;
+  const undoes = undoneBy(peer, steps, after, {
+    client: call.caller?.clientId,
+    revision,
+    now: call.context.clock.now(),
+  });
+  return { outcome: { changed: changed.length, undoes }, unsigned: unsignedSetOf(peer, plan), before, after };
 }
 
 function removesAccess({ type, value }: PolicyChange): boolean {
-  return type === "block" ? value !== null : value === null || type === "revoked_key";
+  return resourceOf(type)?.isLock ? value !== null : value === null;
 }

@@ -3,7 +3,9 @@
 import { type PolicyChange, valueOfDefaults } from "@arctic/client/schema";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
+import { isResumingBatch } from "@arctic/core/internal";
 import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
+import { signsSuspensions } from "../../compat/old-callers.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
@@ -17,8 +19,9 @@ import { planClusterDomain, planDomains, planServers } from "./names.ts";
 import { planNetworks, planRules } from "./networks.ts";
 import { checkAddresses, type Planned, type Scene } from "./planned.ts";
 import { planBlocks, planDelegation } from "./sign-in.ts";
+import { planSuspensions } from "./suspensions.ts";
 
-type Request = Pick<Call<"applyChanges">, "peer" | "context">;
+type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller">;
 
 interface Extras {
   readonly joining?: readonly PeerId[] | undefined;
@@ -47,14 +50,16 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   const [clusterDomain] = onlyOne(ofType("cluster_domain")).map((change) => planClusterDomain(policy, change));
   const withoutDevices = { ...emptyDraft(peer), networks, rules, range, servers, domains, clusterDomain };
   const hasDevices = changes.some(({ type }) => type === "device");
-  const devices = hasDevices ? planDevices(scene, ofType("device"), withoutDevices) : [];
+  const devices = hasDevices ? planDevices(scene, ofType("device"), withoutDevices, ofType("suspension")) : [];
+  const suspensions = planSuspensions(scene, ofType("suspension"), ofType("device"));
   const revokedKeys = planRevokedKeys(scene, ofType("revoked_key"), devices);
   const moved = devices.filter(({ before, after }) => before?.peer_id !== after?.peer_id);
   const failovers = planFailovers(scene, ofType("failover"), untouched(policy.allDevices, moved));
   const [delegation] = onlyOne(ofType("delegation")).map((change) => planDelegation(scene, change, withoutDevices));
   const ofPeople = [delegation ?? [], planBlocks(scene, ofType("block"))].flat();
 
-  const draft = { ...withoutDevices, devices, delegation, gateways: gatewaysIn(peer.planSource()) };
+  const emptyGroups = [...policy.groupsInRules, ...ofType("rule").flatMap(({ empty_groups = [] }) => empty_groups)];
+  const draft = { ...withoutDevices, devices, delegation, emptyGroups, gateways: gatewaysIn(peer.planSource()) };
   const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
   for (const mistakes of [mistakesIn(draft), inheritedRules(draft, versions)])
     for (const { code, message } of mistakes) throw new Problem(code, message);
@@ -66,6 +71,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
     range ?? [],
     defaults,
     devices,
+    suspensions,
     revokedKeys,
     failovers,
     ofPeople,
@@ -74,7 +80,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   return { planned: changes.map((change) => byChange.get(change) as Planned), draft };
 }
 
-function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = () => [] }: Extras): Scene {
+function sceneOf({ peer: getPeer, context, caller }: Request, { joining = [], signed = () => [] }: Extras): Scene {
   const peer = getPeer();
   let invited: ReadonlySet<string> | undefined;
   return {
@@ -85,6 +91,8 @@ function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = (
       invited ??= new Set(openTickets(peer, context.tickets, context.clock.now()).tickets.map(({ id }) => id));
       return invited;
     },
+    signsSuspensions: () => signsSuspensions(signed()),
+    isResuming: isResumingBatch(caller?.batch),
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
   };
 }
@@ -95,7 +103,7 @@ function onlyOne<T extends Requested>(changes: readonly T[]): readonly T[] {
 }
 
 function planRange({ deviceRange: before }: Policy, change: Requested<"device_range">): Planned & Edit<string> {
-  const { cidr: after } = change.value;
+  const after = change.value?.cidr;
   checkAddresses(after);
   return { change, before, after, facts: before === after ? undefined : {} };
 }

@@ -18,6 +18,10 @@ export interface Scene {
   readonly joining: ReadonlySet<PeerId>;
   /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
   readonly signedDevices: () => readonly Device[];
+  /** False if the caller has signed its records without the suspension that the agent asked for. */
+  readonly signsSuspensions: () => boolean;
+  /** Whether the caller's command is a resumption. */
+  readonly isResuming: boolean;
 }
 
 /** A valid change. */

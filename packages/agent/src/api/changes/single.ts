@@ -8,12 +8,13 @@ import type { Requested } from "./items.ts";
 import { planChanges } from "./plan.ts";
 import type { Planned } from "./planned.ts";
 
-type Request = Pick<Call<"applyChanges">, "peer" | "context" | "conditions" | "attachedDecision" | "decide">;
+type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecision" | "decide">;
 
 /** Validates and stores one change. Throws Problem if the change is refused, or if the caller must sign it first. */
 export function enactChange(call: Request, change: PolicyChange): void {
   const requested: Requested = { ...change, conditions: call.conditions };
-  const signed = () => [call.attachedDecision("policy") ?? []].flat();
+  // The second record of a device may be its suspension.
+  const signed = () => [0, 1].flatMap((position) => call.attachedDecision("policy", position) ?? []);
   const [planned] = planChanges(call, [requested], { signed }).planned as [Planned];
   if (planned.facts === undefined) return;
   const { tickets } = call.context;

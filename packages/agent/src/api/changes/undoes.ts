@@ -1,86 +1,97 @@
-/** Finds the deletions and restrictions that somebody made by hand, and that a change set would undo. */
+/** Finds the deletions and restrictions that a change set would undo, and that its author may not know of. */
 
 import type { Settings } from "@arctic/client/portable";
 import type { UndoneChange } from "@arctic/client/schema";
-import { isJsonObject, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
-import { Access, type Network, policySubjectOf, withNames } from "@arctic/core/access";
-import { delegatedGroups } from "@arctic/core/internal";
 import {
-  batchFrom,
-  type Draft,
-  delegationAfter,
-  type Edit,
-  grantsAccess,
-  itemsAfter,
-  networksToEnforce,
-  placeholdersFor,
-} from "@arctic/planner";
+  isJsonObject,
+  type LiveRecord,
+  msFromRfc3339,
+  type OperatorKeyId,
+  rfc3339FromMs,
+  versionAt,
+} from "@arctic/core";
+import type { Rule } from "@arctic/core/access";
+import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
+import type { State, Step } from "@arctic/planner";
+import { accessIn, batchFrom, grantsAccess, recordSubjectOf, resourceOf, settingsOfDelegation } from "@arctic/planner";
+import { memoized } from "../../devices/memoized.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 
 /** A deletion stays on record for good, but after this time it is no news to the author of a file. */
 const RECENT_MS = 30 * 86_400_000;
 
-type Item = Pick<Network, "name" | "first_name">;
+interface Author {
+  readonly client: string | undefined;
+  /** The revision from which the author's file was exported. */
+  readonly revision: string | undefined;
+  readonly now: number;
+}
 
-export function undoneBy({ policy, node }: LocalPeer, draft: Draft, now: number): UndoneChange[] {
+export function undoneBy(
+  { policy, node }: LocalPeer,
+  steps: readonly Step[],
+  after: State,
+  author: Author,
+): UndoneChange[] {
   const records = node.registry.live("policy").filter(({ body }) => body.for_device !== true);
-  const since = records
-    .filter(isOfComposeApply)
-    .reduce((latest, { version }) => Math.max(latest, versionAt(version)), now - RECENT_MS);
+  const clientOf = ({ owner }: LiveRecord) => node.cluster.clients.key(owner as OperatorKeyId)?.clientId;
+  const applied = records.filter(isOfComposeApply);
+  // A pipeline knows what it has applied itself. It knows of a colleague's apply only through a later export.
+  const knownUntil = Math.max(
+    author.now - RECENT_MS,
+    latestOf(applied.filter((record) => clientOf(record) === author.client)),
+    Math.min(latestOf(applied), msFromRfc3339(author.revision ?? "") ?? 0),
+  );
   const bySubject = Map.groupBy(records, ({ id }) => policySubjectOf(id));
   const authors = clientNames(node);
   const presentNames = new Map(policy.networks.map(({ name, first_name = name }) => [first_name, name]));
-  let access: Access | undefined;
+  const access = memoized((state: State) => accessIn(state));
 
-  const undone = (type: string, { before, after }: Edit<Item>): UndoneChange[] => {
-    if (after === undefined) return [];
-    const { name } = after;
-    const subject = `${type}:${(before ?? after).first_name ?? (before ?? after).name}`;
-    const record = policy.recordOf(subject);
-    const author = record && node.cluster.clients.key(record.owner as OperatorKeyId)?.clientId;
-    if (record === undefined || author === undefined || versionAt(record.version) <= since) return [];
-    const grants = (settings: object) => {
-      if (access === undefined) {
-        const rules = itemsAfter(policy.rules, draft.rules);
-        const people = placeholdersFor(delegatedGroups(delegationAfter(draft)), rules);
-        access = new Access([...networksToEnforce(draft), ...people], rules, itemsAfter(policy.servers, draft.servers));
-      }
-      return grantsAccess(type, before as Settings, { ...settings, name }, access);
+  return steps.flatMap(({ type, present, wanted }): UndoneChange[] => {
+    if (wanted === undefined || resourceOf(type)?.isLock) return [];
+    const name = String(wanted.name);
+    const subject = recordSubjectOf(type, present?.id ?? name);
+    const latest = policy.recordOf(subject);
+    if (latest === undefined || versionAt(latest.version) <= knownUntil) return [];
+    const grants = (from: Settings | undefined, to: Settings | undefined) =>
+      to && grantsAccess(type, from, to, access(after));
+    if (!grants(present?.settings, wanted) && (present !== undefined || resourceOf(type)?.settingId)) return [];
+
+    const settingsIn = (record: LiveRecord | undefined): Settings | undefined => {
+      const value = record?.body.value;
+      if (!isJsonObject(value) || !isSameShape(value, latest)) return undefined;
+      if (type === "delegation") return settingsOfDelegation(value as never);
+      // No change set ends a suspension by accident, so a suspension does not count here.
+      const expires_at = value.expires_at === SUSPENDED_EXPIRY ? present?.settings.expires_at : value.expires_at;
+      return { ...(type === "rule" ? withNames(value as never as Rule, presentNames) : value), name, expires_at };
     };
-    if (before !== undefined) {
-      const earlier = valueBefore(record, bySubject.get(subject) ?? []);
-      const wasRestricted = earlier && grants("from" in earlier ? withNames(earlier as never, presentNames) : earlier);
-      if (!wasRestricted || !grants(after)) return [];
-    }
+    const versions = (bySubject.get(subject) ?? []).sort((a, b) => a.version - b.version);
+    const isRestriction = (record: LiveRecord, at: number) => {
+      const own = settingsIn(record);
+      return own && versionAt(record.version) > knownUntil && grants(own, settingsIn(versions[at - 1]));
+    };
+    const record = present === undefined ? latest : versions.findLast(isRestriction);
+    const changed_by = record && clientOf(record);
+    if (record === undefined || changed_by === undefined) return [];
     const changed_at = rfc3339FromMs(versionAt(record.version));
-    const action = before === undefined ? "deleted" : "restricted";
-    return [{ type, name, action, changed_at, changed_by: author, changed_by_name: authors.get(author) }];
-  };
-  const editsByType = {
-    network: draft.networks,
-    device: draft.devices,
-    server: draft.servers,
-    domain: draft.domains,
-    rule: draft.rules,
-  };
-  return Object.entries(editsByType).flatMap(([type, edits]) => edits.flatMap((edit) => undone(type, edit)));
+    const action = present === undefined ? "deleted" : "restricted";
+    return [{ type, name, action, changed_at, changed_by, changed_by_name: authors.get(changed_by) }];
+  });
+}
+
+/** Returns the date of the latest record, or 0. */
+export function latestOf(records: readonly LiveRecord[]): number {
+  return records.reduce((latest, { version }) => Math.max(latest, versionAt(version)), 0);
 }
 
 function isOfComposeApply(record: LiveRecord): boolean {
   return batchFrom((record as { readonly batch?: unknown }).batch)?.command === "compose apply";
 }
 
-/** Returns the value of the subject's version before this record, if this peer holds it. */
-function valueBefore(record: LiveRecord, versions: readonly LiveRecord[]): object | undefined {
-  const earlier = versions.filter(({ version }) => version < record.version).sort((a, b) => a.version - b.version);
-  const value = earlier.at(-1)?.body.value;
-  return isJsonObject(value) && isSameShape(value, record) ? value : undefined;
-}
-
 /** A record's body is not validated when it is stored, so an earlier version may lack a list. */
 function isSameShape(value: Readonly<Record<string, unknown>>, { body }: LiveRecord): boolean {
-  const lists = ["from", "to", "groups", "peer_ids", "addresses"].filter(
+  const lists = ["from", "to", "groups", "peer_ids", "addresses", "gateways"].filter(
     (field) => isJsonObject(body.value) && field in body.value,
   );
   return lists.every((field) => Array.isArray(value[field]));

@@ -3,7 +3,7 @@
 import type { Settings } from "@arctic/client/portable";
 import { isTombstone, type LiveRecord, type PeerId, type SignedRecord, subjectOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { POLICY_TYPES } from "@arctic/planner";
+import { recordSubjectOf, resourceOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { ENROLMENT_TYPES, recordBehindEnrolment } from "./people.ts";
 
@@ -30,7 +30,7 @@ export function causeOf(difference: Difference, peer: LocalPeer, arrived: readon
   const record = recordBehind(difference, peer, arrived);
   if (record !== undefined) return { record, revoked: record.kind === "revocation" ? subjectOf(record.id) : undefined };
   // Apart from a revocation, only a license can void what an operator has signed.
-  const isVoided = arrived !== undefined && POLICY_TYPES.includes(difference.type);
+  const isVoided = arrived !== undefined && resourceOf(difference.type) !== undefined;
   return { record, revoked: isVoided ? "license" : undefined };
 }
 
@@ -71,10 +71,12 @@ function recordBehind(
   if (ENROLMENT_TYPES.includes(type)) return recordBehindEnrolment(settings, arrived) ?? revocation;
   if (type === "rule") return newlyInForce(`rule:${id}`, `proxy:${id}`) ?? rename ?? indirect(`rule:${id}`);
   if (type === "network") return newlyInForce(`network:${id}`, `name:${id}`) ?? indirect(`network:${id}`);
-  if (["device", "failover", "server", "domain", "block"].includes(type))
-    return newlyInForce(`${type}:${id}`) ?? indirect(`${type}:${id}`);
-  if (["setting", "range", "defaults", "cluster_domain", "delegation"].includes(type))
-    return newlyInForce(`setting:${id}`) ?? revocation;
+  const suspension = `suspension:${settings.public_key}`;
+  if (type === "suspension") return newlyInForce(suspension) ?? indirect(suspension);
+  if (type === "device") return newlyInForce(`device:${id}`, suspension) ?? indirect(`device:${id}`);
+  if (type === "setting") return newlyInForce(`setting:${id}`) ?? revocation;
+  if (resourceOf(type) !== undefined)
+    return newlyInForce(recordSubjectOf(type, id)) ?? indirect(recordSubjectOf(type, id));
   if (type === "peer" && action === "created") return decision("admission", id) ?? record;
   if (type === "client" && action === "changed") return arrived?.findLast(({ kind }) => kind === "rotation");
   if (action !== "deleted") return record;

@@ -17,20 +17,8 @@ export function hasPeople({ kind, id }: SignedRecord): boolean {
 
 /** The devices of a blocked person stay subjects, because the block is the only change. */
 export function signInSubjects(peer: LocalPeer): { type: string; id: string; settings: Settings }[] {
-  const { delegation, blocks, people } = peer.policy;
-  const ofBlocks = blocks.map(({ name, description }) => ({ type: "block", id: name, settings: { description } }));
-  if (delegation === undefined) return ofBlocks;
-  const { changed_at: _, changed_by: __, gateways, groups, ...terms } = delegation;
-  const settings = {
-    name: "of sign-in",
-    ...terms,
-    peer_ids: gateways.map(({ peer_id }) => peer_id),
-    pages: gateways.map(({ url }) => url),
-    groups: groups.map(({ group, claim, value }) => (claim === undefined ? group : `${group}(${claim}=${value})`)),
-  };
+  const { people } = peer.policy;
   return [
-    { type: "delegation", id: "sign-in", settings },
-    ...ofBlocks,
     ...people.map(({ id, name, peer_id, groups }) => ({
       type: "person",
       id: `${id}@${peer_id}`,

@@ -1,7 +1,7 @@
 /** Writes the history. Whenever records arrive, it compares the cluster's configuration with the previous one. */
 
 import { createHash } from "node:crypto";
-import { differencesOf, type Settings, settingsText } from "@arctic/client/portable";
+import { differencesOf, type Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
 import {
   isId,
@@ -15,7 +15,9 @@ import {
   versionAt,
 } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { batchFrom, clusterDomainIn } from "@arctic/planner";
+import { isEnrolledName } from "@arctic/core/internal";
+import type { Described } from "@arctic/planner";
+import { batchFrom, sentenceOf } from "@arctic/planner";
 import type { HistoryStore } from "../../history/history-store.ts";
 import type { Clock } from "../../host/clock.ts";
 import { type Log, messageOf } from "../../host/log.ts";
@@ -156,11 +158,12 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
   const head = headOf(`${key} ${record?.signature ?? `${subject?.settings} ${scene.before.get(key)}`}`, record, scene);
   if (action === "created" && Date.parse(head.at) < Math.min(scene.since, scene.now)) return undefined;
   const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : (scene.clientNames.get(text) ?? text));
-  const details = before && after ? differencesOf(before, after, nameOf) : settingsText(after ?? before ?? {}, nameOf);
+  const isSame = before && after && differencesOf(before, after, nameOf).length === 0;
+  if (type === "suspension" && !isOwnEntry(id, before, after, scene)) return undefined;
   const isAutomatic =
     head.by === undefined &&
     differencesOf({ ...before, addresses: [] }, { ...after, addresses: [] }, String).length === 0;
-  if (action === "changed" && (details.length === 0 || isAutomatic)) return undefined;
+  if (action === "changed" && (isSame || isAutomatic)) return undefined;
   const name = String((after ?? before)?.name ?? scene.clientNames.get(id) ?? id);
   const change = { ...head, type, subject_id: id, name, action, before, after, revoked } as const;
   const { policy } = scene.peer;
@@ -173,7 +176,7 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
   const described = {
     ...change,
     ...(proxy === false && { before: restorable, was_unproxied: true }),
-    summary: summaryOf(change, details, record, nameOf),
+    summary: summaryOf(change, record, nameOf),
     ...(isBlocked ? { was_blocked: true } : {}),
   };
   return asSignInChange(described, record, scene.peer);
@@ -250,26 +253,26 @@ function peerName(id: string, { peer, before }: Scene): string {
   return peer.nameOf(id as PeerId) || String(settingsFrom(before.get(`peer ${id} `))?.name ?? id);
 }
 
+/** The entry of an operator's device already says that it was suspended or resumed, and a deleted device was not resumed. */
+function isOwnEntry(
+  device: string,
+  before: Settings | undefined,
+  after: Settings | undefined,
+  { peer }: Scene,
+): boolean {
+  if (before && after) return before.expires_at !== after.expires_at;
+  return isEnrolledName(device) && !peer.policy.suspensions.has(String(before?.public_key));
+}
+
 function summaryOf(
-  {
-    type,
-    subject_id,
-    name,
-    action,
-    after,
-    revoked,
-  }: Pick<Change, "type" | "subject_id" | "name" | "action" | "after" | "revoked">,
-  details: readonly string[],
+  change: Described & Pick<Change, "subject_id" | "revoked">,
   cause: SignedRecord | undefined,
   nameOf: (id: string) => string,
 ): string {
+  const { type, subject_id, name, action, revoked } = change;
   if (revoked === subject_id && cause !== undefined && !isTombstone(cause))
     return `revoked ${type} ${name}: ${cause.body.reason}`;
   if (revoked === "license") return `${action} ${type} ${name}, because the license has revoked its author`;
   if (revoked !== undefined) return `${action} ${type} ${name}, because ${nameOf(revoked)} was revoked`;
-  if (type === "cluster_domain") return `set the cluster domain to ${clusterDomainIn(after)}`;
-  if (type === "setting")
-    return action === "created" ? "required approvals for services" : "no longer required approvals";
-  if (type === "peer" && action !== "changed") return `${action === "created" ? "added" : "removed"} peer ${name}`;
-  return `${action} ${type} ${name}: ${details.join(", ")}`;
+  return sentenceOf(change, nameOf);
 }

@@ -3,8 +3,9 @@
 import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Authored, type Policy } from "@arctic/core/access";
-import { clusterDomainSubjects, defaultsSubjects } from "@arctic/planner";
+import { APPROVALS_REQUIRED, type Policy } from "@arctic/core/access";
+import { knownDevicesOf, RESOURCE_TYPES, subjectsIn } from "@arctic/planner";
+import { listsOf } from "../../network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
@@ -27,20 +28,9 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   service: "services.read",
   approval: "services.read",
   setting: "services.read",
-  network: "access.read",
-  device: "access.read",
-  failover: "access.read",
-  range: "access.read",
-  defaults: "access.read",
-  rule: "access.read",
-  server: "access.read",
-  domain: "access.read",
-  cluster_domain: "access.read",
-  delegation: "access.read",
-  block: "access.read",
+  ...Object.fromEntries(RESOURCE_TYPES.map((type) => [type, "access.read"])),
   person: "access.read",
   enrolment: "access.read",
-  revoked_key: "access.read",
   client: "credentials.read",
 };
 
@@ -82,39 +72,25 @@ const subjectsByPolicy = new WeakMap<Policy, Subject[]>();
 
 function policySubjects(peer: LocalPeer): Subject[] {
   const { policy } = peer;
-  const subjectOf = (type: string, item: Authored & { name: string; first_name?: string | undefined }) => {
-    const { name, first_name: id = name, changed_at: _, changed_by: __, ...value } = item;
-    return { type, id, settings: JSON.stringify({ name, ...value }), record: undefined };
-  };
-  const subjects = subjectsByPolicy.get(policy) ?? [
-    ...policy.networks.map((network) => subjectOf("network", network)),
-    ...policy.devices.map((device) => subjectOf("device", device)),
-    ...[policy.deviceRange ?? []].flat().map((cidr) => {
-      return {
-        type: "range",
-        id: "device-range",
-        settings: JSON.stringify({ name: "of devices", cidr }),
-        record: undefined,
-      };
-    }),
-    ...[
-      ...defaultsSubjects(policy.deviceDefaults),
-      ...clusterDomainSubjects(policy.clusterDomain),
-      ...signInSubjects(peer),
-    ].map(({ type, id, settings }) => ({
+  const known = subjectsByPolicy.get(policy);
+  if (known !== undefined) return known;
+  const suspensions = knownDevicesOf(peer).flatMap(({ name, public_key }) => {
+    const suspension = policy.suspensions.get(public_key);
+    return suspension
+      ? { type: "suspension", id: name, settings: { public_key, expires_at: suspension.expires_at } }
+      : [];
+  });
+  const approvals =
+    policy.changedAt(APPROVALS_REQUIRED) > 0 ? [{ type: "setting", id: "approvals", settings: {} }] : [];
+  const subjects = [...subjectsIn(listsOf(policy)), ...suspensions, ...signInSubjects(peer), ...approvals].map(
+    ({ type, id, settings }) => ({
       type,
       id,
-      settings: JSON.stringify(settings),
+      // A block's name is the person's id, which the history shows by the person's present name.
+      settings: JSON.stringify(type === "block" ? { ...settings, name: undefined } : settings),
       record: undefined,
-    })),
-    ...policy.failovers.map((failover) => subjectOf("failover", failover)),
-    ...policy.servers.map((server) => subjectOf("server", server)),
-    ...policy.domains.map((domain) => subjectOf("domain", domain)),
-    ...policy.rules.map((rule) => subjectOf("rule", rule)),
-    ...(policy.changedAt(APPROVALS_REQUIRED) > 0
-      ? [{ type: "setting", id: "approvals", settings: "{}", record: undefined }]
-      : []),
-  ];
+    }),
+  );
   subjectsByPolicy.set(policy, subjects);
   return subjects;
 }

@@ -270,7 +270,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     signsApprovals: signsApprovals(origin.type === "http", headers.get("user-agent")),
     baseUrl,
     peer,
-    attachedDecision: (kind) => decisionIn({ peer: peer(), caller, headers }, { kind }),
+    attachedDecision: (kind, position = 0) => decisionIn({ peer: peer(), caller, headers }, { kind, position }),
     decide: (wanted) => decisionOf(context, { peer: peer(), caller, headers }, wanted),
   } as Call<OperationName>);
   if (result.type === "relay") {

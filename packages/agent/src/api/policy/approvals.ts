@@ -1,11 +1,13 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
 import type { ServiceId } from "@arctic/core";
+import { rfc3339FromMs } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, needsWrite, type Signing } from "../access/enact.ts";
+import { latestOf } from "../changes/undoes.ts";
 import { checkConditions } from "../http/conditions.ts";
 import type { Answer } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
@@ -19,8 +21,8 @@ import { gatewaysWithoutEnrolments } from "./sign-in.ts";
 
 export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {
   getAccess: (call) => {
-    const { faults, delegated_groups, ...status } = accessStatusOf(call.peer());
-    return reply(hasScope(call, "access.read") ? { ...status, faults, delegated_groups } : status);
+    const { faults, delegated_groups, empty_groups, ...status } = accessStatusOf(call.peer());
+    return reply(hasScope(call, "access.read") ? { ...status, faults, delegated_groups, empty_groups } : status);
   },
   requireApproval: (call) => {
     if (!call.peer().policy.requiresApproval) enact(call, APPROVALS_REQUIRED, {});
@@ -80,6 +82,11 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
 }
 
 export function accessStatusOf(peer: LocalPeer): AccessStatus {
+  const { networks, devices, delegation, groupsInRules } = peer.policy;
+  const withMembers = new Set([
+    ...[...networks, ...devices].flatMap(({ groups }) => groups),
+    ...delegatedGroups(delegation),
+  ]);
   return {
     requires_approval: peer.policy.requiresApproval,
     outdated_peers: peersWithout(peer, "knowsNetworks"),
@@ -87,6 +94,8 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
     gateways_without_resolver: gatewaysWithoutResolver(peer),
     gateways_without_enrolments: gatewaysWithoutEnrolments(peer),
     delegated_groups: peer.policy.delegation && delegatedGroups(peer.policy.delegation),
+    empty_groups: groupsInRules.filter((group) => !withMembers.has(group)).sort(),
+    revision: rfc3339FromMs(latestOf(peer.node.registry.live("policy"))),
     peers_without_change_sets: peersWithout(peer, "knowsChangeSets"),
     faults: conflictFaults(peer),
   };

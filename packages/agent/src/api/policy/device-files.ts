@@ -1,24 +1,14 @@
 /** The WireGuard files of devices: their content, their state, and the cluster's defaults for them. */
 import type { DeviceDefaults, DeviceTunnel, FileStatus } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
-import {
-  capabilitiesOf,
-  type Device,
-  deviceIpv6Address,
-  endOfDevice,
-  failoverOf,
-  type Traffic,
-} from "@arctic/core/access";
+import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
-import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
+import { type FileSource, type FreshFile, freshFilesOf } from "../../devices/fresh-file.ts";
 import { memoized } from "../../devices/memoized.ts";
 import { outdatedReasons, revisionOf } from "../../devices/outdated.ts";
 import { fileWarnings } from "../../devices/warnings.ts";
-import { hasNames, hasResolverInFile } from "../../names/plan-resolver.ts";
-import { deviceServiceOf } from "../../network/device-files.ts";
-import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { parseHostPort } from "../../transport/address.ts";
+import { fileSourceOf } from "../changes/file-source.ts";
 import { etagOfDefaults } from "../changes/items.ts";
 import { enactChange } from "../changes/single.ts";
 import { type Handlers, reply } from "../resources/context.ts";
@@ -45,15 +35,7 @@ export interface DeviceFiles {
 
 export function deviceFilesOf(peer: LocalPeer, range: string | undefined, now: number): DeviceFiles {
   const { policy } = peer;
-  const source: FileSource = {
-    access: policy.access,
-    devices: policy.allDevices,
-    defaults: policy.deviceDefaults,
-    range,
-    enrolledRange: policy.delegation?.range,
-    gatewayOf: memoized((id: PeerId) => gatewayOf(peer, id)),
-    resolverDomainOf: (device) => (usesResolver(peer, device) ? policy.clusterDomain : undefined),
-  };
+  const source = fileSourceOf(peer, policy, range);
   const freshFileOf = freshFilesOf(source);
   const revisionOfFile = memoized(revisionOf);
   // Following a connection computes the plans of its gateways, so do it once for each gateway and resolver.
@@ -84,24 +66,6 @@ export function deviceFilesOf(peer: LocalPeer, range: string | undefined, now: n
       };
     },
   };
-}
-
-/** Whether a device's file names its gateway's resolver by default. Each gateway to which it may fail over must have one. */
-function usesResolver(peer: LocalPeer, device: Device): boolean {
-  const { policy } = peer;
-  if (!hasNames(policy) && !hasResolverInFile(policy, device)) return false;
-  const gateways = failoverOf(policy.failovers, device.peer_id)?.peer_ids ?? [device.peer_id];
-  return gateways.every((id) => capabilitiesOf(peer.bodyOf(id)).knowsNames);
-}
-
-function gatewayOf(peer: LocalPeer, id: PeerId): DeviceGateway | undefined {
-  const body = peer.bodyOf(id);
-  const service = deviceServiceOf(body);
-  const hosts = body?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
-  if (body === undefined || service === undefined || hosts.length === 0) return undefined;
-  const uplinkAddresses = gatewayReportOf(peer, id)?.port_forwards ?? [];
-  const hasFailover = (failoverOf(peer.policy.failovers, id)?.peer_ids.length ?? 0) > 1;
-  return { name: body.name, publicKey: service.public_key, port: service.port, hosts, uplinkAddresses, hasFailover };
 }
 
 function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: FileSource): DeviceTunnel {

@@ -115,6 +115,7 @@ export function deviceFrom(peer: LocalPeer, device: AnyDevice & Authored, now: n
     ...(device as unknown as Device),
     ...peer.policy.originOfDevice(device.name),
     is_expired,
+    suspension: peer.policy.suspensions.get(device.public_key),
     session_peer_id: sessionPeer === device.peer_id ? undefined : sessionPeer,
     person: device.person && ownerFrom(device.person),
     // The lease of an enrolled device changes with each renewal, and must not fail a deletion.

@@ -62,12 +62,16 @@ export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustCha
   return namesByType.flatMap(([type, list]) => list.map((name) => ({ type, name })));
 }
 
-/** Lists the blocks that would end, and an earlier delegation that would return. */
+/** Lists the blocks and the suspensions of enrolled devices that would end, and an earlier delegation that would return. */
 function restoredSignIn(before: Policy, after: Policy): string[] {
   const ended = before.blocks.filter(({ name }) => !after.blocks.some((block) => block.name === name));
   const nameOf = (id: string): string => before.people.find((person) => person.id === id)?.name ?? id;
   const returns = after.delegation !== undefined && after.delegation.changed_at !== before.delegation?.changed_at;
+  const resumed = after.allDevices.filter(
+    ({ person, public_key }) => person && before.suspensions.has(public_key) && !after.suspensions.has(public_key),
+  );
   return [
+    ...resumed.map(({ name }) => `no suspension of ${name}`),
     ...(returns ? ["earlier terms of the sign-in"] : []),
     ...ended.map(({ name }) => `no block of ${nameOf(name)}`),
   ];

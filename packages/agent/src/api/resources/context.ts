@@ -90,7 +90,7 @@ export interface Call<N extends OperationName> {
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
   /** Returns the caller's signed decision in the request, if any. Throws Problem if it is of another kind. */
-  readonly attachedDecision: (kind: WantedDecision["kind"]) => SignedRecord | undefined;
+  readonly attachedDecision: (kind: WantedDecision["kind"], position?: number) => SignedRecord | undefined;
   /** Returns the caller's signed decision. Throws Problem if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }

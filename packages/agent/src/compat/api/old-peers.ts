@@ -1,6 +1,8 @@
 /** Serves peers of 0.3 to 0.5: the sentences that a 0.3 peer reads, and the policy that a 0.4 or 0.5 peer follows. */
 
-import { accessFrom, type Capabilities } from "@arctic/core/access";
+import type { ChangeEffects } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
+import { type Access, accessFrom, type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { hasNames } from "../../names/plan-resolver.ts";
 import type { PlanSource } from "../../network/plan-from-registry.ts";
@@ -43,4 +45,26 @@ export function policySeenBy({ policy }: LocalPeer, capabilities: Capabilities):
   );
   const seen = { access, devices, deviceRange, requiresApproval, approvalOf: (id: string) => policy.approvalOf(id) };
   return followsFailovers ? { ...seen, issuedFileOf: (device) => policy.issuedFileOf(device) } : seen;
+}
+
+/** Finds the gateways before 0.6 that are on the path of a rule which they cannot apply in full. */
+export function refusalsOfOldGateways(peer: LocalPeer, { rules }: Access): ChangeEffects["refusing_gateways"] {
+  const isOld = (id: PeerId) => peer.bodyOf(id) !== undefined && !capabilitiesOf(peer.bodyOf(id)).knowsNames;
+  const old = peer
+    .otherAgents()
+    .map(({ peerId }) => peerId)
+    .filter(isOld);
+  return (old.length === 0 ? [] : rules).flatMap(({ name: rule, from, to, expires_at }) => {
+    const networks = [...from, ...to].flatMap((selection) => selection.networks);
+    const unknown = [
+      expires_at !== undefined && "rules that expire",
+      [...from, ...to].some(({ isServer }) => isServer) && "named servers",
+      networks.some(({ enrolment }) => enrolment !== undefined) && "people who sign in",
+    ].filter(Boolean);
+    return old
+      .filter((id) => networks.some(({ peer_ids }) => peer_ids.includes(id)))
+      .flatMap((id) =>
+        unknown.map((what) => ({ gateway: peer.nameOf(id), rule, reason: `it is too old for ${what}` })),
+      );
+  });
 }

@@ -1,11 +1,12 @@
 import { putRule } from "../../access/changes.ts";
 import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 
-export default class AccessAllow extends ClusterCommand {
+export default class AccessAllow extends PolicyCommand {
   static override summary = "Allow connections from some networks to others.";
   static override description =
     "Replies are allowed automatically. Rules only allow, so their order does not matter. `all` is every network, including those added later, " +
@@ -19,6 +20,7 @@ export default class AccessAllow extends ClusterCommand {
   static override flags = {
     name: nameFlag({ helpValue: "NAME", summary: "Name of the rule. Default: its two sides, such as branches-to-hq." }),
     ...ruleFlags(true),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -34,6 +36,7 @@ export default class AccessAllow extends ClusterCommand {
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the rule ${name} exists already: ${ruleText(other)}.`, {
         next: `Choose another --name, or change it with arctic access update ${name}.`,
       });
+    if (!(await this.mayChange(client, [{ type: "rule", name, value: input }], flags))) return;
     await this.watchDeviceFiles(client);
     const isDone = same !== undefined && (flags.description === undefined || same.description === input.description);
     const rule = isDone ? same : await putRule(same ? client.ifMatch(same.etag) : client.ifNew(), name, input);

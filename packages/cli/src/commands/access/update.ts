@@ -3,18 +3,19 @@ import { withExplicitRemovals } from "@arctic/client/internal";
 import * as Args from "@oclif/core/args";
 import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 
-export default class AccessUpdate extends ClusterCommand {
+export default class AccessUpdate extends PolicyCommand {
   static override summary = "Change a rule.";
   static override description =
     "Each flag replaces the whole list. Open connections end if no rule allows them any more.";
   static override examples = ["arctic access update web --ports tcp/443,tcp/8443"];
   static override args = { rule: Args.string({ required: true, ignoreStdin: true, description: "Name of the rule." }) };
-  static override flags = ruleFlags(false);
+  static override flags = { ...ruleFlags(false), ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(AccessUpdate);
@@ -27,11 +28,12 @@ export default class AccessUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const before = pickNamed("rule", await client.allRules(), args.rule);
     const { name, etag } = before;
-    await this.watchDeviceFiles(client);
     const input = withExplicitRemovals("rule", before, {
       ...inputOfRule(before),
       ...(await withShortNames(client, fields)),
     });
+    if (!(await this.mayChange(client, [{ type: "rule", name, value: input }], flags))) return;
+    await this.watchDeviceFiles(client);
     const rule = await putRule(client.ifMatch(etag), name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);

@@ -1,4 +1,4 @@
-import { unlessUnavailable } from "../../history/configuration.ts";
+import { unlessUnavailable } from "../../access/observe.ts";
 import { environmentOf } from "../../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

@@ -1,6 +1,8 @@
 import { ulidOf } from "@arctic/core";
+import { RESOURCES } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { planEffectLines } from "../../access/preview.ts";
 import { currentCluster, type KnownCluster, pickCluster } from "../../config/config.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
@@ -17,7 +19,7 @@ import { oneLine } from "../../view/table.ts";
 export default class ClusterMerge extends ClusterCommand {
   static override summary = "Merge the current cluster with another one.";
   static override description =
-    "The older cluster keeps its id and its credentials, and gets the hosts, networks, devices, rules and revoked keys of the " +
+    "The older cluster keeps its id and its credentials, and gets the hosts and the whole policy of the " +
     "younger one. You need an admin's credential for each cluster, and both need the same license. Overlapping networks and " +
     "clashing names are refused before anything changes. Exits with 6 if the merge stops halfway: run it again to continue.";
   static override examples = ["arctic cluster merge north --dry-run", "arctic cluster merge north --yes"];
@@ -88,7 +90,7 @@ async function saveMembers(session: Session, { client, clusterId }: Contact): Pr
   savePeers({ ...session, cluster: session.config.clusters[clusterId] }, await client.allPeers());
 }
 
-function summaryOf({ older, younger, changes, approvals, moves, notes, undoes }: MergePlan) {
+function summaryOf({ older, younger, changes, approvals, moves, notes, undoes, effects }: MergePlan) {
   return {
     cluster_id: older.id,
     merged_cluster_id: younger.id,
@@ -96,25 +98,19 @@ function summaryOf({ older, younger, changes, approvals, moves, notes, undoes }:
     approved_services: approvals.map(({ id, name, etag }) => ({ id, name, etag })),
     hosts: moves.map(({ host }) => ({ peer_id: host.id, name: host.name })),
     undoes,
+    effects,
     notes,
   };
 }
 
-const LABELS = {
-  network: "networks",
-  device: "devices",
-  failover: "failovers",
-  server: "named servers",
-  domain: "forwarded domains",
-  rule: "rules",
-  revoked_key: "revoked keys of",
-} as const;
-
-function planText({ older, younger, changes, approvals, moves, notes, undoes }: MergePlan): string {
+function planText({ older, younger, changes, approvals, moves, notes, undoes, effects }: MergePlan): string {
   const named = changes.filter((change) => "name" in change).filter((change) => !("if_match" in change));
   const rows = [
     { label: "hosts", items: moves.map(({ host }) => host) },
-    ...Object.entries(LABELS).map(([type, label]) => ({ label, items: named.filter((one) => one.type === type) })),
+    ...Object.values(RESOURCES).map(({ change, label, isLock }) => ({
+      label: isLock ? `${label} of` : label,
+      items: named.filter((one) => one.type === change),
+    })),
     { label: "approvals of", items: approvals },
   ];
   const warnings = [
@@ -128,6 +124,10 @@ function planText({ older, younger, changes, approvals, moves, notes, undoes }: 
   const lines = [
     `The older cluster stays: ${older.name} (${older.id}). It gets from ${younger.name} (${younger.id}):`,
     ...rows.filter(({ items }) => items.length > 0).map(({ label, items }) => `  +  ${label}: ${namesText(items)}`),
+    ...Object.values(RESOURCES)
+      .filter(({ settingId, change }) => settingId && changes.some(({ type }) => type === change))
+      .map(({ label }) => `  +  ${label}`),
+    ...(effects === undefined ? [] : planEffectLines(effects)),
     ...warnings.map((text) => `  !  ${text}`),
   ];
   return lines.map((line) => oneLine(line)).join("\n");

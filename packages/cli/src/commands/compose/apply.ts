@@ -1,12 +1,14 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
+import { unlessUnavailable } from "../../access/observe.ts";
+import { effectLines } from "../../access/preview.ts";
 import { warnOfOutdated, warnOfProblems } from "../../access/view.ts";
-import { checkedPlan } from "../../compose/access-changes.ts";
-import { isAccessStep } from "../../compose/access-plan.ts";
+import { checkedPlan, groupsAt } from "../../compose/access-changes.ts";
 import { type Applied, applyPlan } from "../../compose/apply.ts";
 import { checkLimits, fileWarnings, planWarnings } from "../../compose/checks.ts";
 import type { Plan } from "../../compose/plan.ts";
+import { isAccessStep } from "../../compose/policy/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import type { Compose } from "../../compose/schema.ts";
 import { isEqual, planText, planValue, stepValue, undoneLines } from "../../compose/step-text.ts";
@@ -19,7 +21,6 @@ import {
   readingFlags,
   sayWarnings,
 } from "../../flags/compose-flags.ts";
-import { unlessUnavailable } from "../../history/configuration.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
@@ -57,7 +58,7 @@ export default class ComposeApply extends ClusterCommand {
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
     "fail-on-undo": Flags.boolean({
       summary:
-        "Change nothing if the file would undo a deletion or restriction that was made by hand since the last apply.",
+        "Change nothing if the file would undo a deletion or restriction that was made by hand, or by a colleague's file.",
     }),
     ...readingFlags,
     "skip-validate": Flags.boolean({ summary: "Skip the warnings and the check of the license's limits." }),
@@ -66,7 +67,7 @@ export default class ComposeApply extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ComposeApply);
     const path = composePath(args, flags);
-    const compose = composeAt(path, flags);
+    const compose = await composeAt(path, flags, (file) => groupsAt(file, flags));
     const isValidating = !flags["skip-validate"];
     if (isValidating) sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, {
@@ -104,6 +105,10 @@ export default class ComposeApply extends ClusterCommand {
     // A pipeline that ran without --yes before keeps running. It refuses with --fail-on-undo.
     if (plan.undoes?.length && process.stdin.isTTY)
       await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
+    const locksPeopleOut = plan.access.locked_out.some(({ person }) => person !== undefined);
+    if ((locksPeopleOut || plan.access.refusing_gateways.length > 0) && process.stdin.isTTY)
+      await confirm("Continue?", flags);
+    this.saidEffects = effectLines(plan.access);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
     const applied = await applyPlan(prepared, { access, license, ...options });
@@ -113,7 +118,11 @@ export default class ComposeApply extends ClusterCommand {
     }
     if (prepared.hub !== undefined && plan.steps.some(({ type }) => type === "put_server" || type === "put_domain"))
       await reportResolvers(prepared.hub.client, prepared.observed.access ?? {});
-    this.print(flags, appliedValue(applied), () => appliedText(applied, plan, flags.prune) + downText(applied));
+    this.print(
+      flags,
+      appliedValue(applied),
+      () => appliedText(applied, plan, flags.prune && !compose.omitsServices) + downText(applied),
+    );
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }

@@ -1,5 +1,5 @@
 import * as Flags from "@oclif/core/flags";
-import { checkedPlan } from "../../compose/access-changes.ts";
+import { checkedPlan, groupsAt } from "../../compose/access-changes.ts";
 import { fileWarnings } from "../../compose/checks.ts";
 import { accessFrom, prepare } from "../../compose/prepare.ts";
 import { isEqual, planText, planValue } from "../../compose/step-text.ts";
@@ -35,7 +35,7 @@ export default class ComposeDiff extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ComposeDiff);
     const path = composePath(args, flags);
-    const compose = composeAt(path, flags);
+    const compose = await composeAt(path, flags, (file) => groupsAt(file, flags));
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
     const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };

@@ -1,10 +1,10 @@
 import * as Flags from "@oclif/core/flags";
+import { observeAccess, unlessUnavailable } from "../../access/observe.ts";
 import { hiddenNamesWarnings } from "../../compat/old-agents.ts";
-import { observeDevices } from "../../compose/access-plan.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
 import { warn } from "../../devices/warnings.ts";
-import { readWholeCluster, unlessUnavailable } from "../../history/configuration.ts";
+import { readWholeCluster } from "../../history/configuration.ts";
 import { writeNew } from "../../host/files.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -42,18 +42,13 @@ export default class ComposeExport extends ClusterCommand {
       cluster.peers,
       cluster.services,
       flags["license-file"],
-      {
-        ...cluster,
-        ...(await observeDevices(client)),
-        delegatedGroups: cluster.access?.delegated_groups,
-        clusterDomain: await unlessUnavailable(client.getClusterDomain()),
-      },
+      await observeAccess(client),
       leaveOut,
     );
     for (const { name, approval } of cluster.access?.requires_approval ? cluster.services : [])
       if (approval === "missing") leaveOut(`that the service ${name} is not approved. Applying the file approves it`);
     if (cluster.access?.delegated_groups !== undefined)
-      leaveOut("the sign-in, its blocks and the enrolled devices. Applying the file leaves them alone");
+      leaveOut("the sign-in's client secret and the enrolled devices. Applying the file leaves them alone");
     const others = clients?.filter(({ is_shared }) => !is_shared).map(({ name, client_id }) => name ?? client_id);
     if (others?.length !== 0)
       leaveOut(`the credentials${others ? ` ${others.join(", ")}` : ""}. A new cluster needs new ones`);

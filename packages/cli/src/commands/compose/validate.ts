@@ -14,7 +14,7 @@ export default class ComposeValidate extends BaseCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ComposeValidate);
     const path = composePath(args, flags);
-    const compose = composeAt(path, flags);
+    const compose = await composeAt(path, flags);
     const { peers, services } = compose;
     const warnings = fileWarnings(compose);
     sayWarnings(warnings, flags);

@@ -1,13 +1,14 @@
 import type { Client, Conflict } from "@arctic/client";
 import { conflictText } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
+import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { oneLine } from "../../view/table.ts";
 
 const LOST_REMOVALS = "lost-removals";
 
-export default class ConflictsDismiss extends ClusterCommand {
+export default class ConflictsDismiss extends PolicyCommand {
   static override summary = "Accept the version that was kept, and stop reporting the conflict.";
   static override description =
     "To get the discarded change instead, make that change again. The subject lost-removals dismisses the warning that follows the restore of a cluster's only peer.";
@@ -19,6 +20,7 @@ export default class ConflictsDismiss extends ClusterCommand {
       description: "A name, or TYPE:NAME as the list shows it.",
     }),
   };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ConflictsDismiss);
@@ -28,6 +30,7 @@ export default class ConflictsDismiss extends ClusterCommand {
       [subject.toLowerCase(), name.toLowerCase()].includes(wanted),
     );
     const [conflict] = matching;
+    if (wanted === LOST_REMOVALS && !(await this.mayChange(client, [], flags))) return;
     if (wanted === LOST_REMOVALS && (await dismissLostRemovals(client)))
       return this.print(flags, { dismissed: wanted }, () => "Dismissed the warning about lost removals.");
     if (conflict === undefined)
@@ -38,6 +41,8 @@ export default class ConflictsDismiss extends ClusterCommand {
       const subjects = matching.map(({ subject }) => subject).join(", ");
       throw usageFailure(`several conflicts have the name ${args.subject}.`, `Specify one of ${subjects}.`);
     }
+    // A dismissal signs the version in force again, so it has no effects.
+    if (!(await this.mayChange(client, [], flags))) return;
     await client.dismissConflict(conflict);
     const { title, kept } = conflictText(conflict);
     this.print(flags, { dismissed: conflict.subject }, () =>

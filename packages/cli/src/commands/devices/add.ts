@@ -1,16 +1,17 @@
 import type { DeviceInput } from "@arctic/client";
 import { readName } from "@arctic/core/access";
 import { createDeviceKeys } from "@arctic/planner";
-import { shareKeyIfSeveral } from "../../devices/failover.ts";
+import { dryRunFlags } from "../../access/preview.ts";
+import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { warnIfReinstated } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
-export default class DevicesAdd extends ClusterCommand {
+export default class DevicesAdd extends PolicyCommand {
   static override summary = "Let a laptop, a phone or a router join with stock WireGuard.";
   static override description =
     "It prints a file for wg-quick, and its QR code for WireGuard's apps. The private key is generated locally and stored nowhere. The " +
@@ -22,7 +23,7 @@ export default class DevicesAdd extends ClusterCommand {
   static override args = {
     name: argReadBy("the device", readName)({ required: true, ignoreStdin: true, description: "Name of the device." }),
   };
-  static override flags = deviceFlags(true);
+  static override flags = { ...deviceFlags(true), ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags: given } = await this.parse(DevicesAdd);
@@ -36,6 +37,9 @@ export default class DevicesAdd extends ClusterCommand {
       });
     const keys = flags["public-key"] === undefined ? createDeviceKeys() : undefined;
     const input = { public_key: keys?.public_key, ...deviceFieldsFrom(given, peers) } as DeviceInput;
+    const failover = await sharingChanges(client, peers, given.peer);
+    if (!(await this.mayChange(client, [...failover, { type: "device", name, value: input, reinstate: true }], flags)))
+      return;
     await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
       name,

@@ -1,10 +1,11 @@
 import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoDeviceDefaults } from "../../compat/old-agents.ts";
 import { settingsFlags, settingsFrom } from "../../devices/flags.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { fields } from "../../view/table.ts";
 
-export default class DevicesDefaults extends ClusterCommand {
+export default class DevicesDefaults extends PolicyCommand {
   static override summary = "Show or set the routes, DNS, endpoint and MTU of all devices' files.";
   static override description =
     'A device with a setting of its own keeps that setting. An empty value, such as --dns "", removes a default. ' +
@@ -13,7 +14,7 @@ export default class DevicesDefaults extends ClusterCommand {
     "arctic devices defaults",
     "arctic devices defaults --dns 10.1.0.53 --search-domains corp.example --endpoint vpn.example.com:51830",
   ];
-  static override flags = settingsFlags;
+  static override flags = { ...settingsFlags, ...dryRunFlags };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevicesDefaults);
@@ -22,6 +23,7 @@ export default class DevicesDefaults extends ClusterCommand {
     let defaults = await client.getDeviceDefaults().catch(explainNoDeviceDefaults);
     if (Object.keys(changes).length > 0) {
       const { etag, ...kept } = defaults;
+      if (!(await this.mayChange(client, [{ type: "device_defaults", value: { ...kept, ...changes } }], flags))) return;
       await this.watchDeviceFiles(client);
       defaults = await client.ifMatch(etag).putDeviceDefaults({ ...kept, ...changes });
     }

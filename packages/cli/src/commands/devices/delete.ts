@@ -1,11 +1,12 @@
+import { deviceDeletion } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { gatewayWarnings, ruleWarnings, warn } from "../../devices/warnings.ts";
-import { confirm } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
-export default class DevicesDelete extends ClusterCommand {
+export default class DevicesDelete extends PolicyCommand {
   static override summary = "Lock a device out.";
   static override description =
     "Its open connections stop within two seconds, and its key is revoked. The CLI lists the rules that refer to the device.";
@@ -13,6 +14,7 @@ export default class DevicesDelete extends ClusterCommand {
   static override args = {
     device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
   };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesDelete);
@@ -26,7 +28,8 @@ export default class DevicesDelete extends ClusterCommand {
       const { id, name: owner } = device.person;
       warn([`${owner} can enrol another device. To prevent that: arctic people block ${id}`]);
     }
-    await confirm(`Delete the device ${name} (${address})?`, flags);
+    const question = `Delete the device ${name} (${address})?`;
+    if (!(await this.mayChange(client, [deviceDeletion(device)], flags, { question }))) return;
     await awaitRemoval(client.ifMatch(etag).deleteDevice(name));
     this.print(flags, { deleted: name }, () => `Deleted the device ${name}.`);
   }

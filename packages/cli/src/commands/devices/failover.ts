@@ -1,23 +1,25 @@
-import type { Client, Peer } from "@arctic/client";
+import type { Client, Peer, PolicyChange } from "@arctic/client";
 import { failoverOf } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { dryRunFlags } from "../../access/preview.ts";
+import { sendAlone } from "../../compat/single-changes.ts";
 import {
   failoversTable,
+  gatewayRemoval,
   keptKeyWarning,
   namesOf,
   pickGateways,
-  removeGateway,
   shareKey,
+  sharingChanges,
 } from "../../devices/failover.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
-import { confirm } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class DevicesFailover extends ClusterCommand {
+export default class DevicesFailover extends PolicyCommand {
   static override summary = "Show or set the gateways between which devices fail over.";
   static override description =
     "The gateways share a public address, as with VRRP, and each serves the devices of all. They get the first gateway's private " +
@@ -39,6 +41,7 @@ export default class DevicesFailover extends ClusterCommand {
       summary: "Continue even if a gateway has devices that then need new files.",
       exclusive: ["remove"],
     }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -47,11 +50,15 @@ export default class DevicesFailover extends ClusterCommand {
       throw usageFailure("specify either gateways or --remove, not both.");
     const { client } = await this.connect(flags);
     const peers = await client.allPeers();
-    if (flags.remove !== undefined) await remove(client, peers, flags.remove, flags);
+    const mayRemove = (change: PolicyChange, question?: string) =>
+      this.mayChange(client, [change], flags, { question });
+    if (flags.remove !== undefined && !(await remove(client, peers, flags.remove, mayRemove))) return;
     if (args.gateways !== undefined) {
       const gateways = pickGateways(peers, args.gateways);
       if (gateways.length < 2)
         throw usageFailure("a failover needs two gateways.", "Separate them with a comma, such as hq,spare.");
+      if (!(await this.mayChange(client, await sharingChanges(client, peers, args.gateways, flags.force), flags)))
+        return;
       await this.watchDeviceFiles(client);
       await shareKey(client, peers, gateways, flags.force);
     }
@@ -60,12 +67,13 @@ export default class DevicesFailover extends ClusterCommand {
   }
 }
 
+/** Returns false after a dry run. */
 async function remove(
   client: Client,
   peers: readonly Peer[],
   text: string,
-  flags: Parameters<typeof confirm>[1],
-): Promise<void> {
+  mayChange: (change: PolicyChange, question?: string) => Promise<boolean>,
+): Promise<boolean> {
   const [failovers, devices] = await Promise.all([client.allFailovers(), client.allDevicesWithEnrolled()]);
   // A gateway that is no longer a member is known only by its id.
   const id = failovers.flatMap(({ peer_ids }) => peer_ids).find((one) => one === text) ?? pickPeer(peers, text).id;
@@ -75,13 +83,15 @@ async function remove(
       next: "See arctic devices failover.",
     });
   const own = devices.filter(({ peer_id }) => peer_id === id).map(({ name }) => name);
-  if (own.length > 0 && id !== failover.key_owner_id) {
-    warn([`${text} returns to its own key, so these devices need new files: ${own.join(", ")}.`]);
-    await confirm(oneLine(`Take ${text} out of the failover ${failover.name}?`), flags);
-  }
-  await removeGateway(client, failover, id);
+  const losesFiles = own.length > 0 && id !== failover.key_owner_id;
+  if (losesFiles) warn([`${text} returns to its own key, so these devices need new files: ${own.join(", ")}.`]);
+  const change = gatewayRemoval(failover, id);
+  const question = losesFiles ? oneLine(`Take ${text} out of the failover ${failover.name}?`) : undefined;
+  if (!(await mayChange(change, question))) return false;
+  await sendAlone(client, [change]);
   const others = failover.peer_ids.filter((one) => one !== id);
   if (id !== failover.key_owner_id) warn([keptKeyWarning(text)]);
   else if (others.length > 0)
     warn([`${text} keeps its own key, which ${namesOf(others, peers)} still uses for devices.`]);
+  return true;
 }

@@ -1,37 +1,57 @@
-import { inputOfDevice } from "@arctic/client";
-import { isSuspended } from "@arctic/core/access";
+import type { PolicyChange } from "@arctic/client";
+import { isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { expiryChange } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { expiryBeforeSuspension, pickEditable } from "../../devices/edits.ts";
+import { pickNamed } from "../../access/changes.ts";
+import { dryRunFlags } from "../../access/preview.ts";
+import { storesSuspensions } from "../../compat/old-device-edits.ts";
+import { sendAlone } from "../../compat/single-changes.ts";
+import { pickEditable } from "../../devices/edits.ts";
 import { deviceFieldsFrom } from "../../devices/flags.ts";
+import { expiryBeforeSuspension } from "../../devices/old-expiry.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { timeText } from "../../view/format.ts";
 
-export default class DevicesResume extends ClusterCommand {
+export default class DevicesResume extends PolicyCommand {
   static override summary = "Let a suspended device connect again.";
-  static override description = "The device gets back the expiry that it had, which the CLI reads from the history.";
+  static override description = "The device gets back the expiry that it had.";
   static override examples = ["arctic devices resume phone-1", "arctic devices resume phone-1 --expires 30d"];
   static override args = {
     device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
   };
   static override flags = {
     expires: Flags.string({ helpValue: "TIME", summary: "A new expiry, such as 30d, 2027-03-31 or never." }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesResume);
     const given = deviceFieldsFrom({ expires: flags.expires }, []);
     const { client } = await this.connect(flags);
-    const before = pickEditable(await client.allDevicesWithEnrolled(), args.device);
-    const { name, etag } = before;
+    const [devices, isStored] = await Promise.all([
+      client.allDevicesWithEnrolled(),
+      client.getAccess().then(storesSuspensions),
+    ]);
+    const before =
+      flags.expires === undefined ? pickNamed("device", devices, args.device) : pickEditable(devices, args.device);
+    const { name } = before;
     const renewal = `To renew it: arctic devices update ${name} --expires 30d`;
-    if (!isSuspended(before))
+    if (!isSuspended(before) && before.suspension === undefined)
       throw new Failure(EXIT.general, "CONFLICT", `the device ${name} is not suspended. Nothing was changed.`, {
         next: before.is_expired ? renewal : undefined,
       });
-    const expires_at = flags.expires === undefined ? await expiryBeforeSuspension(client, before) : given.expires_at;
-    const { is_expired } = await client.ifMatch(etag).putDevice(name, { ...inputOfDevice(before), expires_at });
+    const kept = (before.suspension ?? before).expires_at;
+    const earlier = async () => (kept === SUSPENDED_EXPIRY ? expiryBeforeSuspension(client, before) : kept);
+    const expires_at = flags.expires === undefined ? await earlier() : given.expires_at;
+    const changes: PolicyChange[] = [
+      ...(expires_at === kept ? [] : [expiryChange(before, expires_at)]),
+      ...(isStored ? [{ type: "suspension" as const, name, value: null }] : []),
+    ];
+    if (!(await this.mayChange(client, changes, flags))) return;
+    await (isStored ? client.applyChanges(changes) : sendAlone(client, changes));
+    const { is_expired } = await client.getDevice(name);
     this.print(flags, { resumed: name, expires_at, is_expired }, () => {
       if (expires_at === undefined) return `The device ${name} can connect again.`;
       return is_expired

@@ -1,27 +1,41 @@
-import { inputOfDevice } from "@arctic/client";
-import { isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
+import type { PolicyChange } from "@arctic/client";
+import { SUSPENDED_EXPIRY } from "@arctic/core/access";
+import { expiryChange } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
+import { pickNamed } from "../../access/changes.ts";
+import { dryRunFlags } from "../../access/preview.ts";
+import { storesSuspensions } from "../../compat/old-device-edits.ts";
+import { sendAlone } from "../../compat/single-changes.ts";
 import { pickEditable } from "../../devices/edits.ts";
 import { gatewayWarnings, warn } from "../../devices/warnings.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
+import { awaitRemoval } from "../../session/write-outcome.ts";
 
-export default class DevicesSuspend extends ClusterCommand {
+export default class DevicesSuspend extends PolicyCommand {
   static override summary = "Lock a device out until you resume it.";
   static override description =
-    "Its open connections stop within two seconds. It keeps its key, its address and its rules, so its file works again after " +
-    "arctic devices resume. For the devices of a person who signs in, use arctic people block.";
+    "Its open connections stop within two seconds. It keeps its key, its address, its expiry and its rules, so its file works again after " +
+    "arctic devices resume. Nothing else ends a suspension. For all devices of a person who signs in, use arctic people block.";
   static override examples = ["arctic devices suspend phone-1"];
   static override args = {
     device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),
   };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesSuspend);
     const { client } = await this.connect(flags);
-    const device = pickEditable(await client.allDevicesWithEnrolled(), args.device);
-    const { name, etag } = device;
-    if (!isSuspended(device))
-      await client.ifMatch(etag).putDevice(name, { ...inputOfDevice(device), expires_at: SUSPENDED_EXPIRY });
+    const [devices, isStored] = await Promise.all([
+      client.allDevicesWithEnrolled(),
+      client.getAccess().then(storesSuspensions),
+    ]);
+    const device = isStored ? pickNamed("device", devices, args.device) : pickEditable(devices, args.device);
+    const { name } = device;
+    const changes: PolicyChange[] = [
+      isStored ? { type: "suspension", name, value: {} } : expiryChange(device, SUSPENDED_EXPIRY),
+    ];
+    if (!(await this.mayChange(client, changes, { ...flags, yes: true }))) return;
+    await awaitRemoval(isStored ? client.applyChanges(changes) : sendAlone(client, changes));
     warn(await gatewayWarnings(client, [device]));
     this.print(
       flags,

@@ -1,20 +1,23 @@
+import type { PolicyChange } from "@arctic/client";
 import { inputOfDevice } from "@arctic/client";
+import { isSuspended } from "@arctic/core/access";
 import { createDeviceKeys } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { nameFlag } from "../../access/flags.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { checksFileOf } from "../../compat/old-agents.ts";
-import { pickEditable, renameDevice } from "../../devices/edits.ts";
-import { shareKeyIfSeveral } from "../../devices/failover.ts";
+import { pickEditable, renamingOf } from "../../devices/edits.ts";
+import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { gatewayWarnings, warn, warnIfReinstated } from "../../devices/warnings.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { say } from "../../view/output.ts";
 
-export default class DevicesUpdate extends ClusterCommand {
+export default class DevicesUpdate extends PolicyCommand {
   static override summary = "Change a device.";
   static override description =
     'It prints the current file. An empty value, such as --dns "", removes a setting, and so does --expires never. ' +
@@ -41,6 +44,7 @@ export default class DevicesUpdate extends ClusterCommand {
     "new-file": Flags.boolean({
       summary: "Hand over the current file for the key that the device has. The file lacks the private key.",
     }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -56,6 +60,17 @@ export default class DevicesUpdate extends ClusterCommand {
     const isHandedOver = flags["new-file"] || flags.out !== undefined || "public_key" in fields;
     if (Object.keys(fields).length === 0 && !isHandedOver && flags.name === undefined)
       throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
+    const options = { reinstate: flags["public-key"] !== undefined };
+    const value = { ...inputOfDevice(before), ...fields };
+    const changes: PolicyChange[] =
+      name === before.name
+        ? [{ type: "device", name, value, ...options }]
+        : await renamingOf(client, before, name, value);
+    const failover = await sharingChanges(client, peers, given.peer);
+    if (
+      !(await this.mayChange(client, [...failover, ...changes], flags, { reissued: isHandedOver ? name : undefined }))
+    )
+      return;
     await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
       name,
@@ -65,15 +80,14 @@ export default class DevicesUpdate extends ClusterCommand {
       showsQrCode: outputFormat(flags) === "table",
       print: (value, text) => this.print(flags, value, () => text),
     };
-    const options = { reinstate: flags["public-key"] !== undefined };
     await this.watchDeviceFiles(client, isHandedOver ? devices.filter((one) => one !== before) : devices);
-    const value = { ...inputOfDevice(before), ...fields };
     const device = await handOver(delivery, async (): Promise<Awaited<ReturnType<typeof client.putDevice>>> => {
       if (name === before.name) return client.ifMatch(etag).putDevice(name, value, options);
-      await renameDevice(client, before, name, value);
+      await client.applyChanges(changes);
       say(`The device ${before.name} is now ${name}.`);
       return client.getDevice(name);
     });
+    if (isSuspended(device)) say(`The device ${name} stays suspended. To end that: arctic devices resume ${name}`);
     warnIfReinstated(name, device.reinstated);
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
     const isUnjudged = !checksFileOf(device);

@@ -2,14 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { valueOfServer } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { addressesFrom, serverNameFrom } from "../../names/input.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { serverText } from "../../names/view.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 
-export default class NamesAdd extends ClusterCommand {
+export default class NamesAdd extends PolicyCommand {
   static override summary = "Give a server a name.";
   static override description =
     "Every gateway answers for the name under the cluster domain, and rules accept it. The name itself allows nothing. " +
@@ -24,7 +24,7 @@ export default class NamesAdd extends ClusterCommand {
       description: "Its IPv4 or IPv6 addresses, inside networks.",
     }),
   };
-  static override flags = { description: descriptionFlag };
+  static override flags = { description: descriptionFlag, ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NamesAdd);
@@ -37,11 +37,12 @@ export default class NamesAdd extends ClusterCommand {
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the server ${name} exists already: ${serverText(before)}.`, {
         next: `Choose another name, or change it with arctic names update ${name} ADDRESS.`,
       });
+    const value = { ...(before && valueOfServer(before)), ...input };
+    if (!(await this.mayChange(client, [{ type: "server", name, value }], flags))) return;
     await this.watchDeviceFiles(client, state.devices);
     const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
-    const server = await writer.putServer(name, { ...(before && valueOfServer(before)), ...input });
+    const server = await writer.putServer(name, value);
     this.print(flags, server, () => `${serverText(server)}.`);
-    sayEffects(state, { replacedServer: name, server });
     await reportResolvers(client, state);
   }
 }

@@ -1,15 +1,14 @@
 import { withoutClusterDomain } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { confirm } from "../../host/prompt.ts";
 import { serverNameFrom } from "../../names/input.ts";
 import { readNamesState } from "../../names/state.ts";
 import { forwardingText } from "../../names/view.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
-export default class NamesDelete extends ClusterCommand {
+export default class NamesDelete extends PolicyCommand {
   static override summary = "Delete a named server, or stop forwarding a domain.";
   static override description =
     "Rules and domains that refer to the server must be changed or deleted first. If a server has the name of a domain, give the server's full name.";
@@ -17,6 +16,7 @@ export default class NamesDelete extends ClusterCommand {
   static override args = {
     name: Args.string({ required: true, ignoreStdin: true, description: "Name of the server, or the domain." }),
   };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NamesDelete);
@@ -32,8 +32,8 @@ export default class NamesDelete extends ClusterCommand {
       });
     const type = domain === undefined ? "server" : "domain";
     const details = domain === undefined ? server?.addresses.join(", ") : `forwarded ${forwardingText(domain)}`;
-    if (domain !== undefined) sayEffects(state, { replacedDomain: name });
-    await confirm(`Delete the ${type} ${name} (${details})?`, flags);
+    const question = `Delete the ${type} ${name} (${details})?`;
+    if (!(await this.mayChange(client, [{ type, name, value: null }], flags, { question }))) return;
     await this.watchDeviceFiles(client, state.devices);
     const writer = client.ifMatch(etag);
     await awaitRemoval(domain === undefined ? writer.deleteServer(name) : writer.deleteDomain(name));

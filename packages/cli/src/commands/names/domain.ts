@@ -1,11 +1,12 @@
 import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
 import { readDnsName } from "@arctic/core/internal";
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoNames } from "../../compat/old-agents.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 import { say } from "../../view/output.ts";
 
-export default class NamesDomain extends ClusterCommand {
+export default class NamesDomain extends PolicyCommand {
   static override summary = "Show or set the DNS domain of servers, devices and gateways.";
   static override description =
     `The default is ${DEFAULT_CLUSTER_DOMAIN}. The gateways answer for the whole domain themselves, so choose one that has no other names.`;
@@ -13,12 +14,14 @@ export default class NamesDomain extends ClusterCommand {
   static override args = {
     domain: argReadBy("the domain", readDnsName)({ ignoreStdin: true, description: "The new domain." }),
   };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NamesDomain);
     const { client } = await this.connect(flags);
     const before = await client.getClusterDomain().catch(explainNoNames);
     if (args.domain === undefined) return this.print(flags, before, () => before.domain);
+    if (!(await this.mayChange(client, [{ type: "cluster_domain", value: { domain: args.domain } }], flags))) return;
     await this.watchDeviceFiles(client);
     const after = await client.ifMatch(before.etag).putClusterDomain(args.domain);
     this.print(flags, after, () => after.domain);

@@ -2,16 +2,16 @@ import { valueOfDomain } from "@arctic/client";
 import { readDnsName, readForwarder, withoutClusterDomain } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { descriptionFlag, descriptionFrom, listFlag, listFrom } from "../../access/flags.ts";
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { forwardingText } from "../../names/view.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class NamesForward extends ClusterCommand {
+export default class NamesForward extends PolicyCommand {
   static override summary = "Let DNS servers in your networks answer for a domain.";
   static override description =
     "Every gateway forwards the domain and its subdomains to these servers. This needs no rule, and opens only DNS from the gateways " +
@@ -30,6 +30,7 @@ export default class NamesForward extends ClusterCommand {
       summary: "The servers also answer for the reverse zones of the cluster's networks.",
     }),
     description: descriptionFlag,
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -44,10 +45,10 @@ export default class NamesForward extends ClusterCommand {
       throw usageFailure(`the domain ${name} needs a DNS server.`, "Add its address, such as --to 10.1.0.5.");
     const reverse = flags.reverse ?? before?.reverse;
     const input = valueOfDomain({ ...before, to, reverse, ...descriptionFrom(flags.description) });
+    if (!(await this.mayChange(client, [{ type: "domain", name, value: input }], flags))) return;
     await this.watchDeviceFiles(client, state.devices);
     const domain = await (before === undefined ? client.ifNew() : client.ifMatch(before.etag)).putDomain(name, input);
     this.print(flags, domain, () => `The gateways forward ${name} ${forwardingText(domain)}.`);
-    sayEffects(state, { replacedDomain: name, domain });
     await reportResolvers(client, state);
     if (domain.problem !== undefined) say(oneLine(`Warning: the domain ${name}: ${domain.problem}`));
   }

@@ -1,16 +1,15 @@
 import { valueOfServer } from "@arctic/client";
 import * as Args from "@oclif/core/args";
-import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { addressesFrom, serverNameFrom } from "../../names/input.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { serverText } from "../../names/view.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 
-export default class NamesUpdate extends ClusterCommand {
+export default class NamesUpdate extends PolicyCommand {
   static override summary = "Change a named server.";
   static override description =
     "The addresses replace the whole list. Rules and forwarded domains follow them, and the CLI says which access that opens and closes. " +
@@ -22,7 +21,7 @@ export default class NamesUpdate extends ClusterCommand {
   };
   static override flags = {
     description: descriptionFlag,
-    "dry-run": Flags.boolean({ summary: "Say which access would open and close, and change nothing." }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -38,15 +37,10 @@ export default class NamesUpdate extends ClusterCommand {
     const before = pickNamed("server", state.servers, serverNameFrom(args.name, state.clusterDomain.domain));
     const { name, etag } = before;
     const value = { ...valueOfServer(before), ...fields };
-    const edit = { replacedServer: name, server: { ...value, name } };
-    if (flags["dry-run"]) {
-      await client.checkChanges([{ type: "server", name, value, if_match: etag }]);
-      return this.print(flags, sayEffects(state, edit), () => "Nothing was changed.");
-    }
+    if (!(await this.mayChange(client, [{ type: "server", name, value }], flags))) return;
     await this.watchDeviceFiles(client, state.devices);
     const server = await client.ifMatch(etag).putServer(name, value);
     this.print(flags, server, () => `${serverText(server)}.`);
-    sayEffects(state, edit);
     await reportResolvers(client, state);
   }
 }

@@ -10,12 +10,13 @@ import {
   networkFieldsFrom,
   networkFlags,
 } from "../../access/flags.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
-export default class NetworksAdd extends ClusterCommand {
+export default class NetworksAdd extends PolicyCommand {
   static override summary = "Add a LAN and its gateway.";
   static override description =
     "Nothing reaches the network until a rule allows it: see arctic access allow. The network 0.0.0.0/0 is the internet behind its " +
@@ -35,6 +36,7 @@ export default class NetworksAdd extends ClusterCommand {
     peer: gatewayFlag(true),
     ...networkFlags(),
     description: descriptionFlag,
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -49,11 +51,10 @@ export default class NetworksAdd extends ClusterCommand {
     const usual = cidr.endsWith("/0") ? "internet" : nameFrom(gateway?.name ?? cidr, input.as ?? cidr);
     const name = flags.name ?? same?.name ?? freeName(usual, networks);
     const before = networks.find((one) => one.name === name);
+    const value = before === undefined ? input : withGateways(before, input);
+    if (!(await this.mayChange(client, [{ type: "network", name, value }], flags))) return;
     await this.watchDeviceFiles(client);
-    const network =
-      before === undefined
-        ? await client.ifNew().putNetwork(name, input)
-        : await client.ifMatch(before.etag).putNetwork(name, withGateways(before, input));
+    const network = await (before === undefined ? client.ifNew() : client.ifMatch(before.etag)).putNetwork(name, value);
     await warnOfOutdated(client);
     this.print(flags, network, () => `The network ${name} is ${networkText(network, peers)}.`);
   }

@@ -1,4 +1,4 @@
-import { inputOfNetwork, type Network } from "@arctic/client";
+import { inputOfNetwork } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import {
@@ -9,13 +9,12 @@ import {
   networkFieldsFrom,
   networkFlags,
 } from "../../access/flags.ts";
-import { warnOfEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
-import { readAccessLists } from "../../history/configuration.ts";
 import { usageFailure } from "../../host/failure.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 
-export default class NetworksUpdate extends ClusterCommand {
+export default class NetworksUpdate extends PolicyCommand {
   static override summary = "Change a network.";
   static override description =
     '--peer and --group replace the whole list. --group "" takes the network out of all groups, and --as with its own CIDR ends its mapping. With --name, its rules are updated and connections stay open.';
@@ -33,14 +32,15 @@ export default class NetworksUpdate extends ClusterCommand {
     peer: gatewayFlag(false),
     ...networkFlags(),
     description: descriptionFlag,
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
     const { args, flags: given } = await this.parse(NetworksUpdate);
     const flags = { ...given, peer: undefined };
     const { client } = await this.connect(flags);
-    const [peers, lists] = await Promise.all([client.allPeers(), readAccessLists(client)]);
-    const before = pickNamed("network", lists.networks, args.network);
+    const [peers, networks] = await Promise.all([client.allPeers(), client.allNetworks()]);
+    const before = pickNamed("network", networks, args.network);
     const fields = {
       ...networkFieldsFrom(given, peers),
       ...(flags.cidr && { cidr: flags.cidr }),
@@ -51,9 +51,10 @@ export default class NetworksUpdate extends ClusterCommand {
         "there is nothing to change.",
         "Add --name, --cidr, --peer, --group, --as, --masquerade or --description.",
       );
-    warnOfEffects(lists, before.name, { ...before, ...fields } as Network);
+    const value = { ...inputOfNetwork(before), ...fields };
+    if (!(await this.mayChange(client, [{ type: "network", name: before.name, value }], flags))) return;
     await this.watchDeviceFiles(client);
-    const network = await client.ifMatch(before.etag).putNetwork(before.name, { ...inputOfNetwork(before), ...fields });
+    const network = await client.ifMatch(before.etag).putNetwork(before.name, value);
     await warnOfOutdated(client);
     this.print(flags, network, () => {
       const first = flags.name && network.first_name ? `, first named ${network.first_name},` : "";

@@ -1,9 +1,9 @@
 import { isId } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { unlessUnavailable } from "../../access/observe.ts";
 import { oldPeersDeleteFlags } from "../../compat/deprecated.ts";
 import { warnIfKeyIsShared } from "../../devices/failover.ts";
-import { unlessUnavailable } from "../../history/configuration.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfLostFiles } from "../../session/losses.ts";

@@ -1,17 +1,18 @@
 import { MAX_TICKET_USES } from "@arctic/client";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { addSite, type SiteFlags } from "../../access/changes.ts";
+import { addSite, type SiteFlags, siteChange } from "../../access/changes.ts";
 import { futureTime, peerNameFlag, siteFlags } from "../../access/flags.ts";
+import { FUTURE_PEER } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
 import { invite, inviteSeveral, joinInstructions } from "../../ticket/invite.ts";
 import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 
-export default class PeersInvite extends ClusterCommand {
+export default class PeersInvite extends PolicyCommand {
   static override summary = "Create a ticket with which a new host can join this cluster.";
   static override description =
     "Run arctic join TICKET on the new host. It must be able to reach the answering peer. The ticket works once, within " +
@@ -42,6 +43,7 @@ export default class PeersInvite extends ClusterCommand {
         "When the ticket ends: after a duration such as 30d, after a day such as 2027-03-31, or at a local time. Default: 1h.",
     }),
     ...siteFlags,
+    "dry-run": Flags.boolean({ summary: "Say what --network would do, and create no ticket.", dependsOn: ["network"] }),
   };
 
   async run(): Promise<void> {
@@ -58,6 +60,8 @@ export default class PeersInvite extends ClusterCommand {
     const session = await this.connect(flags);
     if (flags.network !== undefined) await this.watchDeviceFiles(session.client);
     const name = flags.name ?? (await askSiteName(flags));
+    const change = await siteChange(session.client, flags, FUTURE_PEER, name);
+    if (change !== undefined && !(await this.mayChange(session.client, [change], flags))) return;
     const invited = await invite(session.client, session.cluster);
     const network = await addSite(session.client, flags, invited.peer_id as PeerId, name).catch(
       async (error: unknown) => {

@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, ConnectionError, type Peer } from "@arctic/client";
-import { type Configuration, reasonForReplacing } from "@arctic/planner";
+import { type Configuration, changesOf, reasonForReplacing } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { dryRunFlags, FUTURE_PEER } from "../../access/preview.ts";
 import { awaitKeyAt, warnIfKeyIsShared } from "../../devices/failover.ts";
 import { readConfiguration, readHistory } from "../../history/configuration.ts";
 import { type Legacy, legaciesIn, legacyOfMember, replacementPlan } from "../../history/replacement-plan.ts";
 import { carryOut } from "../../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
-import { confirm } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
 import type { Session } from "../../session/session.ts";
@@ -20,7 +20,7 @@ import { oneLine } from "../../view/table.ts";
 
 const POLL_MS = 500;
 
-export default class PeersReplace extends ClusterCommand {
+export default class PeersReplace extends PolicyCommand {
   static override summary = "Replace a dead host with a new one.";
   static override description =
     "Revokes the old peer, prints a ticket, and waits until the new host has joined with it. The new host then gets the old " +
@@ -32,6 +32,7 @@ export default class PeersReplace extends ClusterCommand {
   };
   static override flags = {
     with: Flags.string({ helpValue: "PEER", summary: "Name or id of the member that takes its place." }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -49,7 +50,9 @@ export default class PeersReplace extends ClusterCommand {
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
     if ((await warnOfLostFiles(client, legacy.id as Peer["id"])) && isMember)
       say("To keep those files working, restore the host's backup instead: arctic-agent restore FILE");
-    await confirm(oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`), flags);
+    const question = oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`);
+    const foreseen = replacementPlan(legacy, given?.id ?? FUTURE_PEER, before).steps;
+    if (!(await this.mayChange(client, changesOf(foreseen), flags, { question }))) return;
     await this.watchDeviceFiles(client);
     if (isMember) {
       await client.deletePeer(legacy.id as Peer["id"], reasonForReplacing(name), name || undefined);

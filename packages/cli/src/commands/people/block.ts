@@ -1,21 +1,22 @@
 import { isPersonId } from "@arctic/core/internal";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";
 import { countText } from "../../view/format.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class PeopleBlock extends ClusterCommand {
+export default class PeopleBlock extends PolicyCommand {
   static override summary = "Lock all devices of a person out.";
   static override description =
-    "It works from any peer, and a new sign-in does not undo it. To lock out a single device, use arctic devices delete.";
+    "It works from any peer, and a new sign-in does not undo it. To lock out a single device, use arctic devices suspend or delete.";
   static override examples = ["arctic people block 'Anna Berg'", "arctic people block laptop-3f9a1c07.people"];
   static override args = { person: personArg };
-  static override flags = { description: descriptionFlag };
+  static override flags = { description: descriptionFlag, ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeopleBlock);
@@ -26,7 +27,9 @@ export default class PeopleBlock extends ClusterCommand {
     const isUnseen = isPersonId(args.person) && !people.some(({ id }) => id === args.person);
     const unseen = { id: args.person, name: "", leases: [], devices: [], block: undefined };
     const person = isUnseen ? unseen : pickPerson(people, args.person);
-    await awaitRemoval(client.blockPerson(person.id, { description: person.block?.description, ...given }));
+    const value = { description: person.block?.description, ...given };
+    if (!(await this.mayChange(client, [{ type: "block", name: person.id, value }], flags))) return;
+    await awaitRemoval(client.blockPerson(person.id, value));
     if (isUnseen) warn(["nobody with this id has signed in, as far as the answering peer knows."]);
     const down = peers.filter(({ id, is_down }) => is_down && person.leases.some(({ peer_id }) => peer_id === id));
     warn(down.map(({ name }) => `the gateway ${name} is down, and enforces the block only when it receives it.`));

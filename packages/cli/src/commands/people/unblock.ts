@@ -1,16 +1,18 @@
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class PeopleUnblock extends ClusterCommand {
+export default class PeopleUnblock extends PolicyCommand {
   static override summary = "End a person's block.";
   static override description =
     "The person's devices work again with their present files. If the lease has ended, the person must sign in first.";
   static override examples = ["arctic people unblock 'Anna Berg'"];
   static override args = { person: personArg };
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeopleUnblock);
@@ -18,6 +20,7 @@ export default class PeopleUnblock extends ClusterCommand {
     const person = pickPerson(await client.allPeople().catch(explainNoSignIn), args.person);
     if (person.block === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", oneLine(`${personText(person)} is not blocked.`));
+    if (!(await this.mayChange(client, [{ type: "block", name: person.id, value: null }], flags))) return;
     await client.unblockPerson(person.id);
     this.print(flags, { unblocked: person.id, name: person.name }, () => oneLine(`Unblocked ${personText(person)}.`));
   }

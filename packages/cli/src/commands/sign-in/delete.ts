@@ -1,18 +1,16 @@
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
-import { warn } from "../../devices/warnings.ts";
-import { readAccessLists } from "../../history/configuration.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { confirm } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { countText } from "../../view/format.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class SignInDelete extends ClusterCommand {
+export default class SignInDelete extends PolicyCommand {
   static override summary = "End the sign-in, and lock all enrolled devices out.";
   static override description = "Blocks stay, and so do the rules that name the delegated groups.";
   static override examples = ["arctic sign-in delete --yes"];
+  static override flags = dryRunFlags;
 
   async run(): Promise<void> {
     const { flags } = await this.parse(SignInDelete);
@@ -20,9 +18,9 @@ export default class SignInDelete extends ClusterCommand {
     const { delegation, device_count } = await client.getSignIn().catch(explainNoSignIn);
     if (delegation === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", "there is no delegation, so nobody can sign in.");
-    warn(sayEffects(await readAccessLists(client), { delegatedGroups: [] }).broken);
     const devices = countText(device_count, "enrolled device");
-    await confirm(oneLine(`End the sign-in with ${delegation.issuer}, and lock out ${devices}?`), flags);
+    const question = oneLine(`End the sign-in with ${delegation.issuer}, and lock out ${devices}?`);
+    if (!(await this.mayChange(client, [{ type: "delegation", value: null }], flags, { question }))) return;
     await awaitRemoval(client.ifMatch(delegation.etag).deleteDelegation());
     this.print(flags, { deleted: "delegation", device_count }, () => `Ended the sign-in, and locked out ${devices}.`);
   }

@@ -1,14 +1,11 @@
 import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
-import { delegatedGroups } from "@arctic/core/internal";
 import { CATALOG, isEnded } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
-import { sayEffects } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
-import { readAccessLists } from "../../history/configuration.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { confirm } from "../../host/prompt.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { namesText } from "../../session/file-watch.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { handOverSecret, readSecret } from "../../sign-in/secret.ts";
@@ -18,7 +15,7 @@ import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 import { fields, oneLine } from "../../view/table.ts";
 
-export default class SignInSetup extends ClusterCommand {
+export default class SignInSetup extends PolicyCommand {
   static override summary = "Let people enrol their own devices with the company's sign-in.";
   static override description =
     "It checks the issuer from the gateway, signs the delegation, and prints the redirect address to register at the provider. " +
@@ -36,6 +33,7 @@ export default class SignInSetup extends ClusterCommand {
       summary: "File with the client's secret, or - for stdin. Default: ask, if the client or the gateway is new.",
     }),
     "public-client": Flags.boolean({ summary: "The client has no secret.", exclusive: ["client-secret-file"] }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -57,7 +55,8 @@ export default class SignInSetup extends ClusterCommand {
     const fresh = gateways.filter(({ id }) => !isSameClient || !before.gateways.some(({ peer_id }) => peer_id === id));
     const supported = await checkIssuer(client, fresh, asked);
     const terms = { ...asked, scopes: asked.scopes ?? defaultScopes(supported) };
-    if (before !== undefined) await confirmLosses(client, before, terms, flags);
+    const question = before && (await questionAboutLosses(client, before, terms));
+    if (!(await this.mayChange(client, [{ type: "delegation", value: terms }], flags, { question }))) return;
 
     const isSecretGiven = flags["client-secret-file"] !== undefined || flags["public-client"];
     const chosen = given.peer === undefined ? gateways : [pickPeer(peers, given.peer)];
@@ -65,7 +64,7 @@ export default class SignInSetup extends ClusterCommand {
     const needsSecret = receivers.length > 0 && !flags["public-client"];
     const client_secret = needsSecret ? await readSecret(flags["client-secret-file"]) : undefined;
 
-    const lists = await readAccessLists(client);
+    const rules = await client.allRules();
     const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
     const delegation = await writer.putDelegation(terms);
     const missed: string[] = [];
@@ -77,12 +76,10 @@ export default class SignInSetup extends ClusterCommand {
 
     const redirect_urls = delegation.gateways.map(({ url }) => `${url}/callback`);
     this.print(flags, { ...delegation, redirect_urls }, () => setupText(delegation, peers));
-    const { broken } = sayEffects(lists, { delegatedGroups: delegatedGroups(delegation) });
-    warn(broken);
     await sayNextSteps(
       client,
       delegation,
-      lists.rules.flatMap(({ from }) => from),
+      rules.flatMap(({ from }) => from),
     );
     if (missed.length === 0) return;
     throw new Failure(
@@ -124,17 +121,16 @@ async function checkIssuer(
   return supported;
 }
 
-async function confirmLosses(
+async function questionAboutLosses(
   client: Client,
   before: Delegation,
   after: DelegationInput,
-  flags: { readonly yes: boolean },
-): Promise<void> {
+): Promise<string | undefined> {
   const ended = devicesEndedBy(before, after, await client.allDevicesWithEnrolled());
-  if (ended.length === 0) return;
+  if (ended.length === 0) return undefined;
   if (after.issuer !== before.issuer)
     warn(["with another issuer, everybody is a new person, and present blocks do not apply to them."]);
-  await confirm(`This locks out ${countText(ended.length, "enrolled device")}: ${namesText(ended)}. Continue?`, flags);
+  return `This locks out ${countText(ended.length, "enrolled device")}: ${namesText(ended)}. Continue?`;
 }
 
 function setupText(delegation: Delegation, peers: readonly Peer[]): string {

@@ -151,7 +151,7 @@ test("a file that gives a renamed network's first name to a group or a device is
   const lab = { name: "lab", cidr: "10.7.0.0/24", peer: "peer-0" };
   const renamed = { ...lab, name: "works" };
   for (const network of [lab, renamed])
-    await office.founder.ok(`compose apply ${written({ networks: [network] })} --prune --yes`);
+    await office.founder.ok(`compose apply ${written({ networks: [network], access: [] })} --prune --yes`);
   const name = (await office.founder.json("networks get works")).first_name;
   for (const sections of [
     { networks: [renamed], devices: [{ ...anna, name }] },

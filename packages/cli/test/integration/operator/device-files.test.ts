@@ -65,7 +65,7 @@ test("a full tunnel has an IPv6 address, needs a resolver, and is outdated when 
   await add("laptop");
   await said("networks add 0.0.0.0/0 --peer peer-0");
   expect(await said("access allow --name web --from staff --to internet")).toMatch(
-    /no resolver.*it is not a full tunnel/s,
+    /it is not a full tunnel.*no resolver/s,
   );
   expect(await said("devices update laptop --new-key")).toMatch(
     /Address = [\d.]+\/32, fd[\w:]+\/128\n.*0.0.0.0\/0, ::\/0.*no resolver/s,
@@ -114,7 +114,7 @@ test("a rollback restores defaults and overrides, and names the files that it ou
   await said("devices defaults --dns=");
   await said("rollback --yes");
   await said("devices defaults --mtu 1200");
-  expect(await said("history")).toContain("changed defaults of devices: mtu: none → 1200");
+  expect(await said("history")).toContain("changed the defaults for devices: mtu: none → 1200");
   expect(await office.client.getDeviceDefaults()).toMatchObject({ dns: ["10.1.0.53"] });
 });
 

@@ -55,7 +55,7 @@ test("the younger side keeps its device files, failover, services and removals i
   const bob = await office.colleague("bob");
 
   expect(await ok(`cluster merge ${oldId} --dry-run`)).toMatch(
-    /\+ {2}named servers: dc1.*\+ {2}revoked keys of: lost/s,
+    /\+ {2}revoked keys of: lost.*\+ {2}named servers: dc1/s,
   );
   expect((await run(`cluster merge ${oldId}`)).stderr).toContain("needs a confirmation");
   expect(names(await office.client.allNetworks())).toEqual(["hq"]);

@@ -161,7 +161,7 @@ test("a check names an ended lease and a block, and what to do", async () => {
   await said(`access check ${LAPTOP} 10.1.0.9 tcp/443`);
 });
 
-test("the history names people, and a rollback leaves them alone", async () => {
+test("the history names people, and a rollback shows whom it would lock out", async () => {
   const history = await said("history Anna --limit 50");
   for (const text of [`enrolled the device ${LAPTOP}`, "staff → staff finance", "unblocked Anna", "sign-in on peer-1"])
     expect(history).toContain(text);
@@ -169,8 +169,23 @@ test("the history names people, and a rollback leaves them alone", async () => {
   expect(changes.filter(({ type }) => type === "enrolment" || type === "person")).toEqual([]);
   const first = changes.findLast(({ type }) => type === "delegation");
   const plan = await office.founder.json(`rollback ${first?.id} --dry-run`);
-  expect(plan.steps.join()).not.toMatch(/device|delegation/);
-  expect(plan.notes.join()).toMatch(/not undone: created delegation.*not undone: blocked Anna/);
+  expect(plan.steps.join()).toContain("delete delegation");
+  expect(plan.effects.locked_out).toContainEqual({ device: PHONE, person: "Ben" });
+  const setUp = await office.founder.json("sign-in setup --group finance=Finance --dry-run");
+  expect(setUp.locked_out).toEqual([{ device: PHONE, person: "Ben" }]);
+});
+
+test("an enrolled device stays suspended through a renewal of its lease", async () => {
+  const admitted = () => JSON.stringify(office.dataplanes[1]?.plan?.access?.devices);
+  expect(await said(`devices suspend ${LAPTOP}`)).toContain(`This locks out ${LAPTOP} (Anna)`);
+  await publish(["staff", "finance"], 7200);
+  await expect.poll(admitted).not.toContain(keys[0]);
+  expect(await office.client.allDevices()).toEqual([]);
+  expect(await office.founder.json("compose export")).toMatchObject({ suspended: [LAPTOP] });
+  await said(`devices resume ${LAPTOP}`);
+  await expect.poll(admitted).toContain(keys[0]);
+  expect(await office.client.allRevokedKeys()).toEqual([]);
+  expect(await said("history --limit 2")).toMatch(new RegExp(`resumed ${LAPTOP}.*suspended ${LAPTOP}`, "s"));
 });
 
 test("a compose file keeps the rules for people, and prunes no enrolled device", async () => {
@@ -180,7 +195,8 @@ test("a compose file keeps the rules for people, and prunes no enrolled device",
   expect(text).toMatch(/delegated_groups:.*staff/s);
   expect(text).toContain(LAPTOP);
   await said(`compose diff ${file} --prune`);
-  writeFileSync(file, text.replace("tcp/443", "tcp/8443").replace("finance", "sales").replace(LAPTOP, "sales"));
+  const withoutTerms = text.replace(/^sign_in:\n( .*\n)+/m, "");
+  writeFileSync(file, withoutTerms.replace("tcp/443", "tcp/8443").replace("finance", "sales").replace(LAPTOP, "sales"));
   const { stdout } = await office.founder.run(`compose diff ${file} --prune`);
   expect(stdout).toMatch(/people in staff → hq .*tcp\/8443/);
   expect(stdout).toContain("nobody can sign in as sales");

@@ -58,9 +58,11 @@ describe("networks and rules in a compose file", () => {
   });
 
   test("stay without --prune, and the file then differs from the cluster", () => {
-    expect(plan(NETWORKS)).toMatchObject({ steps: [], access: { unlisted: ["rule web"] } });
-    expect(isEqual(plan(NETWORKS))).toBe(false);
-    expect(plan(NETWORKS, true).access.closes).toEqual([`${LYON_TO_HQ}: icmp,tcp/80-90`]);
+    const withoutRules = `${NETWORKS}access: []`;
+    expect(plan(withoutRules)).toMatchObject({ steps: [], access: { unlisted: ["rule web"] } });
+    expect(isEqual(plan(withoutRules))).toBe(false);
+    expect(isEqual(plan(NETWORKS, true))).toBe(true);
+    expect(plan(withoutRules, true).access.closes).toEqual([`${LYON_TO_HQ}: icmp,tcp/80-90`]);
     expect(isEqual(plan(PEERS, true))).toBe(true);
   });
 

@@ -78,3 +78,8 @@ export const commonLeaseShape = object({ until: seconds });
 
 /** The body of a record with people. */
 export type PeopleBody = Shaped<typeof peopleShape>;
+
+/** Whether the name has the form that {@link enrolledNameOf} returns. */
+export function isEnrolledName(name: string): boolean {
+  return /-[0-9a-f]{8}\.people$/.test(name);
+}

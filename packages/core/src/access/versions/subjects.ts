@@ -3,7 +3,7 @@ import type { RemovalSubject } from "./removals.ts";
 
 /** The subject of a policy record. An approval is named by its service's id. */
 export type Subject =
-  | `${"network" | "name" | "device" | "issued" | "failover" | "rule" | "proxy" | "approval" | "server" | "domain" | "block"}:${string}`
+  | `${"network" | "name" | "device" | "issued" | "failover" | "rule" | "proxy" | "approval" | "server" | "domain" | "block" | "suspension"}:${string}`
   | RemovalSubject
   | typeof DEVICE_RANGE
   | typeof DEVICE_DEFAULTS

@@ -92,7 +92,7 @@ export class Versions {
     const knownKeyRemovals = keepsKey ? present.basis?.key_removals : undefined;
     const acceptsKey = key !== undefined && (keepsKey || reinstates);
     return {
-      replaces: this.#headsOf(subject).map(({ record }) => versionIdOf(record)),
+      replaces: this.headsOf(subject).map(({ record }) => versionIdOf(record)),
       removals: this.removals.vectorOf(subject, present?.basis?.removals),
       key_removals: acceptsKey ? this.removals.vectorOf(keyTarget(key), knownKeyRemovals) : undefined,
       added_by: origin?.added_by,
@@ -104,7 +104,7 @@ export class Versions {
   keysEndedBy(subject: string, nextKey: string | undefined): string[] {
     const present = this.inForce(subject);
     const presentKey = present && deviceKeyOf(present);
-    const discarded = this.#headsOf(subject)
+    const discarded = this.headsOf(subject)
       .flatMap((head) => deviceKeyOf(head) ?? [])
       .filter((key) => !this.#keysInUse.has(key));
     return [...new Set([presentKey ?? [], discarded].flat())].filter((key) => key !== nextKey);
@@ -181,7 +181,8 @@ export class Versions {
     return { edits, heads, winner: removal ?? latest, isDeleted: true };
   }
 
-  #headsOf(subject: string): readonly Edit[] {
+  /** The edits of a subject that no other edit replaces. */
+  headsOf(subject: string): readonly Edit[] {
     return this.#bySubject.get(subject)?.heads ?? [];
   }
 }

@@ -6,6 +6,7 @@ import {
   keyTarget,
   Policy,
   removalSubject,
+  SUSPENDED_EXPIRY,
   type Subject,
   signedPartsOfDevice,
   signPolicy,
@@ -29,16 +30,21 @@ function sites() {
     const site = {
       records: [] as LiveRecord[],
       skewMs: 0,
-      write(subject: Subject, value?: object, { reinstates = false, isOldRelease = false, notes = {} as object } = {}) {
+      write(
+        subject: Subject,
+        value?: object,
+        { reinstates = false, isOldRelease = false, notes = {} as object, batch = "" } = {},
+      ) {
         const policy = policyFrom(site.records);
         elapsedMs += 1_000;
         const signer = {
           ...by(alice.operator, network.now + elapsedMs + site.skewMs),
           after: policy.changedAt(subject),
+          batch,
         };
         const basis = isOldRelease ? undefined : policy.basisFor(subject, value, reinstates);
         const targets = [
-          ...(value === undefined ? [subject] : []),
+          ...(value === undefined && !subject.startsWith("suspension:") ? [subject] : []),
           ...policy.keysEndedBy(subject, value).map(keyTarget),
         ];
         const removals = targets.map((target) =>
@@ -284,5 +290,35 @@ describe("the record of an issued file", () => {
     expect(policy.issuedFileOf({ name: "x", public_key: keyOf(2) })?.mtu).toBe(1300);
     expect(policy.issuedFileOf({ name: "x", public_key: keyOf(3) })).toBeUndefined();
     expect(policy.conflicts).toEqual([]);
+  });
+});
+
+describe("a suspension", () => {
+  const suspension = `suspension:${keyOf(1)}` as const;
+  const expiriesIn = ({ devices }: Policy) => devices.map(({ expires_at }) => expires_at);
+
+  it.each([-MINUTE_MS, MINUTE_MS])("wins over an edit and a resumption that have not seen it (skew %d)", (skewMs) => {
+    const { hq, branch, heal, laptop } = sites();
+    hq.write("device:anna", laptop(1));
+    heal();
+    branch.skewMs = skewMs;
+    hq.write(suspension, {});
+    branch.write(suspension, {});
+    branch.write(suspension);
+    branch.write("device:anna", laptop(1, ["staff"]), { batch: "00000001 devices resume", notes: { resumes: true } });
+    expect(expiriesIn(heal())).toEqual([SUSPENDED_EXPIRY]);
+    branch.write(suspension);
+    expect(expiriesIn(heal())).toEqual([undefined]);
+  });
+
+  it("ends with a 0.6 CLI's resumption, but not with its other edits", () => {
+    const { hq, heal, laptop } = sites();
+    hq.write(suspension, {});
+    hq.write("device:anna", laptop(1), { batch: "00000001 devices update" });
+    expect(expiriesIn(heal())).toEqual([SUSPENDED_EXPIRY]);
+    hq.write("device:anna", laptop(1), { batch: "00000002 devices resume" });
+    expect(expiriesIn(heal())).toEqual([undefined]);
+    hq.write(suspension, {});
+    expect(expiriesIn(heal())).toEqual([SUSPENDED_EXPIRY]);
   });
 });

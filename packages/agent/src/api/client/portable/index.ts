@@ -1,6 +1,5 @@
 /**
- * The parts of the client that do not depend on Node, and so also run in a browser. The CLI and the dashboard share
- * them.
+ * The parts of the client that do not depend on Node, and so also run in a browser.
  */
 
 export type { Settings } from "@arctic/client/portable";
@@ -49,7 +48,6 @@ export {
   type ClusterView,
   type Configuration,
   changesSince,
-  configurationOf,
   conflictText,
   createBatch,
   createDeviceKeys,
@@ -79,11 +77,9 @@ export {
   networkState,
   overviewOf,
   type Plan,
-  type Preview,
   pathText,
   peerGrants,
   peersIn,
-  previewOf,
   problemsOf,
   type RollbackPoint,
   reachText,
@@ -110,3 +106,4 @@ export {
   withoutAbsentDevices,
   withPeersMapped,
 } from "@arctic/planner";
+export { configurationOf, type Preview, previewOf } from "../../../compat/old-plans.ts";

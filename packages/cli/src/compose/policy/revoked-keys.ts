@@ -2,15 +2,9 @@
 
 import type { Device, RevokedKey } from "@arctic/client";
 import type { Access } from "@arctic/core/access";
-import {
-  isEnrolledName,
-  narrowedRuleText,
-  revocationText,
-  selectsAny,
-  skippedDeviceText,
-  withoutAbsentDevices,
-} from "@arctic/planner";
-import type { ComposeDevice, ComposeRule } from "./access-schema.ts";
+import { isEnrolledName } from "@arctic/core/internal";
+import { narrowedRuleText, revocationText, selectsAny, skippedDeviceText, withoutAbsentDevices } from "@arctic/planner";
+import type { ComposeDevice, ComposeRule } from "./schema.ts";
 
 /** A part of the file that the plan leaves out. */
 export interface Skipped {
@@ -20,7 +14,7 @@ export interface Skipped {
 
 interface AllowedDevices {
   /** The devices to apply. A device that was re-keyed in the cluster keeps its new key. */
-  readonly devices: readonly ComposeDevice[];
+  readonly devices: ComposeDevice[];
   /** The devices that stay deleted. */
   readonly absent: readonly ComposeDevice[];
   readonly skipped: readonly Skipped[];

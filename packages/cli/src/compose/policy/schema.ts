@@ -1,4 +1,5 @@
-/** The sections `networks`, `devices`, `names`, `domains` and `access` of a compose file. */
+/** The sections of a compose file that hold the policy. */
+
 import {
   deviceInputSchema,
   deviceSettingsSchema,
@@ -10,6 +11,13 @@ import {
   valueOfDomain,
   valueOfServer,
 } from "@arctic/client";
+import {
+  blockInputSchema,
+  delegationInputSchema,
+  personId,
+  valueOfDefaults,
+  valueOfDelegation,
+} from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -22,12 +30,12 @@ import {
   networksOfDevice,
   readName,
 } from "@arctic/core/access";
-import { readDnsName, withoutClusterDomain } from "@arctic/core/internal";
-import { mistakesIn, placeholdersFor } from "@arctic/planner";
+import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import type { PolicyLists, ResourceType } from "@arctic/planner";
+import { mistakesIn, pendingAddress, placeholdersFor } from "@arctic/planner";
 import * as z from "zod";
-import { proxyUnlessDefault } from "../compat/old-agents.ts";
-import type { Issue } from "../config/yaml-issue.ts";
-import type { NameSections } from "../names/compose-names.ts";
+import { proxyUnlessDefault } from "../../compat/old-agents.ts";
+import type { Issue } from "../../config/yaml-issue.ts";
 
 const name = readBy(readName, z.string());
 
@@ -83,7 +91,7 @@ export const deviceSchema = deviceInputSchema
   .transform(({ group = [], groups = [], ...device }) => ({ ...device, groups: [...new Set([...group, ...groups])] }));
 export type ComposeDevice = z.infer<typeof deviceSchema>;
 
-/** The groups of people who sign in, which rules may name. The file only refers to them: `arctic sign-in setup` defines them. */
+/** The groups of people who sign in, which rules may name. */
 export const delegatedGroupsSchema = listOr(z.array(name));
 
 export const failoverSchema = z.strictObject({ name, peers: peers.transform((list) => [...new Set(list)]) });
@@ -95,13 +103,12 @@ export function networksOfDevices(
   return devices.flatMap((device, at) => networksOfDevice(deviceOf(device, at, idOf)));
 }
 
-/** A device without an address gets a placeholder from a reserved range (RFC 1112) that no network uses. */
 function deviceOf(
   { peer, address, ...device }: ComposeDevice,
   at: number,
   idOf: (peer: string) => string | undefined,
 ): Device {
-  return { ...device, peer_id: (idOf(peer) ?? peer) as PeerId, address: address ?? `240.0.${at >> 8}.${at & 255}` };
+  return { ...device, peer_id: (idOf(peer) ?? peer) as PeerId, address: address ?? pendingAddress(at) };
 }
 
 export const ruleSchema = ruleInputSchema.extend({
@@ -131,12 +138,67 @@ export const domainSchema = domainInputSchema
   .extend({ name: dnsName, to: listOr(domainInputSchema.shape.to) })
   .transform(({ name, ...input }) => ({ name, ...valueOfDomain(input) }));
 
-interface AccessSections extends NameSections {
-  readonly networks?: readonly ComposeNetwork[] | undefined;
-  readonly devices?: readonly ComposeDevice[] | undefined;
-  readonly device_range?: string | undefined;
-  readonly delegated_groups?: readonly string[] | undefined;
-  readonly access?: readonly ComposeRule[] | undefined;
+const signInSchema = delegationInputSchema.extend({
+  gateways: z
+    .array(z.strictObject({ peer: z.string().min(1), url: z.url().transform((url) => url.replace(/\/+$/, "")) }))
+    .min(1),
+});
+
+export const accessSectionsSchema = z.object({
+  networks: z.array(networkSchema).optional(),
+  device_range: networkInputSchema.shape.cidr.optional(),
+  device_defaults: deviceDefaultsSchema.optional(),
+  failovers: z.array(failoverSchema).optional(),
+  devices: z.array(deviceSchema).optional(),
+  /** The names of suspended devices. */
+  suspended: listOr(z.array(name)).optional(),
+  /** The groups that rules name although they have no member. */
+  groups: listOr(z.array(name)).optional(),
+  delegated_groups: delegatedGroupsSchema.optional(),
+  sign_in: signInSchema.optional(),
+  blocks: z.array(blockInputSchema.extend({ person: personId })).optional(),
+  cluster_domain: dnsName.optional(),
+  names: z.array(serverSchema).optional(),
+  domains: z.array(domainSchema).optional(),
+  access: z.array(ruleSchema).optional(),
+});
+export type AccessSections = z.infer<typeof accessSectionsSchema>;
+
+/** A file has no revoked keys: it deletes a device by omitting it. */
+export const SECTION_BY_TYPE: Readonly<Record<ResourceType, keyof AccessSections | undefined>> = {
+  network: "networks",
+  range: "device_range",
+  defaults: "device_defaults",
+  failover: "failovers",
+  device: "devices",
+  suspension: "suspended",
+  revoked_key: undefined,
+  delegation: "sign_in",
+  block: "blocks",
+  cluster_domain: "cluster_domain",
+  server: "names",
+  domain: "domains",
+  rule: "access",
+};
+
+/** Returns the file's resources, with the ids of their gateways. A peer that has no id yet keeps its name. */
+export function listsIn(file: AccessSections, idOf: (peer: string) => string | undefined): PolicyLists {
+  const id = (peer: string) => (idOf(peer) ?? peer) as PeerId;
+  const gateways = file.sign_in?.gateways.map(({ peer, url }) => ({ peer_id: id(peer), url })) ?? [];
+  return {
+    networks: file.networks?.map((network) => networkOf(network, idOf)),
+    deviceRange: file.device_range,
+    deviceDefaults: file.device_defaults && valueOfDefaults(file.device_defaults),
+    failovers: file.failovers?.map(({ name, peers }) => ({ name, peer_ids: peers.map(id) })),
+    devices: file.devices?.map((device) => ({ ...device, peer_id: id(device.peer) })),
+    suspensions: file.suspended?.map((name) => ({ name })),
+    delegation: file.sign_in && valueOfDelegation({ ...file.sign_in, gateways }, undefined),
+    blocks: file.blocks?.map(({ person, description }) => ({ name: person, description })),
+    clusterDomain: { domain: file.cluster_domain ?? DEFAULT_CLUSTER_DOMAIN },
+    servers: file.names,
+    domains: file.domains,
+    rules: file.access,
+  };
 }
 
 /** Removes the cluster domain from the names of servers, and from the references to servers and devices. */
@@ -152,31 +214,30 @@ export function withShortNames<File extends AccessSections>(file: File): File {
   };
 }
 
-const ACCESS_SECTIONS = ["networks", "access", "failovers", "devices", "device_range", "device_defaults"] as const;
-
-/**
- * Returns true if the file has an access section. A file without one leaves the cluster's networks and rules unchanged.
- */
-export function hasAccessSections(compose: Partial<Record<(typeof ACCESS_SECTIONS)[number], unknown>>): boolean {
-  return ACCESS_SECTIONS.some((section) => compose[section] !== undefined);
-}
-
 /** Returns the network with its gateways resolved to ids. A peer that has no id yet keeps its name. */
 export function networkOf({ peers, ...network }: ComposeNetwork, idOf: (peer: string) => string | undefined): Network {
   return { ...network, peer_ids: peers.map((peer) => (idOf(peer) ?? peer) as PeerId) };
 }
 
-/** Finds overlapping networks, and rules that refer to something that the file does not define. */
-export function accessIssues(file: AccessSections): Issue[] {
+/**
+ * Finds overlapping networks, and rules that refer to something that the file does not define.
+ * @param isGroup whether the cluster has this group. The file may leave such a group empty.
+ */
+export function accessIssues(file: AccessSections, isGroup: (name: string) => boolean): Issue[] {
   const { networks = [], access: rules = [], devices = [], names } = file;
   const access = new Access(
     [
       ...networks.map((network) => networkOf(network, () => undefined)),
       ...networksOfDevices(devices, () => undefined),
-      ...placeholdersFor(file.delegated_groups, rules),
+      ...placeholdersFor(file.sign_in ? delegatedGroups(file.sign_in) : file.delegated_groups, rules),
     ],
     [],
     names,
+    [],
+    [
+      ...(file.groups ?? []),
+      ...rules.flatMap(({ from, to }) => [...from, ...to]).filter((one) => isName(one) && isGroup(one)),
+    ],
   );
   const issue = (path: PropertyKey[], message: string | undefined): Issue[] =>
     message === undefined ? [] : [{ path, message }];
@@ -188,7 +249,11 @@ export function accessIssues(file: AccessSections): Issue[] {
   );
   if (conflicts.length > 0) return conflicts;
   const flaws = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
-  const others = agentIssues(file);
+  const isDevice = (name: string) => isEnrolledName(name) || file.devices?.some((one) => one.name === name) !== false;
+  const strangers = (file.suspended ?? []).flatMap((name, at) =>
+    issue(["suspended", at], isDevice(name) ? undefined : `is "${name}", which is not among devices`),
+  );
+  const others = [...agentIssues(file), ...strangers];
   // A server's mistake explains the flaws of the rules that name it.
   return flaws.length > 0 ? [...others.filter(({ path }) => path[0] === "names"), ...flaws] : others;
 }

@@ -1,0 +1,62 @@
+/** Collects what the files of devices follow from, for the present policy or for the policy after a change. */
+
+import type { PeerId } from "@arctic/core";
+import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
+import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
+import type { DeviceGateway, FileSource } from "../../devices/fresh-file.ts";
+import { memoized } from "../../devices/memoized.ts";
+import { announcedKeysOf } from "../../failover/gateway-keys.ts";
+import { hasNames, hasResolverInFile } from "../../names/plan-resolver.ts";
+import { deviceServiceOf } from "../../network/device-files.ts";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { parseHostPort } from "../../transport/address.ts";
+
+interface PolicyView {
+  readonly access: Access;
+  readonly allDevices: readonly AnyDevice[];
+  readonly deviceDefaults: DeviceSettings;
+  readonly delegation: Delegation | undefined;
+  readonly clusterDomain: string;
+  readonly domains: readonly ForwardedDomain[];
+  readonly failovers: readonly Failover[];
+}
+
+export function fileSourceOf(peer: LocalPeer, policy: PolicyView, range: string | undefined): FileSource {
+  return {
+    access: policy.access,
+    devices: policy.allDevices,
+    defaults: policy.deviceDefaults,
+    range,
+    enrolledRange: policy.delegation?.range,
+    gatewayOf: memoized((id: PeerId) => gatewayOf(peer, policy, id)),
+    resolverDomainOf: (device) => (usesResolver(peer, policy, device) ? policy.clusterDomain : undefined),
+  };
+}
+
+/** Whether a device's file names its gateway's resolver by default. Each gateway to which it may fail over must have one. */
+function usesResolver(peer: LocalPeer, policy: PolicyView, device: Device): boolean {
+  if (!hasNames(policy) && !hasResolverInFile(peer.policy, device)) return false;
+  const gateways = failoverOf(policy.failovers, device.peer_id)?.peer_ids ?? [device.peer_id];
+  return gateways.every((id) => capabilitiesOf(peer.bodyOf(id)).knowsNames);
+}
+
+function gatewayOf(peer: LocalPeer, policy: PolicyView, id: PeerId): DeviceGateway | undefined {
+  const body = peer.bodyOf(id);
+  const service = deviceServiceOf(body);
+  const hosts = body?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
+  if (body === undefined || service === undefined || hosts.length === 0) return undefined;
+  const uplinkAddresses = gatewayReportOf(peer, id)?.port_forwards ?? [];
+  const failover = failoverOf(policy.failovers, id);
+  const keepsKey = failover?.public_key === failoverOf(peer.policy.failovers, id)?.public_key;
+  const newKey = keepsKey ? undefined : (failover?.public_key ?? announcedKeysOf(body)?.own_key);
+  const hasFailover = (failover?.peer_ids.length ?? 0) > 1;
+  return {
+    name: body.name,
+    publicKey: newKey ?? service.public_key,
+    port: service.port,
+    hosts,
+    uplinkAddresses,
+    hasFailover,
+  };
+}

@@ -1,0 +1,17 @@
+/** Lists the groups that operators have named. Pure. */
+
+import { SIGNING_IN_GROUP } from "@arctic/core/access";
+import type { State } from "@arctic/planner";
+import { groupsIn, itemsOf } from "@arctic/planner";
+
+export function groupsWithMembers(state: State) {
+  const members = [...itemsOf(state, "network"), ...itemsOf(state, "device")];
+  const rules = itemsOf(state, "rule");
+  const delegated = state.delegatedGroups?.filter((name) => name !== SIGNING_IN_GROUP) ?? [];
+  return [...new Set([...groupsIn(state), ...delegated])].sort().map((name) => ({
+    name,
+    members: members.filter(({ groups }) => groups.includes(name)).map((member) => member.name),
+    rules: rules.filter(({ from, to }) => from.includes(name) || to.includes(name)).map((rule) => rule.name),
+    is_delegated: delegated.includes(name),
+  }));
+}

@@ -1,0 +1,183 @@
+/** Finds the policy that a compose file wants, and lets the planner find the steps. Pure. */
+
+import type { ChangeEffects } from "@arctic/client";
+import { Access } from "@arctic/core/access";
+import { delegatedGroups } from "@arctic/core/internal";
+import type { ResourceType, State } from "@arctic/planner";
+import {
+  accessIn,
+  apply,
+  diff,
+  effects,
+  grantsAccess,
+  isChanging,
+  NO_EFFECTS,
+  RESOURCES,
+  resourceOf,
+  type Step,
+  subjectAfter,
+  subjectsIn,
+  titleOf,
+  withRulesRecreated,
+} from "@arctic/planner";
+import type { ObservedAccess } from "../../access/observe.ts";
+import { observedState } from "../../access/observe.ts";
+import { withExpiriesForSuspensions } from "../../compat/old-device-edits.ts";
+import { exportedAccess } from "./export.ts";
+import { renamedSubjects } from "./renames.ts";
+import type { Skipped } from "./revoked-keys.ts";
+import { allowedDevices, ruleNarrower } from "./revoked-keys.ts";
+import type { AccessSections, ComposeRule } from "./schema.ts";
+import { accessSectionsSchema, listsIn, networksOfDevices, SECTION_BY_TYPE } from "./schema.ts";
+import type { DeletionReason } from "./text.ts";
+import { accessStepText, changedFields } from "./text.ts";
+
+/** A step of the planner, as a compose plan lists it. A peer that has no id yet appears under its name. */
+export interface AccessStep {
+  readonly type: `${"put" | "delete"}_${ResourceType}`;
+  readonly step: Step;
+  readonly text: string;
+  /** The fields that an update changes. */
+  readonly differs: readonly string[];
+  readonly isGranting: boolean;
+  /** The reason for a deletion. */
+  readonly why: DeletionReason;
+}
+
+export interface AccessPlan extends ChangeEffects {
+  readonly steps: readonly AccessStep[];
+  /** The items that are kept although their section does not list them, such as `rule web`. */
+  readonly unlisted: readonly string[];
+  /** The parts of the file that are skipped because of revoked keys. */
+  readonly skipped: readonly Skipped[];
+  /** Present if a network in the file overlaps a network that is kept. */
+  readonly conflict?: string;
+}
+
+interface File extends AccessSections {
+  readonly peers: readonly { readonly name: string }[];
+  readonly revision?: string | undefined;
+}
+
+type IdOf = (peer: string) => string | undefined;
+
+export function planAccess(
+  compose: File,
+  observed: ObservedAccess | undefined,
+  idOf: IdOf,
+  isPruning: boolean,
+): AccessPlan {
+  const present = observedState(observed);
+  const { wanted, unlisted, skipped } = wantedBy(compose, present, observed, idOf, isPruning);
+  const planned = diff(present, wanted);
+  const after = apply(present, planned);
+  const access = accessIn(after);
+  const steps = observed?.takesChangeSets === true ? planned : withRulesRecreated(planned);
+
+  const nameById = new Map(compose.peers.map(({ name }) => [idOf(name), name]));
+  const nameOf = (id: string) => nameById.get(id) ?? id;
+  const described = (step: Step): AccessStep => {
+    const type = step.type as ResourceType;
+    const before = step.present?.settings;
+    const isListed = !step.wanted && type === "rule" && compose.access?.some(({ name }) => name === before?.name);
+    const why = !isListed ? "pruned" : planned.includes(step) ? "revoked" : "replaced";
+    return {
+      type: `${step.wanted || RESOURCES[type].settingId ? "put" : "delete"}_${type}`,
+      step,
+      text: accessStepText(step, why, nameOf),
+      differs: changedFields(step, nameOf),
+      isGranting: step.wanted !== undefined && grantsAccess(type, before, step.wanted, access),
+      why,
+    };
+  };
+  const [conflict] = planned.flatMap(({ type, wanted }) => {
+    const text = wanted && (type === "network" || type === "device") && access.conflictOf(String(wanted.name));
+    return text ? `the network ${wanted.name} ${text}` : [];
+  });
+  return {
+    steps: steps.map(described),
+    skipped,
+    unlisted,
+    ...(conflict !== undefined && { conflict }),
+    ...(planned.length === 0 ? NO_EFFECTS : effects(present, after, { now: Date.now() })),
+  };
+}
+
+export function isAccessStep(step: { readonly type: string }): step is AccessStep {
+  return "step" in step;
+}
+
+/** A file changes only the types of resources for which it has a section. */
+function wantedBy(compose: File, present: State, observed: ObservedAccess | undefined, idOf: IdOf, isPruning: boolean) {
+  const { devices = [], revokedKeys = [], takesRenames = false } = observed ?? {};
+  const allowed = allowedDevices(compose.devices ?? [], devices, revokedKeys);
+  const file = { ...compose, devices: allowed.devices };
+  const known = new Set(
+    [...allowed.devices, ...(isPruning && compose.devices ? devices.filter(({ person }) => person) : devices)].map(
+      ({ name }) => name,
+    ),
+  );
+  const suspended = compose.suspended?.filter((name) => known.has(name));
+  const isComplete = present.isComplete || observed === undefined;
+  const listed = subjectsIn(listsIn(isComplete ? { ...file, suspended } : withExpiriesForSuspensions(file), idOf));
+  const listedTitles = new Set(listed.map(titleOf));
+  const presentByTitle = new Map(present.subjects.map((subject) => [titleOf(subject), subject]));
+  const exportedByTitle = abridgedExport(compose, observed, idOf);
+
+  const others = present.subjects.filter((subject) => !listedTitles.has(titleOf(subject)));
+  const omitted = others.filter((subject) => {
+    const type = subject.type as ResourceType;
+    const section = SECTION_BY_TYPE[type];
+    return section && compose[section] && !RESOURCES[type].isLock && exportedByTitle?.has(titleOf(subject)) !== false;
+  });
+  // A setting is omitted if the file gives its default value.
+  const pruned = new Set(omitted.filter(({ type }) => isPruning || resourceOf(type)?.settingId));
+  const added = listed.filter((subject) => !presentByTitle.has(titleOf(subject)));
+  const renamed = renamedSubjects(added, [...pruned], { subjects: listed }, takesRenames);
+  const written = listed.map((subject) => {
+    const before = presentByTitle.get(titleOf(subject)) ?? renamed.get(subject);
+    const exported = exportedByTitle?.get(titleOf(subject));
+    const isAsExported = exported && !isChanging({ type: subject.type, present: exported, wanted: subject.settings });
+    return before && isAsExported ? before : subjectAfter(subject.type, subject.settings, before);
+  });
+
+  const kept = others.filter((subject) => !pruned.has(subject));
+  const groups = compose.sign_in ? delegatedGroups(compose.sign_in) : present.delegatedGroups;
+  const access = accessIn({ subjects: [...kept, ...written], delegatedGroups: groups });
+  const narrow = ruleNarrower(
+    access,
+    new Access(networksOfDevices(allowed.absent, idOf), []),
+    compose.delegated_groups,
+  );
+  const skipped = [...allowed.skipped];
+  const narrowed = written.flatMap((subject) => {
+    const { type, settings } = subject;
+    if (type !== "rule" || !isChanging({ type, present: presentByTitle.get(titleOf(subject)), wanted: settings }))
+      return subject;
+    const { rule, reason } = narrow(settings as ComposeRule);
+    if (reason !== undefined) skipped.push({ text: `${rule ? "part of the " : ""}rule ${settings.name}`, reason });
+    // If nothing remains of the rule, the existing rule goes, because it may allow what the file no longer allows.
+    return rule === undefined ? [] : { ...subject, settings: rule };
+  });
+  return {
+    wanted: { subjects: [...kept, ...narrowed], emptyGroups: isComplete ? compose.groups : [] },
+    unlisted: omitted.filter((subject) => !pruned.has(subject)).map(titleOf),
+    skipped,
+  };
+}
+
+/**
+ * An export leaves out what is not in force. Those omissions are no edits, so a file of the present revision is compared
+ * with the export. Returns the export's subjects by title, if it has omissions and the file has its revision.
+ */
+function abridgedExport({ revision, peers }: File, observed: ObservedAccess | undefined, idOf: IdOf) {
+  if (revision === undefined || revision !== observed?.status?.revision) return undefined;
+  const omissions: string[] = [];
+  const names = new Map(peers.map(({ name }) => [idOf(name) ?? name, name]));
+  const sections = exportedAccess(observed, new Map([...(observed.memberNames ?? []), ...names]), (what) =>
+    omissions.push(what),
+  );
+  if (omissions.length === 0) return undefined;
+  const subjects = subjectsIn(listsIn(accessSectionsSchema.parse(sections), idOf));
+  return new Map(subjects.map((subject) => [titleOf(subject), subject]));
+}

@@ -1,0 +1,47 @@
+import { ApiError, type Client, type PolicyChange } from "@arctic/client";
+import { cutsUnnamed, effectLines, effectsOf } from "../access/preview.ts";
+import { confirm } from "../host/prompt.ts";
+import { say } from "../view/output.ts";
+import type { GlobalFlags } from "./base-command.ts";
+import { ClusterCommand } from "./cluster-command.ts";
+
+interface PreviewOptions {
+  /** A question that the command always asks, and that needs `--yes` without a terminal. */
+  readonly question?: string | undefined;
+  /** The device that gets a fresh file from this command. */
+  readonly reissued?: string | undefined;
+}
+
+/** The base of the commands that make one change to the policy. */
+export abstract class PolicyCommand extends ClusterCommand {
+  /**
+   * Says what the changes will do. On a terminal, asks before they cut access that they do not name. Returns false after
+   * a dry run. Throws a Failure if the operator declines.
+   */
+  protected async mayChange(
+    client: Client,
+    changes: readonly PolicyChange[],
+    flags: GlobalFlags & { readonly "dry-run": boolean },
+    { question, reissued }: PreviewOptions = {},
+  ): Promise<boolean> {
+    const found = await effectsOf(client, changes).catch((error: unknown) => {
+      // The change itself is refused for the same reason, in the words of its own route.
+      if (flags["dry-run"] || !(error instanceof ApiError)) throw error;
+      return undefined;
+    });
+    const effects = found && {
+      ...found,
+      outdated_files: found.outdated_files.filter(({ device }) => device !== reissued),
+    };
+    this.saidEffects = effects === undefined ? [] : effectLines(effects);
+    for (const line of this.saidEffects) say(line);
+    if (flags["dry-run"]) {
+      this.print(flags, effects, () => "Nothing was changed.");
+      return false;
+    }
+    if (question !== undefined) await confirm(question, flags);
+    else if (process.stdin.isTTY && effects !== undefined && cutsUnnamed(changes, effects))
+      await confirm("Continue?", flags);
+    return true;
+  }
+}

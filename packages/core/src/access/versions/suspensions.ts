@@ -1,0 +1,40 @@
+/**
+ * A suspension locks a device's key out until an operator resumes it. It has a subject of its own, so no edit, renewal or
+ * rename of the device replaces it.
+ */
+
+import { isOldResumption } from "../../compat/old-suspensions.ts";
+import { hasShape, object, optional } from "../../encoding/shape.ts";
+import { instant } from "../../identity/fields.ts";
+import type { ClientId } from "../../identity/id.ts";
+import type { Edit } from "./basis.ts";
+import { deviceKeyOf, isDeletion } from "./basis.ts";
+import { authorship, type Versions } from "./versions.ts";
+
+/** The suspension of a device's key. */
+export interface Suspension {
+  /** The expiry that the device has after its resumption. Absent if the device never expires. */
+  readonly expires_at?: string | undefined;
+  readonly changed_at: string;
+  readonly changed_by: ClientId;
+}
+
+export const SUSPENSION_PREFIX = "suspension:";
+
+const suspensionShape = object({ expires_at: optional(instant) });
+
+/** Returns the suspensions by public key. A resumption ends only the suspensions that its author had seen. */
+export function suspensionsIn(edits: readonly Edit[], versions: Versions): Map<string, Suspension> {
+  const suspensions = new Map<string, Suspension>();
+  for (const edit of edits) {
+    const { subject, record } = edit;
+    if (!subject.startsWith(SUSPENSION_PREFIX) || isDeletion(record) || !versions.headsOf(subject).includes(edit))
+      continue;
+    const key = subject.slice(SUSPENSION_PREFIX.length);
+    if (edits.some((other) => isOldResumption(other.record, record) && deviceKeyOf(other) === key)) continue;
+    const value: unknown = record.body.value;
+    const expires_at = hasShape(suspensionShape, value) ? value.expires_at : undefined;
+    suspensions.set(key, { expires_at, ...authorship(edit) });
+  }
+  return suspensions;
+}

@@ -1,0 +1,130 @@
+/** Says what a change does to traffic, people and files, by comparing two states. Every preview comes from here. Pure. */
+
+import type { ChangeEffects } from "@arctic/client/schema";
+import type { Access, AccessDifference, AnyDevice, ForwardedDomain } from "@arctic/core/access";
+import { accessDifference } from "@arctic/core/access";
+import { formatAddress } from "@arctic/core/cidr";
+import { placeholdersFor } from "../devices/enrolled.ts";
+import { forwardersOf } from "../names/forwarding.ts";
+import { accessIn, connectable } from "../resources/access.ts";
+import type { State } from "../resources/state.ts";
+import { itemsOf } from "../resources/state.ts";
+import { newNames, withReferencesRenamed } from "./planner.ts";
+
+/** The facts outside the policy. Only an agent knows the optional facts. */
+export interface Surroundings {
+  readonly now: number;
+  /** The most lines about opened and about closed access. */
+  readonly limit?: number;
+  /** Returns the enrolled devices that count in a state. */
+  enrolledIn?(state: State): readonly AnyDevice[];
+  outdatedFilesIn?(state: State): ChangeEffects["outdated_files"];
+  refusalsOf?(access: Access): ChangeEffects["refusing_gateways"];
+}
+
+export const NO_EFFECTS: ChangeEffects = {
+  opens: [],
+  closes: [],
+  broken: [],
+  locked_out: [],
+  outdated_files: [],
+  refusing_gateways: [],
+};
+
+/** A rename has no effect. */
+export function effects(present: State, after: State, surroundings: Surroundings): ChangeEffects {
+  const { now, limit, outdatedFilesIn, refusalsOf } = surroundings;
+  const before = underNewNames(present, after);
+  // A placeholder must have the same address in both states.
+  const groups = new Set([before, after].flatMap(({ delegatedGroups = [] }) => delegatedGroups));
+  const people = placeholdersFor([...groups], [...itemsOf(before, "rule"), ...itemsOf(after, "rule")]);
+  const allowedIn = (state: State): Allowed => {
+    const { delegatedGroups: own = [] } = state;
+    const delegated = people.filter((one) => own.length > 0 && one.groups.every((group) => own.includes(group)));
+    return { access: accessIn(state, now, delegated), domains: itemsOf(state, "domain") };
+  };
+  const was = allowedIn(before);
+  const is = allowedIn(after);
+  return {
+    ...differenceOf(was, is, limit),
+    broken: brokenRules(was.access, is.access, after),
+    locked_out: lockedOut(before, after, surroundings),
+    outdated_files: added(outdatedFilesIn?.(before), outdatedFilesIn?.(after)),
+    refusing_gateways: added(refusalsOf?.(was.access), refusalsOf?.(is.access)),
+  };
+}
+
+function underNewNames(before: State, after: State): State {
+  const names = new Map([
+    ...newNames(before.subjects, after.subjects, "network"),
+    ...newNames(before.subjects, after.subjects, "device"),
+  ]);
+  const subjects = before.subjects.map((subject) => {
+    const name = ["network", "device"].includes(subject.type) ? names.get(String(subject.settings.name)) : undefined;
+    return name === undefined
+      ? withReferencesRenamed(subject, names)
+      : { ...subject, settings: { ...subject.settings, name } };
+  });
+  return { ...before, subjects };
+}
+
+/** Everything that allows traffic between networks. */
+interface Allowed {
+  readonly access: Access;
+  readonly domains: readonly ForwardedDomain[];
+}
+
+/** Returns the access that opens and closes between two states, including DNS to the servers of forwarded domains. */
+export function differenceOf(before: Allowed, after: Allowed, limit?: number): AccessDifference {
+  const { opens, closes } = accessDifference(before.access, after.access, limit);
+  const was = forwardingLines(before);
+  const is = forwardingLines(after);
+  const beyond = (lines: Map<string, string>, others: Map<string, string>) =>
+    [...lines].flatMap(([address, line]) => (others.has(address) ? [] : line));
+  return { opens: [...opens, ...beyond(is, was)], closes: [...closes, ...beyond(was, is)] };
+}
+
+/** Returns a line for the address of each DNS server. */
+function forwardingLines({ access, domains }: Allowed): Map<string, string> {
+  const servers = domains.flatMap((domain) => forwardersOf(access, domain));
+  return new Map(
+    servers.map(({ address, lan }) => {
+      const text = formatAddress(address);
+      return [text, `all gateways → ${lan.name} (${text}/${address.family === 4 ? 32 : 128}): tcp/53,udp/53`];
+    }),
+  );
+}
+
+/** Finds the rules with a selector that loses its last network. A suspended or expired device can return, and counts. */
+function brokenRules(was: Access, is: Access, after: State): string[] {
+  const selects = (access: Access, selector: string) => access.select(selector).addresses.length > 0;
+  let lasting: Access | undefined;
+  return itemsOf(after, "rule").flatMap((rule) => {
+    const lost = [...rule.from, ...rule.to].find((selector) => {
+      if (selects(is, selector) || !selects(was, selector)) return false;
+      lasting ??= accessIn(after);
+      return !selects(lasting, selector);
+    });
+    if (lost === undefined) return [];
+    const [flaw = `refers to ${lost}, a group without members`] =
+      is.flawOfRule({ ...rule, from: [], to: [lost] }) ?? [];
+    return `the rule ${rule.name} then ${flaw}`;
+  });
+}
+
+/** An enrolled device that loses all its groups can only sign in, so it counts as locked out. */
+function lockedOut(before: State, after: State, { now, enrolledIn }: Surroundings): ChangeEffects["locked_out"] {
+  const admittedIn = (state: State): AnyDevice[] => {
+    const enrolled = enrolledIn?.(state).filter(({ person }) => person?.groups.length) ?? [];
+    return connectable([...itemsOf(state, "device"), ...enrolled], state, now);
+  };
+  const remaining = new Set(admittedIn(after).map(({ name }) => name));
+  return admittedIn(before)
+    .filter(({ name }) => !remaining.has(name))
+    .map(({ name, person }) => ({ device: name, person: person?.name }));
+}
+
+function added<T>(before: readonly T[] = [], after: readonly T[] = []): T[] {
+  const known = new Set(before.map((item) => JSON.stringify(item)));
+  return after.filter((item) => !known.has(JSON.stringify(item)));
+}
