@@ -3,7 +3,7 @@ import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";
-import { isExpired } from "./model.ts";
+import { isExpired, SUSPENDED } from "./model.ts";
 import { Recovery } from "./recovery.ts";
 import { requireSuccess, Steps } from "./steps.ts";
 import { DEVICES, ITEMS, type Item } from "./subjects.ts";
@@ -116,6 +116,9 @@ function itemChoices(steps: Steps, item: Item): Choice[] {
     ["delete", 6, () => steps.delete(item)],
     ["re-key", ifDevice(6), () => steps.rekey(item, present)],
     ["failing re-key", ifDevice(1), () => steps.rekeyIntoMissingFolder(item)],
+    present.expiresAt === SUSPENDED
+      ? ["resume", 3, () => steps.resume(item, present)]
+      : ["suspend", ifDevice(7), () => steps.suspend(item, present)],
     ["set expiry", ifDevice(2), () => steps.setExpiry(item, present)],
   ];
 }

@@ -1,18 +1,22 @@
 /** Tracks what each site knows according to the model, and compares the agents with it. */
+
 import type { Cluster } from "./cluster.ts";
 import {
   deletionsOf,
   isExpired,
   isSame,
+  isSuspended,
   type Knowledge,
   type Origin,
   type Outcomes,
   outcomesOf,
   revocationsOf,
   type State,
+  SUSPENDED,
   type Subject,
   undoWrites,
   type Value,
+  withSuspension,
   withWrite,
 } from "./model.ts";
 import type { Site } from "./site.ts";
@@ -62,6 +66,11 @@ export class Judge {
     for (const { subject } of ITEMS) {
       const before = this.#state.get(subject);
       const after = found.get(subject);
+      // Each write of a suspended device suspends its key again, including a new key.
+      const suspends = after?.expiresAt === SUSPENDED && !isSame(before, after);
+      const maySuspend = [before, ...(expected.get(subject) ?? [])].some((value) => value?.expiresAt === SUSPENDED);
+      if (suspends && (maySuspend || isSuspended(this.known, after.key)))
+        this.#share(withSuspension(this.known, after.key, true, this.origin));
       this.#compare(site, subject, after, expected.get(subject) ?? [before]);
       if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after, this.origin));
     }
@@ -95,8 +104,16 @@ export class Judge {
 
   /** Records the writes that give subjects another gateway, and keep their values. */
   moved(subjects: readonly Subject[], operator: string): void {
-    for (const [subject, value] of this.#state)
-      if (subjects.includes(subject)) this.#share(withWrite(this.known, subject, value, { operator, step: 0 }));
+    const origin = { operator, step: 0 };
+    for (const [subject, value] of this.#state) {
+      if (!subjects.includes(subject)) continue;
+      this.#share(withWrite(this.known, subject, value, origin));
+      if (value.expiresAt === SUSPENDED) this.#share(withSuspension(this.known, value.key, true, origin));
+    }
+  }
+
+  resumed(key: string | undefined): void {
+    this.#share(withSuspension(this.known, key, false, this.origin));
   }
 
   /** Records the block of a person or the deletion of an enrolled device, and checks its effect. */
@@ -155,7 +172,12 @@ export class Judge {
   }
 
   #compare(site: Site, subject: Subject, found: Value | undefined, expected: Outcomes): void {
-    if (expected.some((value) => isSame(value, found))) return;
+    const isLocked = isSuspended(this.known, found?.key);
+    if (isLocked && found?.expiresAt !== SUSPENDED)
+      throw new Violation("a suspended device is back", `${subject} at ${site.name}`);
+    // A resumption checks the expiry that a suspension hides.
+    const hidden = isLocked ? { expiresAt: SUSPENDED, keptExpiry: found?.keptExpiry } : {};
+    if (expected.some((value) => isSame(value && { ...value, ...hidden }, found))) return;
     const text = (value: Value | undefined): string => JSON.stringify(value) ?? "absent";
     const detail = `at ${site.name}, the ${subject} is ${text(found)}, but must be ${expected.map(text).join(" or ")}`;
     throw new Violation(this.#classify(subject, found, expected), detail);

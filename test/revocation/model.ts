@@ -3,7 +3,7 @@
  * The model imports nothing from the product and reads no clock. If concurrent edits conflict, it accepts any of them.
  */
 
-export type Kind = "device" | "rule" | "network" | "person";
+export type Kind = "device" | "rule" | "network" | "person" | "suspension";
 export type Subject = `${Kind} ${string}`;
 
 export interface Value {
@@ -11,7 +11,12 @@ export interface Value {
   readonly setting: string;
   readonly key?: string | undefined;
   readonly expiresAt?: number | undefined;
+  /** The expiry that a suspended device gets back. */
+  readonly keptExpiry?: number | undefined;
 }
+
+/** A suspended device shows this expiry. */
+export const SUSPENDED = 1_000;
 
 /** The subjects that are in force. */
 export type State = ReadonlyMap<Subject, Value>;
@@ -75,6 +80,21 @@ export function bulkOutcomes(known: Knowledge, present: Value | undefined, wante
   return present === undefined ? [undefined] : [present, { ...wanted, key: present.key }];
 }
 
+/** Records the suspension or the resumption of a key. */
+export function withSuspension(
+  known: Knowledge,
+  key: string | undefined,
+  isSuspended: boolean,
+  origin: Origin,
+): Knowledge {
+  return withWrite(known, `suspension ${key}`, { setting: String(isSuspended) }, origin);
+}
+
+/** A key is suspended until a resumption has seen each of its suspensions. Nothing else ends a suspension. */
+export function isSuspended(known: Knowledge, key: string | undefined): boolean {
+  return latestWrites(known, `suspension ${key}`).some(({ value }) => value?.setting === "true");
+}
+
 export function revocationsOf(known: Knowledge, key: string | undefined): Write[] {
   return [...known].filter(({ revokedKeys }) => key !== undefined && revokedKeys.includes(key));
 }
@@ -88,7 +108,9 @@ export function isExpired(value: Value | undefined, now: number): boolean {
 }
 
 export function isSame(a: Value | undefined, b: Value | undefined): boolean {
-  return a?.setting === b?.setting && a?.key === b?.key && a?.expiresAt === b?.expiresAt;
+  return (
+    a?.setting === b?.setting && a?.key === b?.key && a?.expiresAt === b?.expiresAt && a?.keptExpiry === b?.keptExpiry
+  );
 }
 
 /** The writes to a subject that no other write has replaced. */

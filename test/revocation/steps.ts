@@ -14,6 +14,7 @@ import {
   type Outcomes,
   revocationsOf,
   type State,
+  SUSPENDED,
   type Subject,
   type Value,
 } from "./model.ts";
@@ -104,6 +105,21 @@ export class Steps {
     return this.#write(item, line, () => ({ ...present, expiresAt }));
   }
 
+  async suspend(item: Item, present: Value): Promise<void> {
+    await this.#write(item, item.update.replace("update", "suspend"), () => ({ ...present, expiresAt: SUSPENDED }));
+    if (this.judge.state.get(item.subject)?.keptExpiry !== present.expiresAt)
+      throw new Violation("a suspension loses the expiry", item.subject);
+  }
+
+  resume(item: Item, { keptExpiry, ...present }: Value): Promise<void> {
+    // A rollback that restores a suspended device may not know its expiry.
+    const isKnown = keptExpiry !== SUSPENDED;
+    return this.#write(item, `${item.update.replace("update", "resume")}${isKnown ? "" : " --expires never"}`, () => {
+      this.judge.resumed(present.key);
+      return { ...present, expiresAt: isKnown ? keptExpiry : undefined };
+    });
+  }
+
   async waitAnHour(): Promise<void> {
     this.log.push("an hour passes");
     this.safePoints.push({ at: new Date(this.#now + HOUR_MS / 2).toISOString(), step: this.#serial + 1 });
@@ -115,7 +131,7 @@ export class Steps {
   async exportFile(): Promise<void> {
     const path = `cluster-${this.#serial}.json`;
     requireSuccess(await this.#run(this.#pick(this.#cluster.running), `compose export --out ${path}`));
-    const state = new Map([...this.judge.state].filter(([, value]) => !isExpired(value, this.#now)));
+    const state = this.judge.state;
     this.#files.push({ path, state });
   }
 

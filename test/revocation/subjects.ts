@@ -59,8 +59,17 @@ export async function subjectsAt(client: Client, gateway: PeerId): Promise<Subje
 }
 
 /** Reads a device, rule or network as the API lists it, or as the history records it. */
-export function valueFrom({ dns, ports, groups, public_key, expires_at }: Readonly<Record<string, unknown>>): Value {
+export function valueFrom({
+  dns,
+  ports,
+  groups,
+  public_key,
+  expires_at,
+  suspension,
+}: Readonly<Record<string, unknown>>): Value {
+  const kept = (suspension as { expires_at?: string } | undefined)?.expires_at;
   return {
+    keptExpiry: kept === undefined ? undefined : Date.parse(kept),
     setting: String(dns ?? ports ?? groups),
     key: typeof public_key === "string" ? public_key : undefined,
     expiresAt: typeof expires_at === "string" ? Date.parse(expires_at) : undefined,
