@@ -54,6 +54,7 @@ export {
   located,
   mappingOffsetOf,
 } from "./names/forwarding.ts";
+export { selectorShortener } from "./names/selectors.ts";
 export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { hostIn } from "./overview/reach.ts";

@@ -2,7 +2,7 @@
 import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
-import { accessOf } from "@arctic/planner";
+import { selectorShortener } from "@arctic/planner";
 import { unlessUnavailable } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 
@@ -34,9 +34,11 @@ export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | 
   if (![from ?? [], to ?? []].flat().some(mayBeFull)) return rule;
   const setting = await unlessUnavailable(client.getClusterDomain());
   if (setting === undefined) return rule;
-  // A network, a group or a device may have dots in its own name.
-  const access = accessOf(await client.allNetworks(), [], await client.allDevices());
-  const short = (selector: string) =>
-    access.select(selector).networks.length > 0 ? selector : withoutClusterDomain(selector, setting.domain);
+  const [networks, devices, servers] = await Promise.all([
+    client.allNetworks(),
+    client.allDevices(),
+    client.allServers(),
+  ]);
+  const short = selectorShortener({ networks, devices, servers }, setting.domain);
   return { ...rule, ...(from && { from: from.map(short) }), ...(to && { to: to.map(short) }) };
 }

@@ -2,8 +2,9 @@
 import type { Network, PolicyChange, Rule } from "@arctic/client";
 import { withExplicitRemovals } from "@arctic/client/internal";
 import { MOST, readName, readPortList, readSelector } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS, withoutClusterDomain } from "@arctic/core/internal";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
+import { selectorShortener } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
@@ -115,8 +116,7 @@ interface RuleFormProps {
 export function RuleForm({ state, name, sides }: RuleFormProps) {
   const old = useRef(state.rules.find((one) => one.name === name)).current;
   const names = selectorNames(state);
-  const withoutDomain = (selector: string): string =>
-    names.includes(selector) ? selector : withoutClusterDomain(selector, state.clusterDomain?.domain ?? "");
+  const withoutDomain = selectorShortener(state, state.clusterDomain?.domain ?? "");
   const read = (form: TypedForm): Draft => {
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const from = form.list("From", readSelector).map(withoutDomain);

@@ -32,7 +32,7 @@ import {
 } from "@arctic/core/access";
 import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import type { PolicyLists, ResourceType } from "@arctic/planner";
-import { mistakesIn, pendingAddress, placeholdersFor } from "@arctic/planner";
+import { mistakesIn, pendingAddress, placeholdersFor, selectorShortener } from "@arctic/planner";
 import * as z from "zod";
 import { proxyUnlessDefault } from "../../compat/old-agents.ts";
 import type { Issue } from "../../config/yaml-issue.ts";
@@ -204,12 +204,13 @@ export function listsIn(file: AccessSections, idOf: (peer: string) => string | u
 /** Removes the cluster domain from the names of servers, and from the references to servers and devices. */
 export function withShortNames<File extends AccessSections>(file: File): File {
   const { networks = [], devices = [], names, domains, access, cluster_domain = DEFAULT_CLUSTER_DOMAIN } = file;
-  const literal = new Set([...networks, ...devices].flatMap(({ name, groups }) => [name, ...groups]));
-  const short = (text: string) => (literal.has(text) ? text : withoutClusterDomain(text, cluster_domain));
+  const plain = (text: string) => withoutClusterDomain(text, cluster_domain);
+  const servers = names?.map((server) => ({ ...server, name: plain(server.name) }));
+  const short = selectorShortener({ networks, devices, servers }, cluster_domain);
   return {
     ...file,
-    ...(names && { names: names.map((server) => ({ ...server, name: short(server.name) })) }),
-    ...(domains && { domains: domains.map((domain) => ({ ...domain, to: domain.to.map(short) })) }),
+    ...(servers && { names: servers }),
+    ...(domains && { domains: domains.map((domain) => ({ ...domain, to: domain.to.map(plain) })) }),
     ...(access && { access: access.map((rule) => ({ ...rule, from: rule.from.map(short), to: rule.to.map(short) })) }),
   };
 }

@@ -103,3 +103,17 @@ test("a group's cell has the group's own rules, even if its only member has more
   const { cells } = await office.founder.json("access matrix");
   expect(cells).toContainEqual(expect.objectContaining({ from: "staff", to: "hq", text: "tcp/80; more for anna-x1" }));
 });
+
+test.each(["hq", "staff", "partners", "all"])(
+  "the full name %s.arctic.internal selects no network or group",
+  async (name) => {
+    const to = `${name}.arctic.internal`;
+    const file = saved({ ...(await exportNow()), access: [{ name: "login", from: "anna-x1.arctic.internal", to }] });
+    for (const line of [
+      `access allow --from anna-x1.arctic.internal --to ${to}`,
+      `access update work --to ${to}`,
+      `compose apply ${file}`,
+    ])
+      expect((await office.founder.run(line)).stderr, line).toContain(`refers to ${to}, which is neither`);
+  },
+);
