@@ -12,6 +12,7 @@ export {
   Access,
   type AllowedConnection,
   type AllowedConnection as Connection,
+  accessFrom,
   isCarried,
   type ResolvedRule,
   type Selection,
@@ -81,7 +82,6 @@ export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
 export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
-export { accessFrom } from "./access/resolve.ts";
 export {
   type Delegation,
   type EnrollingGateway,

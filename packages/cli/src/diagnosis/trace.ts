@@ -160,4 +160,4 @@ const notADestination = (text: string) =>
     "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443, or a name, such as wiki:443.",
   );
 
-export { joinHops } from "@arctic/agent/client/portable";
+export { joinHops } from "@arctic/planner";

@@ -154,7 +154,7 @@ export const changeSetOperations = {
     ...read,
     ...shared,
     path: "/v1/access/changes/check",
-    summary: "Validates a change set, says what it would do, and changes nothing",
+    summary: "Validates a change set, and changes nothing",
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,

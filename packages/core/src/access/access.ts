@@ -1,9 +1,11 @@
 /**
  * Resolves networks and rules into the connections that they allow. Rules only allow, so their order does not matter.
  */
+
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
 import { type FactsOf, fault, faultText } from "../faults/fault.ts";
 import { SELECTOR_FLAWS } from "../faults/policy.ts";
+import { type AnyDevice, networksOfDevice } from "./devices.ts";
 import type { NamedServer } from "./dns/resources.ts";
 import {
   contains,
@@ -314,6 +316,37 @@ export class Access {
     const isPublic = ({ name }: Site) => this.select(name).addresses.some((part) => isInCidr(part, address));
     return around.find(({ isInternet }) => !isInternet) ?? around.find(isPublic);
   }
+}
+
+interface Dated {
+  readonly changed_at: string;
+}
+
+/**
+ * Networks, rules and devices, resolved. If two networks overlap, the network that was changed earlier is in force. An
+ * enrolled device always yields to what an operator has signed.
+ */
+export function accessFrom(
+  networks: readonly (Network & Dated)[],
+  rules: readonly Rule[],
+  devices: readonly (AnyDevice & Dated)[] = [],
+  servers: readonly NamedServer[] = [],
+  groups: readonly string[] = [],
+  emptyGroups: readonly string[] = [],
+): Access {
+  const ofDevices = devices.flatMap((one) =>
+    networksOfDevice(one).map((network) => ({ ...network, changed_at: one.changed_at })),
+  );
+  const all = [...networks, ...ofDevices];
+  const signed = all.filter(({ enrolment }) => enrolment === undefined);
+  const byAge = signed.sort((a, b) => Date.parse(a.changed_at) - Date.parse(b.changed_at));
+  return new Access(
+    [...byAge, ...all.filter(({ enrolment }) => enrolment !== undefined)],
+    rules,
+    servers,
+    groups,
+    emptyGroups,
+  );
 }
 
 /**

@@ -1,9 +1,13 @@
 /**
- * Renames networks. Records and derived ids keep a network's first name, and a separate record holds its current name.
+ * The names that rules use. Records and derived ids keep a network's first name, and a separate record holds its current name.
  * A rename therefore changes no traffic, in whatever order the records arrive.
  */
+
 import { listOf, matching, object } from "../encoding/shape.ts";
-import { isName, MOST, type Network, type Rule } from "./values.ts";
+import { policySubjectOf } from "../kinds/policy.ts";
+import type { LiveRecord } from "../registry/record.ts";
+import { isEnrolledName } from "./sign-in/records.ts";
+import { ALL, isName, MOST, type Network, type Rule } from "./values.ts";
 
 /** The value of the subject `name:FIRST-NAME`: all names that the network was given, with the current name last. */
 export const namesShape = object({ names: listOf(matching(isName, "not a name"), MOST.names, 1) });
@@ -49,4 +53,19 @@ export function firstNames(networks: readonly Network[]): Map<string, string> {
  */
 export function firstNamesFor(name: string): string[] {
   return [name, ...Array.from({ length: 98 }, (_, at) => `${name.slice(0, 60)}.${at + 2}`)];
+}
+
+/**
+ * Returns the groups that rules name. A group has no record, and lasts as long as it has a member or a rule. Agents
+ * refuse a rule with an unknown name, so a name is a group unless a network, a device or a server has or had that name.
+ */
+export function groupsInRules(
+  rules: readonly Rule[],
+  networks: readonly Network[],
+  records: readonly LiveRecord[],
+): string[] {
+  const names = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
+  for (const { name } of networks) names.delete(name);
+  for (const { id } of records) names.delete(/^(?:network|device|server):(.*)/.exec(policySubjectOf(id))?.[1] ?? "");
+  return [...names].filter((name) => isName(name) && name !== ALL && !isEnrolledName(name));
 }

@@ -11,6 +11,7 @@ import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord, SignedRecord } from "../registry/record.ts";
 import type { Client, Clients } from "../trust/clients.ts";
 import type { Access } from "./access.ts";
+import { accessFrom } from "./access.ts";
 import {
   type AnyDevice,
   DEVICE_FIELDS,
@@ -38,8 +39,7 @@ import {
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
-import { namesShape, presentNames, withNames } from "./names.ts";
-import { accessFrom, groupsInRules } from "./resolve.ts";
+import { groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
 import { blockShape, type Delegation, delegatedGroups, delegationShape } from "./sign-in/delegation.ts";
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
 import { ENROLMENTS, isPersonId } from "./sign-in/records.ts";

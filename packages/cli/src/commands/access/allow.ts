@@ -1,10 +1,10 @@
 import { putRule } from "../../access/changes.ts";
 import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 
 export default class AccessAllow extends PolicyCommand {
   static override summary = "Allow connections from some networks to others.";

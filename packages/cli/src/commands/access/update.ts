@@ -3,11 +3,11 @@ import { withExplicitRemovals } from "@arctic/client/internal";
 import * as Args from "@oclif/core/args";
 import { pickNamed, putRule } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 
 export default class AccessUpdate extends PolicyCommand {
   static override summary = "Change a rule.";

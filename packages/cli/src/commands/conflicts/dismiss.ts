@@ -1,9 +1,9 @@
 import type { Client, Conflict } from "@arctic/client";
 import { conflictText } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { oneLine } from "../../view/table.ts";
 
 const LOST_REMOVALS = "lost-removals";

@@ -1,6 +1,7 @@
 import type { DeviceInput } from "@arctic/client";
 import { readName } from "@arctic/core/access";
 import { createDeviceKeys } from "@arctic/planner";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
@@ -8,7 +9,6 @@ import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { warnIfReinstated } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class DevicesAdd extends PolicyCommand {

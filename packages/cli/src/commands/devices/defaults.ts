@@ -1,8 +1,8 @@
 import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoDeviceDefaults } from "../../compat/old-agents.ts";
 import { settingsFlags, settingsFrom } from "../../devices/flags.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { fields } from "../../view/table.ts";
 
 export default class DevicesDefaults extends PolicyCommand {

@@ -1,9 +1,9 @@
 import { deviceDeletion } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { gatewayWarnings, ruleWarnings, warn } from "../../devices/warnings.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class DevicesDelete extends PolicyCommand {

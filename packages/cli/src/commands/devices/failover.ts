@@ -2,6 +2,7 @@ import type { Client, Peer, PolicyChange } from "@arctic/client";
 import { failoverOf } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { sendAlone } from "../../compat/single-changes.ts";
 import {
@@ -15,7 +16,6 @@ import {
 } from "../../devices/failover.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { oneLine } from "../../view/table.ts";
 

@@ -1,7 +1,7 @@
 import { readNetwork } from "@arctic/core/readers";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { warnOfOtherRange } from "../../devices/warnings.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class DevicesRange extends PolicyCommand {

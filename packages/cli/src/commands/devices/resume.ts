@@ -4,6 +4,7 @@ import { expiryChange } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { storesSuspensions } from "../../compat/old-device-edits.ts";
 import { sendAlone } from "../../compat/single-changes.ts";
@@ -11,7 +12,6 @@ import { pickEditable } from "../../devices/edits.ts";
 import { deviceFieldsFrom } from "../../devices/flags.ts";
 import { expiryBeforeSuspension } from "../../devices/old-expiry.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { timeText } from "../../view/format.ts";
 
 export default class DevicesResume extends PolicyCommand {

@@ -3,12 +3,12 @@ import { SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { expiryChange } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { storesSuspensions } from "../../compat/old-device-edits.ts";
 import { sendAlone } from "../../compat/single-changes.ts";
 import { pickEditable } from "../../devices/edits.ts";
 import { gatewayWarnings, warn } from "../../devices/warnings.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class DevicesSuspend extends PolicyCommand {

@@ -5,6 +5,7 @@ import { createDeviceKeys } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { nameFlag } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { checksFileOf } from "../../compat/old-agents.ts";
 import { pickEditable, renamingOf } from "../../devices/edits.ts";
@@ -14,7 +15,6 @@ import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { gatewayWarnings, warn, warnIfReinstated } from "../../devices/warnings.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { say } from "../../view/output.ts";
 
 export default class DevicesUpdate extends PolicyCommand {

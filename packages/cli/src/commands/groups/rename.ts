@@ -4,10 +4,10 @@ import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { groupsWithMembers } from "../../access/groups.ts";
 import { observedState, readPolicy } from "../../access/observe.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class GroupsRename extends PolicyCommand {

@@ -1,11 +1,11 @@
 import { withoutClusterDomain } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { serverNameFrom } from "../../names/input.ts";
 import { readNamesState } from "../../names/state.ts";
 import { forwardingText } from "../../names/view.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class NamesDelete extends PolicyCommand {

@@ -1,8 +1,8 @@
 import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
 import { readDnsName } from "@arctic/core/internal";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoNames } from "../../compat/old-agents.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 import { say } from "../../view/output.ts";
 

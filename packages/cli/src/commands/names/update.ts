@@ -2,12 +2,12 @@ import { valueOfServer } from "@arctic/client";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { addressesFrom, serverNameFrom } from "../../names/input.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { serverText } from "../../names/view.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 
 export default class NamesUpdate extends PolicyCommand {
   static override summary = "Change a named server.";

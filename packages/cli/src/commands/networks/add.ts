@@ -10,10 +10,10 @@ import {
   networkFieldsFrom,
   networkFlags,
 } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
 export default class NetworksAdd extends PolicyCommand {

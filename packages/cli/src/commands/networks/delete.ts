@@ -1,7 +1,7 @@
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
 export default class NetworksDelete extends PolicyCommand {

@@ -9,10 +9,10 @@ import {
   networkFieldsFrom,
   networkFlags,
 } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { networkText, warnOfOutdated } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 
 export default class NetworksUpdate extends PolicyCommand {
   static override summary = "Change a network.";

@@ -1,9 +1,9 @@
 import { isPersonId } from "@arctic/core/internal";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";

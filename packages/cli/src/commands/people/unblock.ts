@@ -1,7 +1,7 @@
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";
 import { oneLine } from "../../view/table.ts";

@@ -1,11 +1,11 @@
 import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
 import { CATALOG, isEnded } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
+import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { PolicyCommand } from "../../oclif/policy-command.ts";
 import { namesText } from "../../session/file-watch.ts";
 import { pickPeer } from "../../session/pick.ts";
 import { handOverSecret, readSecret } from "../../sign-in/secret.ts";

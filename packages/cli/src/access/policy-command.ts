@@ -1,9 +1,9 @@
 import { ApiError, type Client, type PolicyChange } from "@arctic/client";
-import { cutsUnnamed, effectLines, effectsOf } from "../access/preview.ts";
 import { confirm } from "../host/prompt.ts";
+import type { GlobalFlags } from "../oclif/base-command.ts";
+import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { say } from "../view/output.ts";
-import type { GlobalFlags } from "./base-command.ts";
-import { ClusterCommand } from "./cluster-command.ts";
+import { cutsUnnamed, effectLines, effectsOf } from "./preview.ts";
 
 interface PreviewOptions {
   /** A question that the command always asks, and that needs `--yes` without a terminal. */
