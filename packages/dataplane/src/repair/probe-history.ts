@@ -1,3 +1,4 @@
+import { LossWindow } from "../activity/loss-window.ts";
 import { PROBE_HISTORY_TIMING } from "../base/timing/repair.ts";
 import type { ProbeCounts } from "../pegasus/paths/stun.ts";
 
@@ -31,10 +32,7 @@ const RECENT_DELAYS = 5;
 
 export class ProbeHistory {
   #latest: ProbeAnswer | undefined;
-  /** Ordered from oldest to newest. */
-  readonly #window: ProbeSpan[] = [];
-  #sent = 0;
-  #lost = 0;
+  readonly #window = new LossWindow(WINDOW_SPANS);
   readonly #recentDelaysMs: number[] = [];
   #base = { previousMs: Number.POSITIVE_INFINITY, currentMs: Number.POSITIVE_INFINITY, since: 0 };
   /** The longest delay that three consecutive probes have had. The bottleneck's queue is at least this deep. */
@@ -47,12 +45,12 @@ export class ProbeHistory {
 
   /** The share of the window's probes that were lost. Undefined if there are too few. */
   get loss(): number | undefined {
-    return this.#sent < FEWEST_PROBES ? undefined : this.#lost / this.#sent;
+    return this.#window.rate(FEWEST_PROBES);
   }
 
   /** An estimate of the loss rate that is also usable with few probes. It errs on the high side. */
   get estimatedLoss(): number {
-    return (this.#lost + 1) / (this.#sent + 25);
+    return this.#window.estimatedRate;
   }
 
   /** The round-trip time without a queue. Infinite before the first measurement. */
@@ -88,10 +86,7 @@ export class ProbeHistory {
 
   /** Adds a span, and the delay of its last probe, to the statistics. */
   record(span: ProbeSpan, delayMs: number, now: number): void {
-    this.#window.push(span);
-    this.#sent += sizeOf(span);
-    this.#lost += span.lost;
-    this.keepLatest(WINDOW_SPANS);
+    this.#window.add({ sent: sizeOf(span), lost: span.lost });
     this.noteDelay(delayMs, now);
     this.#recentDelaysMs.push(delayMs);
     if (this.#recentDelaysMs.length > RECENT_DELAYS) this.#recentDelaysMs.shift();
@@ -101,10 +96,7 @@ export class ProbeHistory {
 
   /** Removes all but the latest spans from the window. */
   keepLatest(spans: number): void {
-    for (const span of this.#window.splice(0, this.#window.length - spans)) {
-      this.#sent -= sizeOf(span);
-      this.#lost -= span.lost;
-    }
+    this.#window.keepLatest(spans);
   }
 
   /** Updates the base delay with a round-trip time from any source. */

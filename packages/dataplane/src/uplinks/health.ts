@@ -3,6 +3,7 @@
  * busy. An uplink is down only if peers answered the probes that were sent on another uplink at the same moment. Pure:
  * the caller supplies the time.
  */
+import { type LossSample, LossWindow } from "../activity/loss-window.ts";
 import { HEALTH_TIMING } from "../base/timing/uplinks.ts";
 
 /** The probes that went to one target at the same moment, one on each uplink. */
@@ -57,9 +58,9 @@ export class UplinkHealth {
   readonly #pathByTarget = new Map<string, Path>();
   /** The probes to all targets that were sent after the last answered probe. */
   #unanswered: Probe[] = [];
-  /** The number of probes whose outcome is known, and the lost probes among the latest `LOSS_PROBES`. */
+  /** The number of probes whose outcome is known. */
   #settled = 0;
-  #lost: { readonly probe: Probe; readonly number: number }[] = [];
+  readonly #window = new LossWindow<LossSample & { readonly probe: Probe; readonly number: number }>(LOSS_PROBES);
   #answersInARow = 0;
 
   constructor(name: string) {
@@ -68,13 +69,13 @@ export class UplinkHealth {
 
   /** The fraction of the latest probes that were lost. Undefined before the first answer. */
   get loss(): number | undefined {
-    return this.#settled === 0 ? undefined : this.#lost.length / Math.min(this.#settled, LOSS_PROBES);
+    return this.#window.rate();
   }
 
   /** The loss rate over the latest quarter of the probes that `loss` covers. Zero if the losses came in one burst. */
   get recentLoss(): number {
     const { blocks, probesPerBlock, lossyBlocks } = RECENT;
-    const recent = this.#lost.filter(({ number }) => this.#settled - number < blocks * probesPerBlock);
+    const recent = this.#window.samples.slice(-blocks * probesPerBlock).filter(({ lost }) => lost > 0);
     const lossy = new Set(recent.map(({ number }) => Math.floor(number / probesPerBlock)));
     return lossy.size < lossyBlocks ? 0 : recent.length / (blocks * probesPerBlock);
   }
@@ -118,11 +119,13 @@ export class UplinkHealth {
     if (path === undefined || probe.isAnswered) return;
     probe.isAnswered = true;
     probe.round.answeredAt ??= now;
+    if (!path.unanswered.includes(probe)) this.#window.excuse((sample) => sample.probe === probe);
     const skipped = path.unanswered.splice(0, path.unanswered.indexOf(probe) + 1).slice(0, -1);
     const lost = path.rtt === undefined || skipped.length > MAX_LOST_IN_A_ROW ? [] : skipped;
-    this.#lost.push(...lost.map((one, at) => ({ probe: one, number: this.#settled + at + 1 })));
-    this.#settled += lost.length + 1;
-    this.#lost = this.#lost.filter((one) => !one.probe.isAnswered && this.#settled - one.number < LOSS_PROBES);
+    for (const one of [...lost, probe]) {
+      this.#settled += 1;
+      this.#window.add({ probe: one, number: this.#settled, sent: 1, lost: one === probe ? 0 : 1 });
+    }
     path.rtt = smoothed(path.rtt, now - probe.sentAt);
     this.#unanswered = this.#unanswered.filter(({ sentAt }) => sentAt > probe.sentAt);
     this.#answersInARow = skipped.length === 0 ? this.#answersInARow + 1 : 1;
