@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import { HERE } from "../linux/namespace.ts";
-import { readWireguardPeers } from "../linux/netlink/wireguard-peers.ts";
+import { readWireguardDigest, readWireguardPeers } from "../linux/netlink/wireguard-peers.ts";
 import { runOrThrow } from "../linux/runner.ts";
 import { mayBeOurs } from "../planning/host-links.ts";
 import { findLink, type Wireguard, type WireguardPlace } from "./wireguard.ts";
@@ -16,6 +17,9 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
   const runner = inner?.runner ?? onHost;
   /** Each peer's endpoint in this process's last configuration, by public key. */
   let planned: ReadonlyMap<string, string> | undefined;
+  /** The last state in which the interface needed no change. While it lasts, a reconciliation starts no program. */
+  let settled: { readonly digest: string; readonly config: unknown } | undefined;
+  const readDigest = () => (inner?.within ?? HERE)(() => readWireguardDigest(name));
   const findOwner = async (): Promise<"nobody" | "arctic" | "other"> => {
     const link = await findLink(runner, name);
     if (link === undefined) return "nobody";
@@ -25,6 +29,7 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
     deviceFromDump(await runOrThrow(runner, ["wg", "show", name, "dump"]));
   return {
     up: async () => {
+      if (settled !== undefined && settled.digest === readDigest()) return 0;
       const owner = await findOwner();
       if (owner === "other")
         throw new Error(`an interface named ${name} belongs to another program: remove it or give it another name`);
@@ -35,7 +40,10 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
       return 0;
     },
     configure: async (config) => {
+      const digest = readDigest();
+      if (isDeepStrictEqual(settled, { digest, config })) return;
       const changes = wireguardChanges(await readDevice(), config, planned);
+      settled = digest === undefined || changes !== undefined ? undefined : { digest, config };
       if (changes !== undefined) {
         const key = changes.privateKey?.toString("base64");
         const { code, stderr } = await runner.run(["wg", "set", name, ...wgSetArguments(changes)], key);
@@ -57,6 +65,7 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
     },
     down: async () => {
       planned = undefined;
+      settled = undefined;
       if ((await findOwner()) === "arctic") await runOrThrow(runner, ["ip", "link", "delete", "dev", name]);
     },
   };

@@ -1,7 +1,8 @@
+import { createHash } from "node:crypto";
 import { addressFromBytes, formatAddress } from "../../addresses/cidr.ts";
 import { attribute, attributesFrom, dumpGeneric, genericFamily, valueAt } from "./netlink.ts";
 
-/** Reads the peers of the kernel's WireGuard, as `wg show` does (linux/wireguard.h). */
+/** Reads the peers and the settings of the kernel's WireGuard, as `wg show` does (linux/wireguard.h). */
 
 export interface KernelPeer {
   /** base64url. */
@@ -15,15 +16,36 @@ export interface KernelPeer {
 }
 
 const WG_CMD_GET_DEVICE = 0;
-const DEVICE = { name: 2, peers: 8 } as const;
-const PEER = { publicKey: 1, endpoint: 4, handshake: 6, bytesIn: 7, bytesOut: 8 } as const;
+const DEVICE = { name: 2, privateKey: 3, listenPort: 6, peers: 8 } as const;
+const PEER = { publicKey: 1, endpoint: 4, keepalive: 5, handshake: 6, bytesIn: 7, bytesOut: 8, allowedIps: 9 } as const;
 const SOCKADDR_IN6_BYTES = 28;
 
 /** Undefined if the kernel refuses, for example because this thread's namespace has no such interface. */
 export function readWireguardPeers(name: string): KernelPeer[] | undefined {
+  return dumpDevice(name)?.flatMap(peersFrom);
+}
+
+/** Returns a digest that changes with the interface's settings, but not with its traffic. Undefined if the kernel refuses. */
+export function readWireguardDigest(name: string): string | undefined {
+  const messages = dumpDevice(name);
+  return messages && settingsDigestOf(messages);
+}
+
+export function settingsDigestOf(messages: readonly Buffer[]): string {
+  const hash = createHash("sha256");
+  for (const attributes of messages) {
+    for (const type of [DEVICE.privateKey, DEVICE.listenPort]) hash.update(valueAt(attributes, type));
+    for (const { value: peer } of attributesFrom(valueAt(attributes, DEVICE.peers)))
+      for (const type of [PEER.publicKey, PEER.endpoint, PEER.keepalive, PEER.allowedIps])
+        hash.update(valueAt(peer, type));
+  }
+  return hash.digest("hex");
+}
+
+function dumpDevice(name: string): Buffer[] | undefined {
   const family = genericFamily("wireguard");
   const request = attribute(DEVICE.name, Buffer.from(`${name}\0`, "latin1"));
-  return family === undefined ? undefined : dumpGeneric(family, WG_CMD_GET_DEVICE, request)?.flatMap(peersFrom);
+  return family === undefined ? undefined : dumpGeneric(family, WG_CMD_GET_DEVICE, request);
 }
 
 /** Takes the attributes of one message. A peer with many allowed addresses continues in the next, without its counters. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { attribute, nested } from "../../../src/linux/netlink/netlink.ts";
-import { peersFrom } from "../../../src/linux/netlink/wireguard-peers.ts";
+import { peersFrom, settingsDigestOf } from "../../../src/linux/netlink/wireguard-peers.ts";
 
 const numbers = (...values: bigint[]): Buffer => Buffer.from(BigUint64Array.from(values).buffer);
 const key = (byte: number): Buffer => attribute(1, Buffer.alloc(32, byte));
@@ -25,4 +25,14 @@ test.each([
 
 test("a peer that continues from the previous message is listed once", () => {
   expect(peersIn([key(1), nested(9)], [key(2), ...counters])).toHaveLength(1);
+});
+
+test("the digest follows each setting, and ignores traffic", () => {
+  const value = (type: number) => attribute(type, Buffer.alloc(4, type));
+  const digestOf = (ofDevice: Buffer[], ofPeer: Buffer[]) =>
+    settingsDigestOf([Buffer.concat([...ofDevice, nested(8, nested(0, key(1), ...ofPeer))])]);
+  const plain = digestOf([], []);
+  expect(digestOf([], counters)).toBe(plain);
+  for (const type of [3, 6]) expect(digestOf([value(type)], [])).not.toBe(plain);
+  for (const type of [4, 5, 9]) expect(digestOf([], [value(type)])).not.toBe(plain);
 });
