@@ -16,6 +16,10 @@ export class MoveHold {
     this.#clock = clock;
   }
 
+  get isHolding(): boolean {
+    return this.#held?.isOver() === false;
+  }
+
   /** Returns a function that calls `source`, except during a hold: it then returns the value from before the move. */
   around<T>(source: () => T): () => T {
     const index = this.#sources.push(source) - 1;

@@ -10,6 +10,7 @@ import { checkIssuer } from "../provider/provider.ts";
 import { DelegatedService, type ServiceParts } from "./delegated-service.ts";
 
 const DEBOUNCE_MS = 50;
+const MOVE_CHECK_MS = 500;
 const RETRY_MS = 5_000;
 const DECISION_KINDS = ["policy", "credential", "rotation", "admission", "revocation"];
 
@@ -110,6 +111,9 @@ export class SignInService implements SignInControl {
       if (this.#running === undefined) store.use(delegation);
       this.#running ??= new DelegatedService(peer, delegation, this.#parts);
       this.#running.update(delegation);
+    } else if (peer.moveHold.isHolding) {
+      // A merge carries the delegation over, and its record has yet to arrive.
+      this.#schedule(peer, MOVE_CHECK_MS);
     } else if (hasEnded(peer)) {
       store.use(undefined);
       withdrawEverybody(peer);
@@ -128,10 +132,13 @@ function ownDelegation({ policy: { delegation }, identity, node }: LocalPeer): D
   return isListed && node.cluster.standing === "member" ? delegation : undefined;
 }
 
-/** False if the delegation has terms that this release cannot read. An upgrade then brings the people back. */
+/**
+ * False if the delegation has terms that this release cannot read. An upgrade then brings the people back. Also false
+ * without any policy, as after a crash in the middle of a merge.
+ */
 function hasEnded({ policy, node }: LocalPeer): boolean {
   const isUnreadable = policy.delegation === undefined && policy.recordOf(DELEGATION)?.body.value !== undefined;
-  return !isUnreadable && node.cluster.standing === "member";
+  return !isUnreadable && node.registry.live("policy").length > 0 && node.cluster.standing === "member";
 }
 
 function isSameClient(a: ProviderClient, b: ProviderClient): boolean {

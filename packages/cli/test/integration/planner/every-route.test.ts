@@ -135,7 +135,11 @@ test("a file without a section deletes nothing of that type", async () => {
 test("a merge carries every resource", async () => {
   const before = await read();
   expect(new Set(before.subjects.map(({ type }) => type))).toEqual(new Set(RESOURCE_TYPES));
+  writeFileSync(office.at("secret"), "secret");
+  await office.founder.ok(`sign-in setup --client-secret-file ${office.at("secret")}`);
   const { effects } = await office.founder.json(`cluster merge ${office.cluster.at(0).made.cluster_id} --yes`);
   expect(effects).toMatchObject({ ...opening("anna → lab"), closes: [] });
   expect(contentOf(await read(office.client))).toMatchObject(contentOf(before));
+  const gateway = office.client.viaPeer(north.at(0).made.peer_id);
+  await expect.poll(() => gateway.getSignInGateway()).toMatchObject({ is_delegated: true, has_secret: true });
 });
