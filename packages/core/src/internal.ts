@@ -24,6 +24,7 @@ export {
 } from "./access/sign-in/records.ts";
 export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
+export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
 export { isResumingBatch } from "./compat/old-suspensions.ts";
 export { operatorsOf } from "./license/license.ts";
 export { VERSION_PER_MS } from "./registry/record.ts";

@@ -1,7 +1,8 @@
 /** Builds and signs the records of a change set. Like the statements of a single change, they follow from the request. */
+
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
-import { CLUSTER_DOMAIN, DELEGATION } from "@arctic/core/internal";
+import { CLUSTER_DOMAIN, DELEGATION, RESUMED } from "@arctic/core/internal";
 import * as z from "zod";
 import { standInStatement } from "../compat/old-suspensions.ts";
 import type { PolicyChange } from "../schema/change-set.ts";
@@ -48,7 +49,7 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
       const suspension = change.value && (facts.suspension ?? {});
       if (device !== undefined) return deviceStatements(change.name, device, { ...facts, suspension });
       return [
-        { subject: `suspension:${public_key}`, value: suspension ?? undefined },
+        { subject: `suspension:${public_key}`, value: suspension ?? RESUMED },
         standInStatement(public_key, suspension !== null),
       ];
     }

@@ -3,6 +3,7 @@
  * its own request and a few facts that the agent supplies, so an operator never signs content that an agent has made
  * up.
  */
+
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import {
   type Basis,
@@ -17,7 +18,7 @@ import {
   versionIdOf,
   withNames,
 } from "@arctic/core/access";
-import { POLICY_FIELDS, signedPartsOf } from "@arctic/core/internal";
+import { POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
 import { deviceNetworkStatements } from "../compat/device-networks.ts";
 import { partsBesideSuspension } from "../compat/old-suspensions.ts";
@@ -128,7 +129,7 @@ export function deviceStatements(name: string, body: DeviceInput | undefined, fa
   if (suspension === undefined) return [{ subject, ...signedPartsOfDevice(value) }, ...asNetworks];
   return [
     { subject, ...partsBesideSuspension(value, suspension !== null) },
-    { subject: `suspension:${value.public_key}`, value: suspension ?? undefined },
+    { subject: `suspension:${value.public_key}`, value: suspension ?? RESUMED },
     ...asNetworks,
   ];
 }
@@ -177,8 +178,8 @@ export function withKnowledge(
   });
   return [
     ...statements.map((statement) => ({ ...statement, basis: knowledge.basis_by_subject[statement.subject] })),
-    // A removal would make the end of a block or a suspension win over a concurrent, later one.
-    ...(first.value === undefined && type !== "block" && type !== "suspension" ? [removal(first.subject)] : []),
+    // A removal would make the end of a block win over a concurrent, later block.
+    ...(first.value === undefined && type !== "block" ? [removal(first.subject)] : []),
     ...(type === "device" ? knowledge.ended_keys.map((key) => removal(keyTarget(key), { device })) : []),
   ];
 }

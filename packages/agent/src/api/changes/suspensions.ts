@@ -3,7 +3,7 @@
 import type { DeviceInput } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import { type Device, isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { fieldsOf, isSuspending, POLICY_FIELDS } from "@arctic/core/internal";
 import { knownDevicesOf } from "@arctic/planner";
 import { Problem } from "../http/problem.ts";
 import type { Requested } from "./items.ts";
@@ -11,7 +11,7 @@ import { existing } from "./items.ts";
 import type { Planned, Scene } from "./planned.ts";
 
 /**
- * Returns the suspension that a device has after an edit: `null` to delete its record, and `undefined` to write none.
+ * Returns the suspension that a device has after an edit: `null` to end it, and `undefined` to write none.
  * Throws Problem if the edit would end a suspension by accident.
  * @param suspends whether the change set suspends or resumes the device. `undefined` if it does neither.
  */
@@ -25,7 +25,7 @@ export function suspensionAfter(
   const stored = policy.suspensions.get(after.public_key) ?? policy.suspensions.get(before?.public_key ?? "");
   const wasSuspended = stored !== undefined || (before !== undefined && isSuspended(before));
   const staysSuspended = suspends ?? (isSuspended(after) || (wasSuspended && !scene.isResuming));
-  const hasRecord = stored !== undefined || policy.recordOf(`suspension:${after.public_key}`)?.body.value !== undefined;
+  const hasRecord = stored !== undefined || isSuspending(policy.recordOf(`suspension:${after.public_key}`));
   if (!staysSuspended && isSuspended(after))
     throw new Problem(
       "CONFLICT",

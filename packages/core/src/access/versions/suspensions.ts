@@ -4,11 +4,13 @@
  */
 
 import { isOldResumption } from "../../compat/old-suspensions.ts";
+import { isJsonObject } from "../../encoding/json.ts";
 import { hasShape, object, optional } from "../../encoding/shape.ts";
 import { instant } from "../../identity/fields.ts";
 import type { ClientId } from "../../identity/id.ts";
+import type { LiveRecord } from "../../registry/record.ts";
 import type { Edit } from "./basis.ts";
-import { deviceKeyOf, isDeletion } from "./basis.ts";
+import { deviceKeyOf } from "./basis.ts";
 import { authorship, type Versions } from "./versions.ts";
 
 /** The suspension of a device's key. */
@@ -23,12 +25,21 @@ export const SUSPENSION_PREFIX = "suspension:";
 
 const suspensionShape = object({ expires_at: optional(instant) });
 
+/** The value that ends a suspension. A deletion would stay in force if a stolen credential's decisions were undone. */
+export const RESUMED = { resumed: true } as const;
+
+/** Whether a record of a suspension's subject suspends the key. */
+export function isSuspending(record: LiveRecord | undefined): boolean {
+  const value = record?.body.value;
+  return isJsonObject(value) && value.resumed !== true;
+}
+
 /** Returns the suspensions by public key. A resumption ends only the suspensions that its author had seen. */
 export function suspensionsIn(edits: readonly Edit[], versions: Versions): Map<string, Suspension> {
   const suspensions = new Map<string, Suspension>();
   for (const edit of edits) {
     const { subject, record } = edit;
-    if (!subject.startsWith(SUSPENSION_PREFIX) || isDeletion(record) || !versions.headsOf(subject).includes(edit))
+    if (!subject.startsWith(SUSPENSION_PREFIX) || !isSuspending(record) || !versions.headsOf(subject).includes(edit))
       continue;
     const key = subject.slice(SUSPENSION_PREFIX.length);
     if (edits.some((other) => isOldResumption(other.record, record) && deviceKeyOf(other) === key)) continue;

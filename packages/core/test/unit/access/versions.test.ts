@@ -44,7 +44,7 @@ function sites() {
         };
         const basis = isOldRelease ? undefined : policy.basisFor(subject, value, reinstates);
         const targets = [
-          ...(value === undefined && !subject.startsWith("suspension:") ? [subject] : []),
+          ...(value === undefined ? [subject] : []),
           ...policy.keysEndedBy(subject, value).map(keyTarget),
         ];
         const removals = targets.map((target) =>
@@ -304,10 +304,10 @@ describe("a suspension", () => {
     branch.skewMs = skewMs;
     hq.write(suspension, {});
     branch.write(suspension, {});
-    branch.write(suspension);
+    branch.write(suspension, { resumed: true });
     branch.write("device:anna", laptop(1, ["staff"]), { batch: "00000001 devices resume", notes: { resumes: true } });
     expect(expiriesIn(heal())).toEqual([SUSPENDED_EXPIRY]);
-    branch.write(suspension);
+    branch.write(suspension, { resumed: true });
     expect(expiriesIn(heal())).toEqual([undefined]);
   });
 
