@@ -71,6 +71,12 @@ test("it refuses a malformed reply", async () => {
   });
 });
 
+test("it runs to its end when nobody reads stderr", async () => {
+  const { child, code } = start(["peers", "list", "--no-such-flag"]);
+  child.stderr?.destroy();
+  expect(await code).toBe(2);
+});
+
 test("its manifest has every command", async () => {
   const built = JSON.parse(readFileSync(new URL("../../dist/oclif.manifest.json", import.meta.url), "utf8"));
   const ids = Object.values<{ id: string; hiddenAliases: string[] }>(built.commands).flatMap((one) => [
