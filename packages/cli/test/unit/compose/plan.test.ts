@@ -45,6 +45,15 @@ describe("a compose plan", () => {
     ]);
   });
 
+  test("prunes services only if the file has that section", () => {
+    const peersOnly = FILE.slice(0, FILE.indexOf("services:"));
+    expect(steps(peersOnly, members(), [lan], true)).toEqual([]);
+    for (const section of ["services:", "services: []"])
+      expect(steps(peersOnly + section, members(), [lan], true)).toEqual([
+        expect.stringMatching(/^delete service lan/),
+      ]);
+  });
+
   test("bootstraps the server first, if the file names one", () => {
     const blank = ["alpha", "beta", "gamma"].map((name): [string, ObservedPeer] => [
       name,

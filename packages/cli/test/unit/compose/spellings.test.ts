@@ -51,11 +51,12 @@ test("an empty network does not widen a route", () => {
 
 const SECTIONS = ["server", "networks", "device_defaults", "failovers", "devices", "access", "services"];
 
-test.each(SECTIONS)("an empty section %s counts as absent, also after formatting", (section) => {
+test.each(SECTIONS)("an empty section %s lists nothing, also after formatting", (section) => {
   for (const empty of ["", " ~", " null", " # none yet", "\n  # - { name: phone }", "\r"]) {
     const text = `${PEERS}${section}:${empty}\n`;
-    expect(parseCompose(text, "f")).toEqual(parseCompose(PEERS, "f"));
-    expect(parseCompose(formatCompose(text, "f"), "f")).toEqual(parseCompose(PEERS, "f"));
+    const expected = parseCompose(section === "services" ? `${PEERS}services: []` : PEERS, "f");
+    expect(parseCompose(text, "f")).toEqual(expected);
+    expect(parseCompose(formatCompose(text, "f"), "f")).toEqual(expected);
   }
 });
 
