@@ -133,7 +133,7 @@ export const FAULTS: readonly SeededFault[] = [
   ),
   mistake(
     "a rule whose group is empty",
-    "rule_matches_nothing x",
+    "",
     ["networks update c --group branches,g", `${RULE} --from g --to a`, "networks update c --group branches"],
     [NO_RULE],
   ),

@@ -18,7 +18,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   const rule = access.resolve(given);
   const from = networksOf(rule.from);
   const to = networksOf(rule.to);
-  // Only people who have no lease at present make a side empty.
+  // A group may be empty, and people may have no lease at present.
   if (from.length === 0 || to.length === 0) return [];
   if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
     return [fault("rule_matches_nothing", { cause: "two_families" })];
