@@ -85,6 +85,8 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
     createInterface(socket)
       .on("error", () => socket.destroy())
       .on("line", (line) => {
+        // An agent that stops in the middle of a request leaves a line without its end.
+        if (socket.readableEnded) return;
         const { id, method, params } = JSON.parse(line);
         const result = answer(method, params);
         const error = { code: "INVALID_REQUEST", message: "unknown method" };
