@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer as createWebServer } from "node:http";
 import { createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
+import { setImmediate } from "node:timers/promises";
 import { report, seededBytes, sha256 } from "./stream.ts";
 
 /**
@@ -31,6 +32,8 @@ async function serve(socket: Socket): Promise<void> {
   for (const piece of seededBytes(seed, bytes)) {
     hash.update(piece);
     if (!socket.write(piece)) await once(socket, "drain");
+    // While the kernel accepts every write, "drain" comes without a turn of the event loop, and no datagram is read.
+    await setImmediate();
   }
   socket.end();
   report({
