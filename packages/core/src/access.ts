@@ -15,8 +15,6 @@ export {
   accessFrom,
   isCarried,
   type ResolvedRule,
-  type Selection,
-  type Site,
   type Verdict,
 } from "./access/access.ts";
 export { approvedRoutes } from "./access/approval.ts";
@@ -78,7 +76,14 @@ export {
   pairsOf,
   type SelectedMatch,
 } from "./access/matches-at-gateway.ts";
-export { firstNames, firstNamesFor, withNames } from "./access/names.ts";
+export {
+  firstNames,
+  firstNamesFor,
+  type GatewayHost,
+  gatewayNamedBy,
+  gatewaySelector,
+  withNames,
+} from "./access/names.ts";
 export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
@@ -89,6 +94,7 @@ export {
   SIGNING_IN_GROUP,
 } from "./access/sign-in/delegation.ts";
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
+export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites/sites.ts";
 export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";

@@ -1,6 +1,5 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
-export { partsOf } from "./access/access.ts";
 export { DEFAULTS_FIELDS } from "./access/devices.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns/readers.ts";
 export { DNS_LIMITS, isDnsName } from "./access/dns/resources.ts";
@@ -22,6 +21,7 @@ export {
   type PeopleBody,
   personIdOf,
 } from "./access/sign-in/records.ts";
+export { partsOf } from "./access/sites/sites.ts";
 export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";

@@ -57,6 +57,12 @@ export const SETTINGS = [
     help: "addresses of this host that exits may reach: CIDR[@PROTOCOL[@PORT]], comma-separated",
   },
   {
+    flag: "host-rules",
+    env: "ARCTIC_HOST_RULES",
+    fallback: "on",
+    help: "off: no rule of the cluster opens this host's own addresses, not even for ping",
+  },
+  {
     flag: "exit-allow",
     env: "ARCTIC_EXIT_ALLOW",
     fallback: "",
@@ -210,6 +216,7 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
     uplinkSettings: read("uplinks", readUplinks),
     exitPolicy: {
       allowHost: read("exit-allow-host", listReader(readHostAllowance)),
+      hostRules: read("host-rules", readBoolean),
       allow: read("exit-allow", listReader(readNetwork)),
       sources: read("exit-sources", listReader(readNetwork)),
     },

@@ -54,14 +54,14 @@ export {
   located,
   mappingOffsetOf,
 } from "./names/forwarding.ts";
-export { selectorShortener } from "./names/selectors.ts";
+export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { hostIn } from "./overview/reach.ts";
 export { stepsOfChanges } from "./plan/change-steps.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
 export { differenceOf, effects, NO_EFFECTS } from "./plan/effects.ts";
-export { apply, diff, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
+export { apply, diff, diffToStored, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export {
   narrowedRuleText,

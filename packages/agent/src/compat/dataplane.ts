@@ -1,4 +1,4 @@
-/** Serves data planes of 0.3 to 0.5: says what the local data plane can do, and adapts a plan to it. */
+/** Serves data planes of 0.3 to 0.6: says what the local data plane can do, and adapts a plan to it. */
 import { fault, faultText } from "@arctic/core/faults";
 import {
   ControlError,
@@ -29,6 +29,8 @@ export interface DataplaneCapabilities {
   readonly expiresMatches: boolean;
   /** Since 0.6. A plan may have `resolver`. */
   readonly hasResolver: boolean;
+  /** Since 0.7. A match may have `opens_host`. */
+  readonly knowsHostRules?: boolean;
 }
 
 /** The data plane's answers so far. */
@@ -49,6 +51,7 @@ export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers):
     knowsMetered: devices?.knows_metered === true,
     remembersHandshakes: devices?.history !== undefined,
     expiresMatches: devices?.expires_matches === true,
+    knowsHostRules: gateway !== "unsupported" && gateway?.exit_policy.hostRules !== undefined,
     hasResolver: devices?.has_resolver === true,
   };
 }
@@ -77,6 +80,7 @@ export function maskedLossOf(repair: PathRepair | undefined): number | undefined
 /** Returns the plan without the fields that the data plane would refuse. */
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;
+  if (!capabilities.knowsHostRules) plan = withoutHostRules(plan);
   if (!capabilities.hasResolver) plan = withoutResolver(plan);
   if (!capabilities.expiresMatches) plan = withoutMatchExpiry(plan);
   if (!capabilities.knowsMetered) plan = withoutMetered(plan);
@@ -94,6 +98,11 @@ export function faultsOfUnsupported({ resolver }: NetworkPlan, { hasResolver }: 
 
 function withoutResolver({ resolver: _, ...plan }: NetworkPlan): NetworkPlan {
   return plan;
+}
+
+function withoutHostRules(plan: NetworkPlan): NetworkPlan {
+  if (plan.access === undefined) return plan;
+  return { ...plan, access: { ...plan.access, matches: plan.access.matches.filter(({ opens_host }) => !opens_host) } };
 }
 
 function withoutMatchExpiry(plan: NetworkPlan): NetworkPlan {

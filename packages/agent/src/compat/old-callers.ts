@@ -1,5 +1,6 @@
 /** Serves the CLI and the typed client of 0.2 to 0.4: says which records a caller signs. */
 import type { SignedRecord } from "@arctic/core";
+import { isTombstone } from "@arctic/core";
 import { basisOf, policySubjectOf } from "@arctic/core/access";
 
 /**
@@ -18,4 +19,10 @@ export function signsRemovals(firstRecord: SignedRecord): boolean {
 /** Whether a caller signs suspensions, as far as its records tell. Up to 0.6, a client signs only the device. */
 export function signsSuspensions(records: readonly SignedRecord[]): boolean {
   return records.length === 0 || records.some(({ id }) => policySubjectOf(id).startsWith("suspension:"));
+}
+
+/** Whether a caller has signed this rule without `opens_gateways`. Up to 0.6, a client does not know the field. */
+export function leavesGatewaysClosed(records: readonly SignedRecord[], rule: string): boolean {
+  const record = records.find(({ id }) => policySubjectOf(id) === `rule:${rule}`);
+  return record !== undefined && !isTombstone(record) && Object(record.body.about).opens_gateways !== true;
 }

@@ -13,10 +13,11 @@ import {
   type Site,
 } from "@arctic/core/access";
 import { formatAddress, formatCidr } from "@arctic/core/cidr";
-import { isDnsName, nameLike } from "@arctic/core/internal";
+import { isDnsName } from "@arctic/core/internal";
 import type { PlanResolver } from "@arctic/dataplane";
 import {
   addressesByGateway,
+  dnsNameOf,
   forwardersOf,
   gatewayIdsOf,
   type Located,
@@ -80,12 +81,6 @@ export function nameRecordsOf(access: Access, gateways: Gateways): NameRecord[] 
     if (isDnsName(record.name) && record.addresses.length > 0 && !byName.has(record.name))
       byName.set(record.name, record);
   return [...byName.values()];
-}
-
-/** Respells a peer's name if DNS cannot have it: `Zürich Nord` becomes `zurich-nord`. */
-function dnsNameOf(peerName: string): string {
-  const name = peerName.toLowerCase();
-  return isDnsName(name) ? name : (nameLike(name) ?? name);
 }
 
 /** Returns the address that clients behind this gateway use: the real address in its own networks, and otherwise the mapped one. */

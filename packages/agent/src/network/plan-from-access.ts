@@ -29,6 +29,7 @@ import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
 import { forwardingRules } from "@arctic/planner";
+import { hostMatches } from "./host-matches.ts";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
@@ -48,7 +49,13 @@ export function planFromAccess(
   self: PeerId,
   gateways: Gateways = () => UNREPORTED,
   domains: readonly ForwardedDomain[] = [],
+  { pingsGateways = false, gatewaysEverOf }: Partial<Pick<Policy, "pingsGateways" | "gatewaysEverOf">> = {},
 ): AccessPlan {
+  // A network that has had a gateway keeps failing closed while it waits for a replacement.
+  const isAwaited = (peer: PeerId) => gateways(peer).isAwaited === true;
+  const pending = access.networks.filter(
+    (one) => one.device === undefined && one.peer_ids.every(isAwaited) && gatewaysEverOf?.(one).every(isAwaited),
+  );
   const facts = access.networks.map((network) =>
     network.peer_ids.map((peer) => [
       gateways(peer).needsProxy,
@@ -57,9 +64,9 @@ export function planFromAccess(
     ]),
   );
   const forwarding = forwardingRules(access, domains, gateways);
-  const key = JSON.stringify([self, facts, forwarding]);
+  const key = JSON.stringify([self, facts, forwarding, pingsGateways, pending.map(({ name }) => name)]);
   const last = lastByAccess.get(access);
-  const plan = last?.key === key ? last.plan : derive(access, forwarding, self, gateways);
+  const plan = last?.key === key ? last.plan : derive(access, self, gateways, { forwarding, pending, pingsGateways });
   lastByAccess.set(access, { key, plan });
   return plan;
 }
@@ -111,25 +118,40 @@ export function networkEntries(services: readonly PlanService[]): PlanService[] 
   return services.filter(({ is_filtered, role }) => is_filtered && role === "entry");
 }
 
-function derive(access: Access, forwarding: readonly Rule[], self: PeerId, gateways: Gateways): AccessPlan {
+interface Circumstances {
+  readonly forwarding: readonly Rule[];
+  /** The networks whose gateways have never joined. Their traffic keeps the host's own routes. */
+  readonly pending: readonly Site[];
+  readonly pingsGateways: boolean;
+}
+
+function derive(
+  access: Access,
+  self: PeerId,
+  gateways: Gateways,
+  { forwarding, pending, pingsGateways }: Circumstances,
+): AccessPlan {
   const isOwn = ({ peer_ids }: Site) => peer_ids.includes(self);
   const own = access.networks.filter(isOwn);
   if (own.length === 0) return { services: [] };
   const rules = [...rulesAsCarried(access, gateways), ...forwarding.map((rule) => access.resolve(rule))];
   const matches = matchesAt(rules, new Set(own));
-  const selections = [...new Set(matches.flatMap(({ from, to }) => [from, to]))];
+  const all = [...matches, ...hostMatches(access, self, pingsGateways)];
+  const selections = [...new Set(all.flatMap(({ from, to }) => [from, to]))];
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);
   // Do not capture this site's own addresses, even if another site uses them too.
   const reals = lans.map((lan) => atItsSite(lan.addresses, lan));
   const isHere = ({ addresses }: Site) => reals.some((real) => contains(real, addresses));
-  const foreign = access.networks.filter((network) => !network.isInternet && !isOwn(network) && !isHere(network));
-  const unmapped = new Set(access.networks.flatMap((one) => (one.as === undefined || isOwn(one) ? [] : one.cidr)));
+  const taken = access.networks.filter((network) => !pending.includes(network));
+  const foreign = taken.filter((network) => !network.isInternet && !isOwn(network) && !isHere(network));
+  const unmapped = new Set(taken.flatMap((one) => (one.as === undefined || isOwn(one) ? [] : one.cidr)));
   return {
     services: servicesFor(access, pairsOf(matches, own), self, gateways),
     access: {
       address_sets: selections.map(({ addresses }) => addresses.map(formatCidr)),
-      matches: matches.map(({ from, to, ports, proxy, expires_at }) => ({
+      matches: all.map(({ from, to, ports, proxy, expires_at }, at) => ({
+        ...(at >= matches.length && { opens_host: true as const }),
         sources: indexOf.get(from) ?? 0,
         destinations: indexOf.get(to) ?? 0,
         ...(ports === undefined ? {} : { ports: ports.map(formatPorts) }),
@@ -138,7 +160,10 @@ function derive(access: Access, forwarding: readonly Rule[], self: PeerId, gatew
       })),
       captured: [
         ...foreign.map(({ addresses }) => ({ dest_cidr: formatCidr(addresses) })),
-        ...internetClients(matches, own),
+        ...internetClients(
+          matches.filter(({ to }) => !pending.some((one) => one === to.networks[0])),
+          own,
+        ),
       ],
       networks: lans.map((lan) => ({
         cidr: lan.cidr,

@@ -29,7 +29,15 @@ export interface PlanSource {
     Partial<
       Pick<
         Policy,
-        "devices" | "deviceRange" | "deviceDefaults" | "issuedFileOf" | "failovers" | "domains" | "clusterDomain"
+        | "devices"
+        | "deviceRange"
+        | "deviceDefaults"
+        | "issuedFileOf"
+        | "failovers"
+        | "domains"
+        | "clusterDomain"
+        | "pingsGateways"
+        | "gatewaysEverOf"
       >
     >;
   /** The live peer record of a peer. */
@@ -60,6 +68,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     source.self,
     gateways,
     source.policy.domains,
+    source.policy,
   );
   const refusalAt = (role: PlanService["role"], other: PeerId) =>
     gateways(other).problem ?? refusalOf(source, role, other);

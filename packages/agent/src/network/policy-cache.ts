@@ -1,13 +1,17 @@
+import { isDeepStrictEqual } from "node:util";
 import type { ClusterNode, LiveRecord } from "@arctic/core";
+import type { GatewayHost } from "@arctic/core/access";
 import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
 import { ENROLMENTS } from "@arctic/core/internal";
 import type { PolicyLists } from "@arctic/planner";
+import { gatewayHostsOf } from "../names/gateway-hosts.ts";
 import type { PlanSource } from "./plan-from-registry.ts";
 
 interface Cached {
-  readonly hash: string;
+  readonly hash: object;
   readonly clients: object;
   readonly records: readonly LiveRecord[];
+  readonly hosts: readonly GatewayHost[];
   readonly policy: Policy;
 }
 
@@ -16,10 +20,10 @@ const cachedByNode = new WeakMap<ClusterNode, Cached>();
 /**
  * Returns the node's current policy. It is cached, because each plan and many requests need it: the object stays the
  * same until a decision changes, a rule or a device expires, a lease ends, a device changes its gateway, or a gateway changes
- * its enrolments.
+ * its enrolments, its name or its addresses.
  */
 export function policyOf(node: ClusterNode, now = 0): Policy {
-  const hash = node.registry.hashes.others;
+  const hash = node.registry.hashes;
   const { clients } = node.cluster;
   const found = cachedByNode.get(node);
   const cached = found?.clients === clients && now < found.policy.validUntil ? found : undefined;
@@ -30,8 +34,9 @@ export function policyOf(node: ClusterNode, now = 0): Policy {
     ...node.registry.live(ENROLMENTS),
   ];
   const isSame = cached?.records.length === records.length && cached.records.every((one, at) => one === records[at]);
-  const policy = isSame ? cached.policy : new Policy(node, now);
-  cachedByNode.set(node, { hash, clients, records, policy });
+  const hosts = gatewayHostsOf(node);
+  const policy = isSame && isDeepStrictEqual(cached.hosts, hosts) ? cached.policy : new Policy(node, now, hosts);
+  cachedByNode.set(node, { hash, clients, records, hosts, policy });
   return policy;
 }
 
@@ -50,6 +55,8 @@ export function plannedPolicyOf(policy: Policy): PlanSource["policy"] {
     domains,
     clusterDomain,
     requiresApproval,
+    pingsGateways: policy.pingsGateways,
+    gatewaysEverOf: (network) => policy.gatewaysEverOf(network),
     approvalOf: (id) => policy.approvalOf(id),
     issuedFileOf: (device) => policy.issuedFileOf(device),
   };

@@ -4,10 +4,9 @@ import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
 import { ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
+import { GATEWAY_REPORT } from "../names/gateway-hosts.ts";
 import type { RecordOwner } from "./own-record.ts";
 import { isDown, MAX_REPORT_BYTES, stateReportKind } from "./state-report.ts";
-
-export const GATEWAY_REPORT = "app.gateway";
 
 /** `is_partial`: some lists were cut to fit into the record. */
 export type GatewayRecord = GatewayReport & { readonly is_partial?: true };
@@ -70,10 +69,12 @@ export function probesOfTwins(peer: Reader): ProbedMachines[] {
   return twins.flatMap((twin) => (isDown(twin) ? [] : (gatewayReportOf(peer, twin.peerId)?.probed ?? [])));
 }
 
-/** Fits a report into a record. Drops the faults' facts first, and then halves the longest list until the report fits. */
+/** Fits a report into a record. Drops routes first, then the faults' facts, and then halves the longest list until the report fits. */
 export function fittedReport(report: GatewayReport): GatewayRecord {
   const sizeOf = (value: object) => Buffer.byteLength(JSON.stringify(value));
   if (sizeOf(report) <= MAX_REPORT_BYTES) return report;
+  const { routes = [] } = report;
+  if (routes.length > 0) return fittedReport({ ...report, routes: routes.slice(0, routes.length * 0.9) });
   const withoutFacts = { ...report, faults: report.faults.map(({ facts: _, ...rest }) => rest) };
   if (sizeOf(withoutFacts) <= MAX_REPORT_BYTES) return withoutFacts;
   const cut = structuredClone({ ...withoutFacts, is_partial: true as const });
@@ -82,7 +83,7 @@ export function fittedReport(report: GatewayReport): GatewayRecord {
     cut.lans,
     cut.port_forwards,
     cut.faults,
-    ...Object.values({ ...cut.probed, ...cut.exit_policy }),
+    ...Object.values({ ...cut.probed, ...cut.exit_policy }).filter((value) => Array.isArray(value)),
   ];
   while (sizeOf(cut) > MAX_REPORT_BYTES) {
     const longest = lists.reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a));

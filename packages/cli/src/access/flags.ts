@@ -68,14 +68,23 @@ export const ruleFlags = (required: boolean) => ({
   from: listFlag("NETWORKS", "The clients: networks, groups, named servers, CIDRs inside networks, or all.", {
     required,
   }),
-  to: listFlag("NETWORKS", "The servers: networks, groups, named servers, CIDRs inside networks, or all.", {
-    required,
-  }),
+  to: listFlag(
+    "NETWORKS",
+    "The servers: networks, groups, named servers, PEER.gateway, CIDRs inside networks, or all.",
+    {
+      required,
+    },
+  ),
   ports: listFlag("PORTS", "Such as tcp/80,443,udp/5000-5100,ssh,ping,gre, or all. Default: all."),
   proxy: Flags.boolean({
     allowNo: true,
     summary:
       "With --no-proxy, its TCP passes through the tunnel unchanged, even if other rules also allow it. Slower, but preserves TCP urgent data.",
+  }),
+  "open-gateways": Flags.boolean({
+    allowNo: true,
+    summary:
+      "Whether a single address in --to reaches the gateway that has it. Default: yes for an address that is new in the rule.",
   }),
   expires: Flags.string({
     helpValue: "TIME",
@@ -111,19 +120,23 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
  */
 export function ruleFieldsFrom(
   flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> &
-    Pick<RuleInput, "proxy" | "description"> & { readonly expires?: string | undefined },
+    Pick<RuleInput, "proxy" | "description"> & {
+      readonly expires?: string | undefined;
+      readonly "open-gateways"?: boolean | undefined;
+    },
 ): Partial<RuleInput> {
   const filled = (name: string, texts: readonly string[]): string[] => {
     const values = listFrom(`--${name}`, texts, readSelector);
     if (values.length > 0) return values;
     throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
   };
-  const { from, to, ports, proxy, expires } = flags;
+  const { from, to, ports, proxy, expires, "open-gateways": opens_gateways } = flags;
   return {
     ...(from === undefined ? {} : { from: filled("from", from) }),
     ...(to === undefined ? {} : { to: filled("to", to) }),
     ...(ports === undefined ? {} : { ports: valueFrom("--ports", ports.join(), readPortList) }),
     ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
+    ...(opens_gateways === undefined ? {} : { opens_gateways }),
     ...(expires === undefined ? {} : { expires_at: ruleExpiryFrom(expires.trim()) }),
     ...descriptionFrom(flags.description),
   };

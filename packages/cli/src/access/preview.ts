@@ -61,8 +61,9 @@ export function planEffectLines(all: ChangeEffects): string[] {
 /** Whether the changes cut access that they do not name. A rule names its access, and a deletion or a lock names its item. */
 export function cutsUnnamed(
   changes: readonly PolicyChange[],
-  { closes, locked_out, refusing_gateways }: ChangeEffects,
+  { closes, locked_out, refusing_gateways, rerouted = [] }: ChangeEffects,
 ): boolean {
   const namesItsCut = ({ type, value }: PolicyChange) => type === "rule" || value === null || resourceOf(type)?.isLock;
+  if (rerouted.some(({ is_cut }) => is_cut)) return true;
   return refusing_gateways.length > 0 || (closes.length + locked_out.length > 0 && !changes.every(namesItsCut));
 }

@@ -14,7 +14,7 @@ import {
   accessIn,
   apply,
   changesOf,
-  diff,
+  diffToStored,
   groupsIn,
   isChanging,
   itemsOf,
@@ -87,7 +87,7 @@ export function carriedConfiguration(
     if (settings !== subject.settings) notes.push(allNote(String(settings.name)));
     return { ...subject, settings };
   });
-  const steps = diff(present, { ...added, subjects: [...added.subjects, ...kept] });
+  const steps = diffToStored(present, { ...added, subjects: [...added.subjects, ...kept] });
   const merged = accessIn(apply(present, steps));
   if (hasNames(younger) && domainOf(younger) !== mergedDomain(older, younger))
     notes.push(`The names under ${domainOf(younger)} will be under ${domainOf(older)}.`);
@@ -157,7 +157,10 @@ function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: st
 
 /** Drops the selectors that select nothing, because the agent refuses them. Returns nothing if a side becomes empty. */
 function carriedRule(rule: Rule, access: Access, { emptyGroups }: State, notes: string[]): Rule[] {
-  const isLive = (selector: string) => emptyGroups?.includes(selector) || access.select(selector).addresses.length > 0;
+  const isLive = (selector: string) =>
+    emptyGroups?.includes(selector) ||
+    access.select(selector).isGateway ||
+    access.select(selector).addresses.length > 0;
   const live = { ...rule, from: rule.from.filter(isLive), to: rule.to.filter(isLive) };
   const dead = [...rule.from, ...rule.to].filter((selector) => !isLive(selector)).join(", ");
   if (live.from.length === 0 || live.to.length === 0) {

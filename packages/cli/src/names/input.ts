@@ -24,7 +24,7 @@ export function addressesFrom(words: readonly string[]): string[] {
   return [...new Set(addresses)];
 }
 
-/** Replaces the full names of servers and devices in a rule's sides with the names that rules use. */
+/** Replaces the full names of servers, devices and gateways in a rule's sides with the names that rules use. */
 export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | "to">>>(
   client: Client,
   rule: T,

@@ -96,6 +96,11 @@ export const ruleInputSchema = z.strictObject({
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),
   /**
+   * Whether a single address or a named server in `to` reaches the gateway that has this address. Default: true if the
+   * request adds such an address, and otherwise unchanged. `NAME.gateway` in `to` does not need the field.
+   */
+  opens_gateways: yesOrNo.optional(),
+  /**
    * A time with its offset, a date (meaning the end of that day in UTC), or `never`. A request that replaces a rule with
    * an expiry must have this field.
    */
@@ -106,9 +111,24 @@ export type RuleInput = z.infer<typeof ruleInputSchema>;
 
 /** Returns the rule that a request describes, without its name and without `proxy`, which has a record of its own. */
 export function valueOfRule(input: RuleInput) {
-  const { from, to, ports, proxy: _, expires_at = "never", ...rest } = fieldsOf(POLICY_FIELDS.rule, input);
+  const {
+    from,
+    to,
+    ports,
+    proxy: _,
+    opens_gateways,
+    expires_at = "never",
+    ...rest
+  } = fieldsOf(POLICY_FIELDS.rule, input);
   const expiry = expires_at === "never" ? {} : { expires_at: new Date(expires_at).toISOString() };
-  return { ...rest, from: unique(from), to: unique(to), ports: ports && unique(ports), ...expiry };
+  return {
+    ...rest,
+    from: unique(from),
+    to: unique(to),
+    ports: ports && unique(ports),
+    ...expiry,
+    ...(opens_gateways && { opens_gateways }),
+  };
 }
 
 const ruleSchema = z.object({
@@ -118,6 +138,8 @@ const ruleSchema = z.object({
   ports: z.array(z.string()).optional(),
   /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),
+  /** Present, and true, if the single addresses in `to` reach the gateways that have them. */
+  opens_gateways: z.boolean().optional(),
   expires_at: instant.optional(),
   /** Present if the rule has an expiry. An expired rule allows nothing. */
   is_expired: z.boolean().optional(),

@@ -115,6 +115,8 @@ const effectsSchema = z.object({
   outdated_files: z.array(z.object({ device: z.string(), reason: z.string() })),
   /** The gateways that are too old for a rule, and would refuse its traffic. */
   refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
+  /** A sentence for each route of another program that gains or loses traffic, and for each gateway that becomes unreachable. */
+  rerouted: z.array(z.object({ gateway: z.string(), text: z.string(), is_cut: z.boolean() })).optional(),
   /** Present if a list was cut off. */
   is_truncated: z.boolean().optional(),
 });

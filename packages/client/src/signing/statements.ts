@@ -82,6 +82,8 @@ export const signingFactsSchema = z.object({
   public_key: z.string().optional(),
   /** For the delegation: the range to use unless the request names one. */
   range: z.string().optional(),
+  /** For a rule: the value to use unless the request has one. */
+  opens_gateways: z.boolean().optional(),
   knowledge: knowledgeSchema.optional(),
 });
 export type SigningFacts = z.infer<typeof signingFactsSchema>;
@@ -92,8 +94,13 @@ const notesOf = (typed: Readonly<Record<string, string>>) => (Object.keys(typed)
  * Returns a rule's statements. A rule that bypasses the proxy has a second record, whose value {@link completed}
  * derives from the signed rule.
  */
-export function ruleStatements(name: string, body: RuleInput, { typed = {} }: SigningFacts): Statement[] {
-  const value = withNames(valueOfRule(body), new Map(Object.entries(typed)));
+export function ruleStatements(
+  name: string,
+  body: RuleInput,
+  { typed = {}, opens_gateways }: SigningFacts,
+): Statement[] {
+  const input = { ...body, opens_gateways: body.opens_gateways ?? opens_gateways };
+  const value = withNames(valueOfRule(input), new Map(Object.entries(typed)));
   const rule: Statement = { subject: `rule:${name}`, ...signedPartsOf(POLICY_FIELDS.rule, value, notesOf(typed)) };
   return body.proxy === false ? [rule, { subject: `proxy:${name}`, value: {} }] : [rule];
 }

@@ -3,49 +3,17 @@
  */
 
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
-import { type FactsOf, fault, faultText } from "../faults/fault.ts";
+import type { FactsOf } from "../faults/fault.ts";
 import { SELECTOR_FLAWS } from "../faults/policy.ts";
 import { type AnyDevice, networksOfDevice } from "./devices.ts";
 import type { NamedServer } from "./dns/resources.ts";
-import {
-  contains,
-  formatPorts,
-  isMatch,
-  joinPorts,
-  type Match,
-  overlaps,
-  parsePorts,
-  type Traffic,
-  without,
-} from "./match.ts";
-import { hostOf, SiteIndex } from "./site-index.ts";
+import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
+import type { GatewayHost } from "./names.ts";
+import { gatewayNamedBy, gatewaySelector } from "./names.ts";
+import { hostOf, SiteIndex } from "./sites/site-index.ts";
+import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites/sites.ts";
+import { conflictOf, conflictText, gatewayAddressesIn, hostsIn, siteOf } from "./sites/sites.ts";
 import { ALL, type Network, type Rule } from "./values.ts";
-
-/** A network in force. */
-export interface Site extends Network {
-  /** The network's addresses as other sites and rules see them. */
-  readonly addresses: Cidr;
-  readonly isInternet: boolean;
-}
-
-/** The networks and addresses that one selector of a rule stands for. */
-export interface Selection {
-  readonly selector: string;
-  readonly networks: readonly Site[];
-  /** These CIDRs do not overlap. */
-  readonly addresses: readonly Cidr[];
-  /** Present if the selector is a named server. */
-  readonly isServer?: true;
-}
-
-/** Returns each network of a selection with the part of it that is selected. A named server may have several parts in one network. */
-export function partsOf({ selector, networks, addresses, isServer }: Selection): { network: Site; cidr: Cidr }[] {
-  const isPart = isServer || (selector.includes("/") && addresses.length === 1);
-  return networks.flatMap((network) => {
-    const parts = isPart ? addresses.filter((part) => contains(network.addresses, part)) : [network.addresses];
-    return parts.map((cidr) => ({ network, cidr }));
-  });
-}
 
 /** A rule whose names are resolved. */
 export interface ResolvedRule {
@@ -53,6 +21,8 @@ export interface ResolvedRule {
   readonly from: readonly Selection[];
   readonly to: readonly Selection[];
   readonly ports: Match["ports"];
+  /** The gateways' own addresses that the rule reaches, if there are any. Its other destinations exclude gateways. */
+  readonly opens?: readonly GatewayAddress[];
   /** False if the rule's TCP bypasses the proxy and travels through the tunnel. */
   readonly proxy?: false;
   /** Present if the rule expires. `Access` has no clock, so its caller leaves out the rules that have expired. */
@@ -76,9 +46,6 @@ export interface Verdict {
   /** The names of the rules that allow the connection. */
   readonly rules: readonly string[];
 }
-
-/** Why a network is not in force. These are the facts of the faults `network_conflict` and `device_conflict`. */
-type ConflictFacts = FactsOf<"not_in_force">;
 
 /** Why one of a rule's selectors has no effect. These are facts of the fault `rule_matches_nothing`. */
 type FlawFacts = Extract<FactsOf<"rule_matches_nothing">, { selector: string }>;
@@ -114,6 +81,9 @@ export class Access {
   readonly servers: readonly NamedServer[];
   /** The groups of enrolled devices, including the empty ones. */
   readonly delegatedGroups: readonly string[];
+  /** The peers whose addresses are known. */
+  readonly hosts: readonly GatewayHost[];
+  #gatewayAddresses: readonly GatewayAddress[] | undefined;
   readonly #mayBeEmpty: ReadonlySet<string>;
   readonly #serverByName: ReadonlyMap<string, NamedServer>;
 
@@ -128,7 +98,9 @@ export class Access {
     servers: readonly NamedServer[] = [],
     delegatedGroups: readonly string[] = [],
     emptyGroups: readonly string[] = [],
+    hosts: readonly GatewayHost[] = [],
   ) {
+    this.hosts = hosts;
     this.#mayBeEmpty = new Set([...delegatedGroups, ...emptyGroups]);
     this.delegatedGroups = delegatedGroups;
     const sites: Site[] = [];
@@ -144,12 +116,14 @@ export class Access {
   }
 
   /** Resolves the rule's names. Drops sources on the internet, because Arctic carries no connections from there. */
-  resolve({ name, from, to, ports, proxy, expires_at }: Rule): ResolvedRule {
+  resolve({ name, from, to, ports, proxy, expires_at, opens_gateways }: Rule): ResolvedRule {
+    const opens = this.gatewaysNamedIn(to.filter((selector) => opens_gateways || this.select(selector).isGateway));
     return {
       name,
       from: from.map((selector) => this.select(selector)).filter(({ networks }) => !networks[0]?.isInternet),
       to: to.map((selector) => this.select(selector)),
       ports: joinPorts([ports?.flatMap((text) => parsePorts(text) ?? [])]),
+      ...(opens.length > 0 && { opens }),
       ...(proxy === false && { proxy }),
       ...(expires_at !== undefined && { expires_at }),
     };
@@ -162,6 +136,25 @@ export class Access {
     return selection;
   }
 
+  /** Each gateway's addresses in its own networks, and its public addresses if the internet is a network. */
+  get gatewayAddresses(): readonly GatewayAddress[] {
+    this.#gatewayAddresses ??= gatewayAddressesIn(this.networks, this.hosts, ({ name }) => this.select(name).addresses);
+    return this.#gatewayAddresses;
+  }
+
+  /** Returns the gateways' addresses that the selectors name exactly: by address, as a server or as a gateway. */
+  gatewaysNamedIn(selectors: readonly string[]): GatewayAddress[] {
+    const named = selectors.flatMap((selector) => hostsIn(this.select(selector)));
+    return named.length === 0
+      ? []
+      : this.gatewayAddresses.filter(({ cidr }) => named.some((one) => contains(one, cidr)));
+  }
+
+  /** True if the addresses of one of the network's gateways are unknown, for example because it has not joined. */
+  hasUnknownGateway({ peer_ids, device }: Site): boolean {
+    return device === undefined && peer_ids.some((id) => !this.hosts.some(({ peer_id }) => peer_id === id));
+  }
+
   /** Finds the rules that allow a connection between two sites. */
   check(traffic: Traffic): Verdict {
     const isAllowing = ({ from, to, ports }: ResolvedRule) =>
@@ -170,7 +163,9 @@ export class Access {
       );
     const from = this.#networkAt(traffic.source);
     const to = this.#networkAt(traffic.destination);
-    return { from, to, rules: this.rules.filter(isAllowing).map(({ name }) => name) };
+    const allowing = this.rules.filter(isAllowing);
+    const opening = allowing.filter(({ opens }) => opens?.some(({ cidr }) => isInCidr(cidr, traffic.destination)));
+    return { from, to, rules: (opening.length > 0 ? opening : allowing).map(({ name }) => name) };
   }
 
   /** Returns each pair of networks that some rule connects. `isWanted` filters the pairs by the clients' network. */
@@ -226,11 +221,16 @@ export class Access {
 
   /** Like {@link problemOfRule}, but returns facts. */
   flawFacts({ from, to }: Rule): FlawFacts | undefined {
+    const gateway = from.find((selector) => this.select(selector).isGateway);
+    if (gateway !== undefined) return { cause: "from_gateway", selector: gateway };
     const mayBeEmpty = (selector: string): boolean =>
-      this.#mayBeEmpty.has(selector) || this.#index.named(selector).length > 0;
+      this.select(selector).isGateway
+        ? this.networks.some((network) => this.hasUnknownGateway(network))
+        : this.#mayBeEmpty.has(selector) || this.#index.named(selector).length > 0;
     const unknown = [...from, ...to].find((one) => this.select(one).addresses.length === 0 && !mayBeEmpty(one));
     if (unknown === ALL) return { cause: "no_networks", selector: unknown };
     if (unknown !== undefined) {
+      if (this.select(unknown).isGateway) return { cause: "unknown_gateway", selector: unknown };
       const isAddresses = parseCidr(unknown) !== undefined || this.#serverByName.has(unknown);
       return { cause: isAddresses ? "outside_networks" : "unknown_name", selector: unknown };
     }
@@ -280,9 +280,24 @@ export class Access {
     return { selector: name, networks: [...networks], addresses, isServer: true };
   }
 
+  /** As in DNS, the name stands for the addresses in LANs. Of two gateways with one name, the first has it. */
+  #selectGateway(name: string): Selection {
+    const named = this.gatewayAddresses.filter(({ host, network }) => host.name === name && !network.isInternet);
+    const own = named.filter(({ host }) => host === named[0]?.host);
+    return {
+      selector: gatewaySelector(name),
+      networks: [...new Set(own.map(({ network }) => network))],
+      addresses: own.map(({ cidr }) => cidr),
+      isServer: true,
+      isGateway: true,
+    };
+  }
+
   #select(selector: string): Selection {
     const server = this.#serverByName.get(selector);
     if (server !== undefined) return this.#selectServer(server);
+    const gateway = this.#isTaken(selector) ? undefined : gatewayNamedBy(selector);
+    if (gateway !== undefined) return this.#selectGateway(gateway);
     const part = parseCidr(selector);
     const networks = part === undefined ? this.#named(selector) : this.#around(part);
     const addresses = networks.flatMap(({ addresses, isInternet }) =>
@@ -333,6 +348,7 @@ export function accessFrom(
   servers: readonly NamedServer[] = [],
   groups: readonly string[] = [],
   emptyGroups: readonly string[] = [],
+  hosts: readonly GatewayHost[] = [],
 ): Access {
   const ofDevices = devices.flatMap((one) =>
     networksOfDevice(one).map((network) => ({ ...network, changed_at: one.changed_at })),
@@ -346,6 +362,7 @@ export function accessFrom(
     servers,
     groups,
     emptyGroups,
+    hosts,
   );
 }
 
@@ -356,33 +373,4 @@ export function accessFrom(
 export function isCarried(from: Site, to: Site): boolean {
   const isApart = from.device !== to.device || from.peer_ids.some((peer) => !to.peer_ids.includes(peer));
   return from.addresses.family === to.addresses.family && isApart;
-}
-
-function siteOf(network: Network): Site | undefined {
-  const addresses = parseCidr(network.as ?? network.cidr);
-  return addresses && { ...network, addresses, isInternet: addresses.prefix === 0 };
-}
-
-function conflictOf(site: Site, others: readonly Site[]): ConflictFacts | undefined {
-  if (site.name === ALL || site.groups.includes(ALL)) return { cause: "name_reserved" };
-  if (site.isInternet && site.groups.length > 0) return { cause: "internet_in_group" };
-  if (site.groups.includes(site.name)) return { cause: "group_is_own_name" };
-  if (site.first_name !== undefined && site.groups.includes(site.first_name))
-    return { cause: "group_is_first_name", group: site.first_name, other: site.name };
-  for (const other of others) {
-    if (other.name === site.name) return { cause: other.device ? "name_of_device" : "name_of_network" };
-    if (other.groups.includes(site.name)) return { cause: "name_of_group", other: other.name };
-    if (site.groups.includes(other.name)) return { cause: "group_is_network", group: other.name };
-    if (other.first_name !== undefined && site.groups.includes(other.first_name))
-      return { cause: "group_is_first_name", group: other.first_name, other: other.name };
-    if (site.isInternet !== other.isInternet || !overlaps(site.addresses, other.addresses)) continue;
-    const facts = { cidr: site.as ?? site.cidr, other: other.name, other_cidr: other.as ?? other.cidr };
-    if (site.isInternet) return { cause: "internet_overlaps", ...facts };
-    return { cause: site.device ? "device_overlaps" : "network_overlaps", ...facts };
-  }
-  return undefined;
-}
-
-function conflictText(facts: ConflictFacts | undefined): string | undefined {
-  return facts && faultText(fault("not_in_force", facts));
 }

@@ -2,9 +2,12 @@
 
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, formatCidr } from "../encoding/cidr.ts";
-import type { Selection } from "./access.ts";
-import { type Access, isCarried, partsOf, type Site } from "./access.ts";
+import type { ResolvedRule } from "./access.ts";
+import { type Access, isCarried } from "./access.ts";
 import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
+import { gatewaySelector } from "./names.ts";
+import type { Selection, Site } from "./sites/sites.ts";
+import { partsOf } from "./sites/sites.ts";
 
 /** The access that a change opens and closes, one line for each pair of networks. */
 export interface AccessDifference {
@@ -52,8 +55,19 @@ function grantsOf({ rules }: Access): Grant[] {
     endsBySelection.set(selection, ends);
     return ends;
   };
-  const sideOf = (side: readonly Selection[]) => groupBy(side.flatMap(endsOf), ({ network }) => network.name);
-  return rules.map(({ name, from, to, ports }) => ({ rule: name, from: sideOf(from), to: sideOf(to), ports }));
+  const sideOf = (ends: readonly End[]) => groupBy(ends, ({ network }) => network.name);
+  // A gateway counts as a network of its own, because a rule for its LAN does not reach it.
+  const serversOf = ({ to, opens = [] }: ResolvedRule): End[] =>
+    to.flatMap(endsOf).map((end) => {
+      const host = opens.find(({ cidr }) => contains(cidr, end.cidr))?.host;
+      return host ? { ...end, network: { ...end.network, name: gatewaySelector(host.name) } } : end;
+    });
+  return rules.map((rule) => ({
+    rule: rule.name,
+    from: sideOf(rule.from.flatMap(endsOf)),
+    to: sideOf(serversOf(rule)),
+    ports: rule.ports,
+  }));
 }
 
 /** Returns display lines for the traffic that `grants` allow and `others` do not. */

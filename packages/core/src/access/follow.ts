@@ -4,9 +4,10 @@
  */
 import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
-import { type Access, isCarried, type Site } from "./access.ts";
+import { type Access, isCarried } from "./access.ts";
 import { type Gateways, whyNotCarried } from "./gateways.ts";
 import type { Traffic } from "./match.ts";
+import type { Site } from "./sites/sites.ts";
 
 /** A path from one host to another, for a service or into a network. */
 export interface HopLeg {

@@ -5,8 +5,9 @@ import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } f
 import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
-import type { Access, ResolvedRule, Selection, Site } from "./access.ts";
+import type { Access, ResolvedRule } from "./access.ts";
 import { overlaps } from "./match.ts";
+import type { Selection, Site } from "./sites/sites.ts";
 import type { Network } from "./values.ts";
 
 /** The facts about a gateway that every peer knows. */
@@ -26,8 +27,22 @@ export interface Gateway {
   readonly ignoresExpiringRules?: boolean;
   /** True if the gateway ignores named servers and forwarded domains, and has no resolver. */
   readonly ignoresNames?: boolean;
+  /** True if the gateway ignores the names of gateways in rules. */
+  readonly ignoresGatewayNames?: boolean;
+  /** What the host's owner allows. `hostRules` is absent if the gateway is too old to be opened by a rule. */
+  readonly exit_policy?:
+    | { readonly allowHost: readonly { readonly cidr: string }[]; readonly hostRules?: boolean | undefined }
+    | undefined;
+  /** The host's routes that lead neither to a connected network nor everywhere. */
+  readonly routes?:
+    | readonly { readonly cidr: string; readonly link: string; readonly via?: string | undefined }[]
+    | undefined;
   /** The addresses of each of the gateway's interfaces, with their prefix lengths. */
-  readonly links: readonly { readonly addresses: readonly string[] }[];
+  readonly links: readonly {
+    readonly name?: string;
+    readonly is_uplink?: boolean;
+    readonly addresses: readonly string[];
+  }[];
   /**
    * The networks that the gateway refuses, identified by their CIDR at their own site. `reason` is the sentence of the
    * fault with this `code` and these `facts`.
@@ -49,7 +64,7 @@ export interface GatewayRecords {
   /** True if the peer has left or was revoked. */
   readonly hasEnded: boolean;
   /** Undefined if the peer does not report on its site. Its announced addresses then stand in for its interfaces. */
-  readonly report: Pick<Gateway, "links" | "faults"> | undefined;
+  readonly report: Pick<Gateway, "links" | "faults" | "exit_policy" | "routes"> | undefined;
 }
 
 /** Returns a lookup that reads the records of each gateway once. */
@@ -79,13 +94,17 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const { name } = body;
   if (isFollower(body)) return { ...absent, name, ...unusable({ cause: "gateway_without_agent", gateway: name }) };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
-  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices, knowsRuleExpiry, knowsNames } = capabilitiesOf(body);
+  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices, knowsRuleExpiry, knowsNames, knowsGatewayRules } =
+    capabilitiesOf(body);
   const gateway = {
     name,
     needsProxy: !acceptsTunnelledTcp,
     knowsDevices,
     ignoresExpiringRules: !knowsRuleExpiry,
     ignoresNames: !knowsNames,
+    ignoresGatewayNames: !knowsGatewayRules,
+    exit_policy: report?.exit_policy,
+    routes: report?.routes,
     links,
     faults,
   };

@@ -1,8 +1,10 @@
 /** Selects the parts of the rules that concern one gateway. */
+
 import { groupBy } from "../base/collections.ts";
 import { type Cidr, parseCidr } from "../encoding/cidr.ts";
-import type { ResolvedRule, Selection, Site } from "./access.ts";
+import type { ResolvedRule } from "./access.ts";
 import { joinPorts, type Match } from "./match.ts";
+import type { Selection, Site } from "./sites/sites.ts";
 
 /** The traffic that rules allow from one selector to another. */
 export interface SelectedMatch {

@@ -4,6 +4,7 @@
  */
 
 import { listOf, matching, object } from "../encoding/shape.ts";
+import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
 import { isEnrolledName } from "./sign-in/records.ts";
@@ -67,5 +68,27 @@ export function groupsInRules(
   const names = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
   for (const { name } of networks) names.delete(name);
   for (const { id } of records) names.delete(/^(?:network|device|server):(.*)/.exec(policySubjectOf(id))?.[1] ?? "");
-  return [...names].filter((name) => isName(name) && name !== ALL && !isEnrolledName(name));
+  return [...names].filter((name) => isName(name) && name !== ALL && !isEnrolledName(name) && !gatewayNamedBy(name));
+}
+
+/** A rule writes `north.gateway`, because a network often has its gateway's name. */
+const GATEWAY_SUFFIX = ".gateway";
+
+/** A peer as the destination of a rule. */
+export interface GatewayHost {
+  readonly peer_id: PeerId;
+  /** The peer's label in DNS. */
+  readonly name: string;
+  /** The addresses of the peer's interfaces, without any mapping. */
+  readonly addresses: readonly string[];
+}
+
+/** Returns the selector for the gateway with this label in DNS. */
+export function gatewaySelector(name: string): string {
+  return `${name}${GATEWAY_SUFFIX}`;
+}
+
+/** Returns the gateway's label, or `undefined` if the selector does not have the form of a gateway's. */
+export function gatewayNamedBy(selector: string): string | undefined {
+  return selector.endsWith(GATEWAY_SUFFIX) ? selector.slice(0, -GATEWAY_SUFFIX.length) : undefined;
 }

@@ -1,9 +1,13 @@
 /** Finds the obstacles that keep a valid rule from taking effect, and suggests remedies. */
+
 import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
 import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
-import { type Access, isCarried, type ResolvedRule, type Selection, type Site } from "./access.ts";
+import { type Access, isCarried, type ResolvedRule } from "./access.ts";
 import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "./gateways.ts";
 import { contains, formatPorts, overlaps } from "./match.ts";
+import { atItsSite } from "./matches-at-gateway.ts";
+import { gatewayNamedBy } from "./names.ts";
+import type { Selection, Site } from "./sites/sites.ts";
 import type { Rule } from "./values.ts";
 
 /** The global unicast addresses of IPv6 (RFC 4291). */
@@ -19,7 +23,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   const from = networksOf(rule.from);
   const to = networksOf(rule.to);
   // A group may be empty, and people may have no lease at present.
-  if (from.length === 0 || to.length === 0) return [];
+  if (from.length === 0 || to.length === 0) return awaitedGateways(rule, access);
   if (!from.some((client) => to.some((server) => client.addresses.family === server.addresses.family)))
     return [fault("rule_matches_nothing", { cause: "two_families" })];
   const clients = from.filter((client) => to.some((server) => isCarried(client, server)));
@@ -29,6 +33,8 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
     ...(rule.expires_at === undefined ? [] : ignoredExpiry([...clients, ...servers], gateways)),
     ...unknownServers(rule, [...clients, ...servers], gateways),
+    ...awaitedGateways(rule, access),
+    ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
     ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
     ...ipv6Bypasses(rule, clients, access, gateways),
@@ -108,14 +114,47 @@ function ignoredExpiry(networks: readonly Site[], gateways: Gateways): Fault[] {
   );
 }
 
+/** Reports the names of gateways that no peer has yet. */
+function awaitedGateways({ to }: ResolvedRule, access: Access): Fault[] {
+  return to
+    .filter(({ isGateway, addresses }) => isGateway && addresses.length === 0)
+    .map(({ selector }) => {
+      const gateway = gatewayNamedBy(selector) ?? selector;
+      const awaited = access.networks.filter((one) => access.hasUnknownGateway(one)).map(({ name }) => name);
+      const network = awaited.includes(gateway) ? gateway : (awaited[0] ?? gateway);
+      return fault("rule_network_unusable", { cause: "gateway_awaited", network, gateway });
+    });
+}
+
+/** Reports the gateways that the rule names, and that refuse its traffic. */
+function closedGateways(
+  { to }: Rule,
+  { name: rule, opens }: ResolvedRule,
+  access: Access,
+  gateways: Gateways,
+): Fault[] {
+  return access.gatewaysNamedIn(to).flatMap((named) => {
+    const { name: gateway, exit_policy } = gateways(named.host.peer_id);
+    const forms = [named.cidr, atItsSite(named.cidr, named.network)];
+    const byOwner = exit_policy?.allowHost.flatMap(({ cidr }) => parseCidr(cidr) ?? []) ?? [];
+    // Another site's internet gateway reaches a public address from outside.
+    if (!named.network.peer_ids.includes(named.host.peer_id)) return [];
+    if (byOwner.some((open) => forms.some((form) => contains(open, form)))) return [];
+    if (exit_policy?.hostRules === undefined) return fault("rule_gateway_closed", { cause: "outdated", gateway });
+    if (!exit_policy.hostRules) return fault("rule_gateway_closed", { cause: "vetoed", gateway });
+    return opens?.includes(named) ? [] : fault("rule_gateway_closed", { cause: "not_opened", gateway, rule });
+  });
+}
+
 /** Reports the gateways that ignore a named server in the rule. */
 function unknownServers({ from, to }: ResolvedRule, networks: readonly Site[], gateways: Gateways): Fault[] {
-  const server = [...from, ...to].find(({ isServer }) => isServer)?.selector;
+  const named = to.find(({ isGateway }) => isGateway) ?? [...from, ...to].find(({ isServer }) => isServer);
+  const server = named?.selector;
   if (server === undefined) return [];
   return networks.flatMap(({ name: network, peer_ids }) =>
     peer_ids
       .map(gateways)
-      .filter(({ ignoresNames }) => ignoresNames)
+      .filter((gateway) => (named?.isGateway ? gateway.ignoresGatewayNames : gateway.ignoresNames))
       .map(({ name }) =>
         fault("rule_network_unusable", { cause: "gateway_without_servers", network, gateway: name, server }),
       ),

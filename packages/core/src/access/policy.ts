@@ -6,6 +6,7 @@ import { isStandIn } from "../compat/old-suspensions.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
+import type { PeerId } from "../identity/id.ts";
 import { type ClientId, type ClusterId, founderOf } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord, SignedRecord } from "../registry/record.ts";
@@ -39,6 +40,7 @@ import {
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
+import type { GatewayHost } from "./names.ts";
 import { groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
 import { blockShape, type Delegation, delegatedGroups, delegationShape } from "./sign-in/delegation.ts";
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
@@ -141,6 +143,9 @@ export class Policy {
    * operator turns approvals on.
    */
   readonly requiresApproval: boolean;
+  /** Whether a client that may ping a network can ping its gateways. True in a cluster that was founded since 0.7. */
+  readonly pingsGateways: boolean;
+  readonly #hosts: readonly GatewayHost[];
   readonly #names: Versions;
   readonly #versions: Versions;
   /** The edits that give their subjects a value, the oldest first. */
@@ -151,8 +156,12 @@ export class Policy {
   #conflicts: readonly Conflict[] | undefined;
   #revokedKeys: ReadonlyMap<string, RevokedKey> | undefined;
 
-  /** @param now the time against which devices and rules expire. If omitted, nothing counts as expired. */
-  constructor({ registry, cluster }: PolicySource, now: Millis = 0) {
+  /**
+   * @param now the time against which devices and rules expire. If omitted, nothing counts as expired.
+   * @param hosts the peers' names and addresses. Without them, no rule reaches a gateway.
+   */
+  constructor({ registry, cluster }: PolicySource, now: Millis = 0, hosts: readonly GatewayHost[] = []) {
+    this.#hosts = hosts;
     this.#now = now;
     const records = withoutDeviceNetworks(registry.live("policy"));
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
@@ -205,6 +214,7 @@ export class Policy {
     this.deviceRange = hasShape(deviceRangeShape, range) ? range.cidr : undefined;
     const founder = founderOf(cluster.id);
     const founding = registry.live("credential").find(({ id, owner }) => id === founder && owner === founder);
+    this.pingsGateways = founding?.body.pings_gateways === true;
     this.requiresApproval = founding?.body.requires_approval === true || this.changedAt(APPROVALS_REQUIRED) > 0;
   }
 
@@ -218,8 +228,17 @@ export class Policy {
       this.servers,
       delegatedGroups(this.delegation),
       this.groupsInRules,
+      this.#hosts,
     );
     return this.#access;
+  }
+
+  /** Returns the gateways in the stored versions of a network since it was last created. */
+  gatewaysEverOf({ name, first_name = name }: Network): PeerId[] {
+    const values: unknown[] = this.#versions.editsOf(`network:${first_name}`).map(({ record }) => record.body.value);
+    return values
+      .slice(values.lastIndexOf(undefined) + 1)
+      .flatMap((one) => (hasShape(networkShape, one) ? one.peer_ids : []));
   }
 
   /** Returns a service's approval, or `ended` if an operator has ended the service. */

@@ -45,6 +45,8 @@ export interface Rule {
    * traffic.
    */
   readonly proxy?: boolean | undefined;
+  /** True if a single address or a named server in `to` reaches the gateway that has this address. */
+  readonly opens_gateways?: boolean | undefined;
   /** From this instant on, the rule allows nothing. */
   readonly expires_at?: string | undefined;
   /** Free text for people. It has no effect on traffic. */
@@ -116,6 +118,8 @@ export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
   to: restricting(selectors),
   ports: restricting(optional(listOf(ports, MOST.ports, 1))),
   proxy: SEPARATE,
+  // A gateway that ignores the field stays closed.
+  opens_gateways: descriptive(optional(boolean)),
   expires_at: restricting(optional(instant)),
   description: descriptionField,
 };

@@ -32,6 +32,8 @@ export interface Capabilities {
   readonly keepsRemovals?: boolean;
   /** Since 0.6. The peer applies named servers, forwarded domains and enrolled devices. An earlier peer ignores them. */
   readonly knowsNames?: boolean;
+  /** Since 0.7. The peer applies rules that name a gateway. */
+  readonly knowsGatewayRules?: boolean;
 }
 
 /** Returns what a peer can do, according to its own record. A peer without a record has no capabilities. */
@@ -51,6 +53,7 @@ export function capabilitiesOf(body: PeerBody | undefined): Capabilities {
     knowsChangeSets: features.includes("changes"),
     knowsRuleExpiry: features.includes("changes"),
     keepsRemovals: features.includes("changes"),
+    knowsGatewayRules: features.includes("hosts"),
     knowsNames: features.includes("changes"),
   };
 }

@@ -79,6 +79,14 @@ export const SELECTOR_FLAWS = {
     `refers to ${selector}, which is neither a network nor a group with a network in it, nor a device or a named server`,
     "see arctic networks list",
   ],
+  unknown_gateway: (selector) => [
+    `refers to ${selector}, but no gateway with an address in its networks has that name`,
+    "see arctic peers list, and arctic names list for servers",
+  ],
+  from_gateway: (selector) => [
+    `has ${selector} as its source, but a gateway chooses its own name, which therefore grants no access`,
+    "give the gateway's address",
+  ],
   from_internet: (selector) => [
     `has ${selector} as its source, but connections from the internet are never carried`,
     "name a LAN",
@@ -120,6 +128,8 @@ export const POLICY_FAULTS = {
     no_networks: flawed("no_networks"),
     outside_networks: flawed("outside_networks"),
     unknown_name: flawed("unknown_name"),
+    unknown_gateway: flawed("unknown_gateway"),
+    from_gateway: flawed("from_gateway"),
     from_internet: flawed("from_internet"),
     two_families: () =>
       "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
@@ -136,6 +146,14 @@ export const POLICY_FAULTS = {
     },
     ({ network }: Facts<"network">, why) => `it has no effect for ${network}, because ${why}`,
   ),
+  rule_gateway_closed: {
+    not_opened: ({ gateway, rule }: Gateway & Facts<"rule">) =>
+      `it names an address of the gateway ${gateway}, but does not open that host. To open it: arctic access update ${rule} --open-gateways`,
+    vetoed: ({ gateway }: Gateway) =>
+      `it does not reach the gateway ${gateway}, whose owner has turned such rules off: set ARCTIC_HOST_RULES=on there`,
+    outdated: ({ gateway }: Gateway) =>
+      `it does not reach the gateway ${gateway}, which is too old for such rules: upgrade Arctic there, both agent and data plane`,
+  },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot lead from ${from} to ${to}, because ${cidr} is also at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
   rule_keeps_proxy: ({ gateways }: Facts<"gateways">) =>

@@ -58,6 +58,8 @@ export const REFUSAL_FAULTS = {
   /** `cluster_port` is empty unless the flow goes to one of the cluster's own ports. */
   destination_is_host: ({ destination, cluster_port }: Destination & Facts<"cluster_port">) =>
     `the destination ${destination} is this host itself${cluster_port && `, and port ${cluster_port} is the cluster's own`}: exit_allow_host there opens it`,
+  gateway_not_named: ({ destination, ports, from, to }: Destination & Facts<"ports" | "from" | "to">) =>
+    `the destination ${destination} is this host itself, and a rule must name it: arctic access allow --from ${from} --to ${to} --ports ${ports}`,
   destination_is_twin: ({ destination }: Destination) =>
     `${destination} is another gateway of this network, which controls access to its own addresses`,
   destination_not_allowed: ({ destination }: Destination) => `this host's exit_allow does not list ${destination}`,

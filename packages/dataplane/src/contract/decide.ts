@@ -1,5 +1,5 @@
 import { type Fault, type FaultCode, fault, ownFaultText } from "@arctic/core/faults";
-import { formatPorts, hasPorts, ICMPV6, PROTOCOLS, type Traffic } from "@arctic/core/match";
+import { formatPorts, hasPorts, ICMPV6, isMatch, PROTOCOLS, type Traffic } from "@arctic/core/match";
 import {
   type Cidr,
   formatAddress,
@@ -149,11 +149,15 @@ const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): bool
   access?.captured.some((one) => isIn(one.dest_cidr, destination) && isIn(one.source_cidr, source)) === true;
 
 function denialOf(flow: Flow): Refusal {
+  return fault("no_rule", { cause: "at_entry", ...suggestedRule(flow) });
+}
+
+function suggestedRule(flow: Flow): Record<"source" | "destination" | "ports" | "from" | "to", string> {
   const source = text(flow.source);
   const destination = text(flow.destination);
   const from = flow.deviceNames?.from ?? source;
   const to = flow.deviceNames?.to ?? destination;
-  return fault("no_rule", { cause: "at_entry", source, destination, ports: portsOf(flow), from, to });
+  return { source, destination, ports: portsOf(flow), from, to };
 }
 
 const notAmongSources = (source: IpAddress): Refusal => fault("source_not_allowed", { source: text(source) });
@@ -232,7 +236,7 @@ function checkDestination(
   host: HostFacts,
 ): Refusal | undefined {
   const { destination } = flow;
-  const { allow, allowHost } = host.policy;
+  const { allow, allowHost, hostRules } = host.policy;
   const kind = forbiddenKindOf(destination) ?? forbiddenKindOf(real.destination);
   if (kind !== undefined)
     return fault("address_forbidden", { cause: "destination", destination: text(destination), kind });
@@ -247,8 +251,12 @@ function checkDestination(
     );
     if (isOpen) return undefined;
     const cluster_port = host.clusterPorts?.includes(flow.port ?? 0) ? String(flow.port) : "";
-    if (!isIntoNetwork || !host.portForwards.includes(text(destination)))
-      return fault("destination_is_host", { destination: text(destination), cluster_port });
+    const seen = { ...flow, destination: atOtherSites(table, real.destination) };
+    const isOpenedByRule = hostRules && table.hostRules?.some((rule) => isMatch(rule, seen));
+    if (!isOpenedByRule && !(isIntoNetwork && host.portForwards.includes(text(destination))))
+      return hostRules && table.rulesFor(seen).length > 0
+        ? fault("gateway_not_named", suggestedRule(seen))
+        : fault("destination_is_host", { destination: text(destination), cluster_port });
   } else if (isIntoNetwork && table.networks.some(({ twins }) => twins?.includes(text(real.destination))))
     return fault("destination_is_twin", { destination: text(destination) });
   const isAllowed = allow.length === 0 || allow.some((cidr) => isIn(cidr, destination));

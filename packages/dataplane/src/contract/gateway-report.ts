@@ -33,11 +33,15 @@ export const gatewayReportSchema = z.object({
   links: z.array(z.object({ name: z.string(), is_uplink: z.boolean(), addresses: z.array(cidr) })),
   /** The networks that the host reaches through interfaces other than its uplinks. */
   lans: z.array(cidr),
+  /** Other programs' routes, except default routes and connected networks. Absent if there are none, and before 0.7. */
+  routes: z.array(z.object({ cidr, link: z.string(), via: z.string().optional() })).optional(),
   /** The uplinks' addresses. Clients that use this host for the internet can reach the port forwards on them. */
   port_forwards: z.array(address),
   /** The settings exit_allow_host, exit_allow and exit_sources. */
   exit_policy: z.object({
     allowHost: z.array(z.object({ cidr, protocol: z.string().optional(), port: z.int().optional() })),
+    /** The setting host_rules. Absent before 0.7. */
+    hostRules: z.boolean().optional(),
     allow: z.array(cidr),
     sources: z.array(cidr),
   }),
@@ -58,4 +62,4 @@ export const gatewayReportSchema = z.object({
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;
 
 /** The part of the report that is derived from the host's interfaces and routes. */
-export type SiteReport = Pick<GatewayReport, "links" | "lans" | "port_forwards" | "faults">;
+export type SiteReport = Pick<GatewayReport, "links" | "lans" | "routes" | "port_forwards" | "faults">;

@@ -65,10 +65,12 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
  */
 export const joinsNetworks = (leg: Leg): boolean => leg.byRules === true;
 
-/** Returns the plan's rules. Rules that name the same address set share one array. */
-export function rulesOf({ access }: Pick<NetworkPlan, "access">) {
+/** Returns the plan's rules. Rules that name the same address set share one array. With `opensHost`, returns the matches for the host itself. */
+export function rulesOf({ access }: Pick<NetworkPlan, "access">, opensHost?: true) {
+  const matches = access?.matches.filter(({ opens_host }) => opens_host === opensHost) ?? [];
+  if (matches.length === 0) return [];
   const sets = access?.address_sets.map((set) => set.flatMap((text) => parseCidr(text) ?? [])) ?? [];
-  return (access?.matches ?? []).map(({ sources, destinations, ports, proxy }) => ({
+  return matches.map(({ sources, destinations, ports, proxy }) => ({
     sources: sets[sources] ?? [],
     destinations: sets[destinations] ?? [],
     ports: ports?.flatMap((text) => parsePorts(text) ?? []),

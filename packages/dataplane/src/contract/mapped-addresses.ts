@@ -1,3 +1,4 @@
+import type { Match } from "@arctic/core/match";
 import { contains, overlaps, without } from "@arctic/core/match";
 import { type Cidr, formatCidr, moved, outermost, parseCidr } from "../addresses/cidr.ts";
 import type { ExitPolicy } from "./plan.ts";
@@ -74,3 +75,20 @@ export function realRules({ mapped, networks, rules }: RouteTable): readonly All
 /** The parts of the networks that lie in `whole`. */
 export const partsIn = (whole: Cidr, networks: readonly Cidr[]): Cidr[] =>
   networks.filter((one) => overlaps(whole, one)).map((one) => (contains(one, whole) ? whole : one));
+
+/** The owner's policy, with the connections to the host that rules add. Their destinations have both forms. */
+export interface HostAccess extends ExitPolicy {
+  readonly opened?: readonly Match[];
+}
+
+export function withHostRules(table: RouteTable, policy: ExitPolicy): HostAccess {
+  const { hostRules = [] } = table;
+  if (!policy.hostRules || hostRules.length === 0) return policy;
+  const allowed = policy.allow.flatMap((text) => parseCidr(text) ?? []);
+  const isAllowed = (address: Cidr) => allowed.length === 0 || allowed.some((one) => contains(one, address));
+  const opened = hostRules.map((rule) => ({
+    ...rule,
+    destinations: eitherForm(table, rule.destinations.filter(isAllowed).map(formatCidr)),
+  }));
+  return { ...policy, opened };
+}

@@ -123,6 +123,8 @@ const planAccess = z.strictObject({
         .optional(),
       /** If present, the matching TCP passes through the tunnel unchanged. */
       proxy: z.literal(false).optional(),
+      /** If present, the destinations are this host's own addresses. The match opens them for traffic that another match allows. */
+      opens_host: z.literal(true).optional(),
       /** From this instant on, the data plane leaves the match out, even if no agent runs. */
       expires_at: z.iso.datetime().optional(),
     }),
@@ -188,6 +190,8 @@ export interface ExitPolicy {
     readonly protocol?: string | undefined;
     readonly port?: number | undefined;
   }[];
+  /** Whether the cluster's rules may open further addresses of the host. Default: false. */
+  readonly hostRules?: boolean | undefined;
   /** If not empty, the only allowed destinations. */
   readonly allow: readonly string[];
   /** If not empty, the only allowed sources. */

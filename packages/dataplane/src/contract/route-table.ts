@@ -77,6 +77,8 @@ export class RouteTable {
    */
   readonly devicesSeeingMapped: readonly Cidr[];
   readonly rules: readonly AllowedMatch[];
+  /** The connections to this host's own addresses that rules allow, unless the host's owner forbids them. */
+  readonly hostRules?: readonly Match[];
   readonly hasResolver?: boolean;
   /** The routes of entry legs use the clients' real addresses. */
   readonly legs: readonly Leg[];
@@ -91,6 +93,7 @@ export class RouteTable {
     this.hasResolver = hasResolver;
     this.access = access;
     this.rules = rulesOf({ access });
+    this.hostRules = rulesOf({ access }, true);
     this.networks = (access?.networks ?? []).flatMap(({ cidr, as = "", twin_addresses: twins }) => {
       const real = parseCidr(cidr);
       return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };

@@ -148,7 +148,17 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
   const hasDevices = plan.access?.devices !== undefined && config.hasInnerNamespace;
   const objects = merged(
     hostEnd([VETH.host.name, ...tunnels], families, hostInfo, config),
-    hostRouting({ captures, interfaces, openedLinks, hasExits, hasDevices, hostInfo, config, families }),
+    hostRouting({
+      captures,
+      interfaces,
+      openedLinks,
+      hasExits,
+      hasDevices,
+      hasHostRules: Boolean(routes.hostRules?.length),
+      hostInfo,
+      config,
+      families,
+    }),
     hasDevices ? deviceObjects(routes, hostInfo) : {},
     uplinks,
     kernel.interfaces,

@@ -228,21 +228,8 @@ export class AddressSets {
     return [...this.#setByName.values()];
   }
 
-  /** Returns the nft conditions for the matches: one per family and protocol. */
-  conditionsOf(matches: readonly Match[], { client, server, port }: Direction): string[] {
-    return matches.flatMap(({ sources, destinations, ports }) =>
-      FAMILIES.flatMap((family) => {
-        const from = this.#textOf(sources, family);
-        const to = from && this.#textOf(destinations, family);
-        if (to === undefined) return [];
-        const addresses = `${client(family)} ${from} ${server(family)} ${to}`;
-        if (ports === undefined) return [addresses];
-        return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
-          const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
-          return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `${port} ${portsText(ranges)} `}${addresses}`;
-        });
-      }),
-    );
+  conditionsOf(matches: readonly Match[], direction: Direction): string[] {
+    return matchConditions(matches, direction, (list, family) => this.#textOf(list, family));
   }
 
   /** `undefined` if the list has no network of the family. */
@@ -262,3 +249,27 @@ export class AddressSets {
 }
 
 const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 16);
+
+/**
+ * Returns the nft conditions for the matches: one per family and protocol.
+ * @param textOf returns the expression for a list's networks of one family, or `undefined` if it has none
+ */
+export function matchConditions(
+  matches: readonly Match[],
+  { client, server, port }: Direction,
+  textOf: (list: readonly Cidr[], family: 4 | 6) => string | undefined,
+): string[] {
+  return matches.flatMap(({ sources, destinations, ports }) =>
+    FAMILIES.flatMap((family) => {
+      const from = textOf(sources, family);
+      const to = from && textOf(destinations, family);
+      if (to === undefined) return [];
+      const addresses = `${client(family)} ${from} ${server(family)} ${to}`;
+      if (ports === undefined) return [addresses];
+      return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ranges]) => {
+        const number = family === 6 && protocol === PROTOCOLS.icmp ? ICMPV6 : protocol;
+        return `meta l4proto ${number} ${ranges.some(isWholeProtocol) ? "" : `${port} ${portsText(ranges)} `}${addresses}`;
+      });
+    }),
+  );
+}

@@ -2,7 +2,7 @@ import { MAPPED_DEVICE_MARK, markText, REFUSE_ROLE } from "../planning/mark.ts";
 import type { DeviceMapping, Ruleset } from "../planning/ruleset.ts";
 import { VETH } from "../planning/veth.ts";
 import { allowedHostMatches, outsideOf } from "./exit-chains.ts";
-import { addressIn, type Chain, familyOf, intervalSet, type NftSet } from "./nft-objects.ts";
+import { addressIn, type Chain, intervalSet, type NftSet } from "./nft-objects.ts";
 
 /**
  * Forwards traffic from this host's devices into its own mapped networks. The host routes a mapped address into the
@@ -56,7 +56,6 @@ export const deviceMappingChains = ({ deviceMapping }: Ruleset): Chain[] =>
 
 function chainsOf({ exitPolicy, masqueraded }: DeviceMapping): Chain[] {
   const refusing = (matches: readonly string[]) => matches.map((match) => `${match} goto refused`);
-  const allowHost = exitPolicy.allowHost.filter(({ cidr }) => familyOf(cidr) === 4);
   return [
     {
       name: "from_device",
@@ -64,7 +63,7 @@ function chainsOf({ exitPolicy, masqueraded }: DeviceMapping): Chain[] {
         // Drop packets that NAT would skip, because the host would send them here again.
         "ct state invalid,untracked drop",
         "ip daddr @forbidden4 goto refused",
-        ...allowedHostMatches({ ...exitPolicy, allowHost }).map((match) => `ip daddr @host4 ${match} goto device_exit`),
+        ...allowedHostMatches(exitPolicy, [4]).map((match) => `ip daddr @host4 ${match} goto device_exit`),
         ...refusing(["ip daddr @host4", ...outsideOf("daddr", exitPolicy.allow)]),
         "goto device_exit",
       ],

@@ -1,7 +1,9 @@
-import type { ExitPolicy } from "../contract/plan.ts";
+import { formatCidr } from "@arctic/core/cidr";
+import { outermost } from "../addresses/cidr.ts";
+import type { HostAccess } from "../contract/mapped-addresses.ts";
 import { LABEL, MASQUERADE_MARK, markText, peerMark, peerTag } from "../planning/mark.ts";
 import type { MatchMap, Ruleset } from "../planning/ruleset.ts";
-import { countDenial } from "./access-chains.ts";
+import { countDenial, matchConditions, TO_SERVER } from "./access-chains.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
 import {
   addressIn,
@@ -148,15 +150,26 @@ function answerChains({ exitMaps, access }: Ruleset): Chain[] {
   return [{ name: "udp_answer", rules }];
 }
 
-/** Matches the packets that exit_allow_host lets reach the host. */
-export const allowedHostMatches = ({ allowHost }: ExitPolicy): string[] =>
-  allowHost.map(({ cidr, protocol, port }) =>
-    [
-      `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
-      ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
-      ...(port === undefined ? [] : [`th dport ${port}`]),
-    ].join(" "),
-  );
+/** Matches the packets that exit_allow_host or a rule lets reach the host. */
+export function allowedHostMatches(
+  { allowHost, opened = [] }: HostAccess,
+  families: readonly (4 | 6)[] = FAMILIES,
+): string[] {
+  const byOwner = allowHost
+    .filter(({ cidr }) => families.includes(familyOf(cidr)))
+    .map(({ cidr, protocol, port }) =>
+      [
+        `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
+        ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
+        ...(port === undefined ? [] : [`th dport ${port}`]),
+      ].join(" "),
+    );
+  const byRules = matchConditions(opened, TO_SERVER, (list, family) => {
+    const own = outermost(list.filter((one) => one.family === family)).map(formatCidr);
+    return own.length > 0 && families.includes(family) ? `{ ${own.join(", ")} }` : undefined;
+  });
+  return [...byOwner, ...byRules];
+}
 
 /** Matches the packets that another gateway sends from its network to one of this host's networks. */
 export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>

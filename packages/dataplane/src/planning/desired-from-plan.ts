@@ -6,7 +6,7 @@ import { refusalOf } from "../contract/decide.ts";
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { type Finding, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
-import { inBothForms, policyWithinSite, realRules, withMapped } from "../contract/mapped-addresses.ts";
+import { inBothForms, policyWithinSite, realRules, withHostRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { atOtherSites, type RouteTable, routeTableOf } from "../contract/route-table.ts";
 import type { Allocations } from "./allocation.ts";
@@ -207,7 +207,7 @@ function rulesetFrom(
       ...connectedNetworksOf(hostInfo.links).map(({ network }) => network),
       ...table.networks.map(({ real }) => real),
     ],
-    exitPolicy: inBothForms(table, config.exitPolicy),
+    exitPolicy: withHostRules(table, inBothForms(table, config.exitPolicy)),
     access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site) : undefined,
     ruleMarks: marksWhere(joinsNetworks),
     mapped: config.hasInnerNamespace ? table.mapped : [],
@@ -243,7 +243,7 @@ function deviceMappingOf(table: RouteTable, { exitPolicy }: HostConfig): DeviceM
   const { devices, mappedForDevices: networks } = table;
   if (networks.length === 0) return undefined;
   const masqueraded = withMapped(table, parsed(table.access?.devices?.masqueraded ?? []));
-  return { devices, networks, masqueraded, exitPolicy: policyWithinSite(table, exitPolicy) };
+  return { devices, networks, masqueraded, exitPolicy: withHostRules(table, policyWithinSite(table, exitPolicy)) };
 }
 
 const parsed = (texts: readonly string[]): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);

@@ -1,6 +1,6 @@
 import type { Cidr } from "../addresses/cidr.ts";
+import type { HostAccess } from "../contract/mapped-addresses.ts";
 import type { RouteClass, RoutePorts } from "../contract/match.ts";
-import type { ExitPolicy } from "../contract/plan.ts";
 import type { AllowedMatch, OwnNetwork } from "../contract/route-table.ts";
 import type { PlainNetworks } from "./plain/plain-networks.ts";
 
@@ -34,7 +34,7 @@ export interface Ruleset {
   readonly siteNetworks: readonly Cidr[];
   /** The networks of this host's own interfaces. Entries do not capture traffic to them. */
   readonly connectedNetworks: Readonly<Record<4 | 6, readonly string[]>>;
-  readonly exitPolicy: ExitPolicy;
+  readonly exitPolicy: HostAccess;
   /** Undefined if the host is not the gateway of any network. */
   readonly access: AccessRuleset | undefined;
   /** The marks of the legs that rules apply to. */
@@ -61,7 +61,7 @@ export interface DeviceMapping {
   /** The mapped addresses of the servers that see the host's address instead of a device's. */
   readonly masqueraded: readonly Cidr[];
   /** exit_allow and exit_sources, with both forms of each address. */
-  readonly exitPolicy: ExitPolicy;
+  readonly exitPolicy: HostAccess;
 }
 
 export interface AccessRuleset {

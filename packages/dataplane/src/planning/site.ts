@@ -57,7 +57,9 @@ export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostC
     // Skip /1 routes: VPNs use a pair of them to override the default route.
     ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some(isLan)),
   ].map(({ network }) => network);
+  const routes = specificRoutes(host);
   return {
+    ...(routes.length > 0 && { routes }),
     links: links.map(({ name, addresses }) => ({
       name,
       is_uplink: outward.has(name),
@@ -71,6 +73,21 @@ export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostC
           .map(formatAddress)
       : [],
   };
+}
+
+/** Bounds the report of a host that has a routing daemon's full table. */
+const MAX_ROUTES = 256;
+
+function specificRoutes({ links, routes }: Host): NonNullable<SiteReport["routes"]> {
+  const connected = new Set(connectedNetworksOf(links).map(({ network }) => formatCidr(network)));
+  return routes
+    .filter(({ network, selectors }) => network.prefix > 1 && selectors?.length !== 0 && !overlaps(LINK_LOCAL, network))
+    .flatMap(({ network, links: [link], gateways }) => {
+      const cidr = formatCidr(network);
+      if (link === undefined || link === DEVICE_LINK || connected.has(cidr)) return [];
+      return { cidr, link, ...(gateways?.[link] && { via: gateways[link] }) };
+    })
+    .slice(0, MAX_ROUTES);
 }
 
 const LINK_LOCAL: Cidr = { family: 6, network: 0xfe80n << 112n, prefix: 10 };

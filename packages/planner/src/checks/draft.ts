@@ -40,7 +40,7 @@ export interface Present {
   readonly domains: readonly ForwardedDomain[];
   readonly clusterDomain: string;
   readonly deviceRange: string | undefined;
-  readonly access: Pick<Access, "networks" | "lanAt" | "select">;
+  readonly access: Pick<Access, "networks" | "lanAt" | "select" | "hosts">;
 }
 
 /** The present state, with the edits of a change set. */

@@ -5,6 +5,7 @@ import {
   Access,
   contains,
   type Device,
+  gatewaySelector,
   isMappable,
   lanNameOf,
   networksOfDevice,
@@ -13,6 +14,7 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
+import { selectsAny } from "../plan/revoked-keys.ts";
 import { delegationMistakes } from "./delegation-mistakes.ts";
 import {
   type Draft,
@@ -30,7 +32,14 @@ import { nameMistakes } from "./name-mistakes.ts";
 /** Yields the mistakes of the edits. Only edits are blamed: a conflict between two other items blocks nothing. */
 export function* mistakesIn(draft: Draft): Generator<Mistake> {
   const servers = itemsAfter(draft.present.servers, draft.servers);
-  const access = new Access(networksToEnforce(draft), [], servers, delegatedGroups(delegationAfter(draft)));
+  const access = new Access(
+    networksToEnforce(draft),
+    [],
+    servers,
+    delegatedGroups(delegationAfter(draft)),
+    [],
+    draft.present.access.hosts,
+  );
   yield* delegationMistakes(draft);
   yield* networkMistakes(draft, access);
   yield* rangeMistakes(draft);
@@ -158,6 +167,7 @@ function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
       access.servers,
       access.delegatedGroups,
       [...(draft.emptyGroups ?? []), ...[...present.networks, ...present.devices].flatMap(({ groups }) => groups)],
+      access.hosts,
     );
     // A selector that had no effect before must not keep an operator from changing the rest of its rule.
     const isChecked = (side: "from" | "to") => (selector: string) =>
@@ -167,6 +177,9 @@ function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
       from: after.from.filter(isChecked("from")),
       to: after.to.filter(isChecked("to")),
     });
-    if (problem !== undefined) yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}` };
+    if (problem === undefined) continue;
+    const meant = after.to.find((one) => !selectsAny(access, one) && selectsAny(access, gatewaySelector(one)));
+    const hint = meant === undefined ? "" : `. For the gateway itself, write ${gatewaySelector(meant)}`;
+    yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}${hint}` };
   }
 }

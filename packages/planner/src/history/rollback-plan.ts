@@ -3,7 +3,7 @@ import type { Change } from "@arctic/client/schema";
 import { ALL, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { isName } from "@arctic/core/internal";
 import type { Step } from "../plan/planner.ts";
-import { diff, selectorsOf } from "../plan/planner.ts";
+import { diffToStored, selectorsOf } from "../plan/planner.ts";
 import { inOrder } from "../plan/steps.ts";
 import { accessIn } from "../resources/access.ts";
 import { type Configuration, isEnded, peersIn, successorOf, withPeersMapped } from "../resources/configuration.ts";
@@ -63,7 +63,7 @@ export function rollbackPlan(
     }
   }
   const subjects = [...wantedByKey.values()];
-  const steps = diff(state, {
+  const steps = diffToStored(state, {
     subjects,
     emptyGroups: state.isComplete ? unknownNames({ ...state, subjects }, changes) : [],
   });

@@ -1,6 +1,7 @@
-/** Lets a rule name a server or a device as DNS does. Pure. */
+/** Lets a rule name a server, a device or a gateway as DNS does. Pure. */
 
-import { isEnrolledName, withoutClusterDomain } from "@arctic/core/internal";
+import { gatewaySelector } from "@arctic/core/access";
+import { isDnsName, isEnrolledName, nameLike, withoutClusterDomain } from "@arctic/core/internal";
 
 interface Named {
   readonly name: string;
@@ -11,7 +12,7 @@ type Lists = Partial<Record<"networks" | "devices" | "servers", readonly Named[]
 
 /**
  * Returns a function that removes the cluster domain from the full name of a server or a device. Any other full name
- * stays as it is, and is refused as unknown. Without its domain, a gateway's name could select a whole network.
+ * becomes a gateway's selector. Without its domain, that name could select a whole network.
  */
 export function selectorShortener(
   { networks = [], devices = [], servers = [] }: Lists,
@@ -24,6 +25,14 @@ export function selectorShortener(
     // A network, a group or a device may have the domain in its own name.
     if (ofMany.has(selector) || ofHosts.has(selector)) return selector;
     const short = withoutClusterDomain(selector, clusterDomain);
-    return (ofHosts.has(short) || isEnrolledName(short)) && !ofMany.has(short) ? short : selector;
+    const meant = ofHosts.has(short) || isEnrolledName(short) ? short : gatewaySelector(short);
+    const isTaken = ofMany.has(meant) || (meant !== short && ofHosts.has(meant));
+    return short === selector || isTaken ? selector : meant;
   };
+}
+
+/** Respells a peer's name if DNS cannot have it: `Zürich Nord` becomes `zurich-nord`. */
+export function dnsNameOf(peerName: string): string {
+  const name = peerName.toLowerCase();
+  return isDnsName(name) ? name : (nameLike(name) ?? name);
 }

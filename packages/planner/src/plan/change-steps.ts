@@ -48,7 +48,7 @@ function itemOf(change: PolicyChange): object | undefined {
     case "device":
       return { ...change.value, groups: change.value.groups ?? [] };
     case "rule":
-      return { ...valueOfRule(change.value), proxy: change.value.proxy };
+      return { ...valueOfRule(change.value), proxy: change.value.proxy, opens_gateways: change.value.opens_gateways };
     case "domain":
       return valueOfDomain(change.value);
     case "device_range":

@@ -1,7 +1,7 @@
 /** Says what a change does to traffic, people and files, by comparing two states. Every preview comes from here. Pure. */
 
 import type { ChangeEffects } from "@arctic/client/schema";
-import type { Access, AccessDifference, AnyDevice, ForwardedDomain } from "@arctic/core/access";
+import type { Access, AccessDifference, AnyDevice, ForwardedDomain, Gateways } from "@arctic/core/access";
 import { accessDifference } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { placeholdersFor } from "../devices/enrolled.ts";
@@ -10,12 +10,14 @@ import { accessIn, connectable } from "../resources/access.ts";
 import type { State } from "../resources/state.ts";
 import { itemsOf } from "../resources/state.ts";
 import { newNames, withReferencesRenamed } from "./planner.ts";
+import { reroutedBetween } from "./rerouting.ts";
 
 /** The facts outside the policy. Only an agent knows the optional facts. */
 export interface Surroundings {
   readonly now: number;
   /** The most lines about opened and about closed access. */
   readonly limit?: number;
+  readonly gateways?: Gateways;
   /** Returns the enrolled devices that count in a state. */
   enrolledIn?(state: State): readonly AnyDevice[];
   outdatedFilesIn?(state: State): ChangeEffects["outdated_files"];
@@ -33,7 +35,7 @@ export const NO_EFFECTS: ChangeEffects = {
 
 /** A rename has no effect. */
 export function effects(present: State, after: State, surroundings: Surroundings): ChangeEffects {
-  const { now, limit, outdatedFilesIn, refusalsOf } = surroundings;
+  const { now, limit, gateways, outdatedFilesIn, refusalsOf } = surroundings;
   const before = underNewNames(present, after);
   // A placeholder must have the same address in both states.
   const groups = new Set([before, after].flatMap(({ delegatedGroups = [] }) => delegatedGroups));
@@ -45,7 +47,9 @@ export function effects(present: State, after: State, surroundings: Surroundings
   };
   const was = allowedIn(before);
   const is = allowedIn(after);
+  const rerouted = gateways ? reroutedBetween(was.access, is.access, gateways) : [];
   return {
+    ...(rerouted.length > 0 && { rerouted }),
     ...differenceOf(was, is, limit),
     broken: brokenRules(was.access, is.access, after),
     locked_out: lockedOut(before, after, surroundings),

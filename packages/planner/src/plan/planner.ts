@@ -20,6 +20,8 @@ export interface Step {
   readonly wanted?: Settings | undefined;
   /** True if the step may give a device a revoked key. */
   readonly reinstates?: boolean;
+  /** True if the step restores a stored rule, which must open no gateway that it did not open. */
+  readonly isRestoring?: boolean;
   /** The groups without members that the step's rule names. */
   readonly emptyGroups?: readonly string[];
 }
@@ -59,6 +61,13 @@ export function diff(present: State, wanted: State): Step[] {
   );
 }
 
+/** Like {@link diff}, for subjects that were in force before: in the history, or in another cluster. */
+export function diffToStored(present: State, stored: State): Step[] {
+  return diff(present, stored).map((step) =>
+    step.type === "rule" && present.isComplete ? { ...step, isRestoring: true } : step,
+  );
+}
+
 /** Returns the state after the steps. Rules follow a renamed network, and a suspension follows a renamed device. */
 export function apply(present: State, steps: readonly Step[]): State {
   const replaced = new Set(steps.flatMap((step) => (step.present ? keyOf(step.present) : [])));
@@ -82,6 +91,7 @@ const CHOSEN_FIELDS: Readonly<Record<string, string>> = {
   device: "address",
   failover: "public_key",
   delegation: "range",
+  rule: "opens_gateways",
 };
 
 /** Returns the subject with these settings that replaces `present`. Without `present`, its id is unlike any stored id. */
@@ -91,7 +101,9 @@ export function subjectAfter(type: string, settings: Settings, present: Subject 
   return {
     type,
     id: present.id,
-    settings: chosen ? { ...settings, [chosen]: settings[chosen] ?? present.settings[chosen] } : settings,
+    settings: chosen
+      ? { ...settings, [chosen]: (settings[chosen] ?? present.settings[chosen]) || undefined }
+      : settings,
   };
 }
 

@@ -31,11 +31,13 @@ export function changeOfStep(step: Step): PolicyChange {
   const { present, wanted, reinstates = false, emptyGroups } = step;
   const { change: type, settingId, isLock, changeValueOf } = RESOURCES[step.type as ResourceType];
   const { id: name, body = null } = requestOf(step);
+  const isClosed = wanted && !wanted.opens_gateways && (step.isRestoring || present?.settings.opens_gateways);
+  const value = isClosed ? { ...body, opens_gateways: false } : body;
   const takesIfNew = !isLock && type !== "device_range" && type !== "cluster_domain";
   return {
     type,
     ...(settingId === undefined && { name }),
-    value: changeValueOf ? changeValueOf(wanted) : body,
+    value: changeValueOf ? changeValueOf(wanted) : value,
     ...(present === undefined ? takesIfNew && { if_new: true } : !isLock && present.etag && { if_match: present.etag }),
     ...(type === "device" && wanted && { reinstate: reinstates }),
     ...(emptyGroups && { empty_groups: emptyGroups }),

@@ -147,6 +147,7 @@ const ROWS = {
   rule_matches_nothing: warning(ofRule),
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),
+  rule_gateway_closed: warning(ofRule),
   rule_keeps_proxy: warning(ofRule),
   rule_ipv6_bypass: warning(ofRule),
   server_unusable: warning(ofServer),

@@ -30,7 +30,7 @@ export function accessIn(
   const ofDevices = (now === undefined ? devices : connectable(devices, state, now)).flatMap(networksOfDevice);
   const rules = itemsOf(state, "rule").filter((rule) => now === undefined || endOfRule(rule) > now);
   const networks = [...itemsOf(state, "network"), ...ofDevices, ...people];
-  return new Access(networks, rules, itemsOf(state, "server"), state.delegatedGroups, state.emptyGroups);
+  return new Access(networks, rules, itemsOf(state, "server"), state.delegatedGroups, state.emptyGroups, state.hosts);
 }
 
 /** Until an agent chooses a device's address, the device has one from a reserved range (RFC 1112) that no network uses. */

@@ -126,6 +126,8 @@ function ruleGrants(before: Rule, after: Rule, access: Access): boolean {
     JSON.stringify(joinPorts(rules.map(({ ports }) => ports?.flatMap((text) => parsePorts(text) ?? []))));
   return (
     endOfRule(after) > endOfRule(before) ||
+    (after.opens_gateways === true && !before.opens_gateways) ||
+    after.to.some((selector) => access.select(selector).isGateway && !before.to.includes(selector)) ||
     isWider("from") ||
     isWider("to") ||
     portsOf(before, after) !== portsOf(before)

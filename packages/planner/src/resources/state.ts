@@ -2,6 +2,7 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { AccessStatus, Person } from "@arctic/client/schema";
+import type { GatewayHost } from "@arctic/core/access";
 import { isSuspended } from "@arctic/core/access";
 import type { ItemByType, PolicyLists, ResourceType } from "./table.ts";
 import { RESOURCE_TYPES, RESOURCES, resourceOf } from "./table.ts";
@@ -22,6 +23,8 @@ export interface State {
   readonly delegatedGroups?: readonly string[] | undefined;
   /** Groups that rules may name even without a member. */
   readonly emptyGroups?: readonly string[] | undefined;
+  /** The names and addresses of gateways. Only an agent knows them. */
+  readonly hosts?: readonly GatewayHost[];
   /** True if the agent can change every type of resource, and all of them were read. */
   readonly isComplete?: boolean;
 }

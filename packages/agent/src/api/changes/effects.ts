@@ -22,6 +22,7 @@ import { refusalsOfOldGateways } from "../../compat/api/old-peers.ts";
 import { freshFilesOf } from "../../devices/fresh-file.ts";
 import { memoized } from "../../devices/memoized.ts";
 import { outdatedReasons } from "../../devices/outdated.ts";
+import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { listsOf } from "../../network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { emptyDraft } from "./devices.ts";
@@ -34,14 +35,14 @@ export function stateOfPolicy(policy: Policy): State {
     suspension: policy.suspensions.get(device.public_key),
   }));
   const status = { delegated_groups: delegatedGroups(policy.delegation), empty_groups: [...policy.groupsInRules] };
-  return stateOf({ ...listsOf(policy), devices }, status);
+  return { ...stateOf({ ...listsOf(policy), devices }, status), hosts: policy.access.hosts };
 }
 
 /** Returns the steps of the changes that need records, with the values that the agent has chosen. */
 export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[] {
   const changes = planned.flatMap(({ change, facts }) => {
     if (facts === undefined) return change.type === "suspension" ? change : [];
-    const chosen = fieldsOf({ address: true, public_key: true, range: true }, facts);
+    const chosen = fieldsOf({ address: true, public_key: true, range: true, opens_gateways: true }, facts);
     return { ...change, value: change.value && { ...change.value, ...chosen } } as PolicyChange;
   });
   return stepsOfChanges(present, changes);
@@ -52,6 +53,7 @@ export function effectsAt(peer: LocalPeer, before: State, after: State, now: num
   const all = effects(before, after, {
     now,
     limit: MAX_EFFECTS + 1,
+    gateways: gatewaysIn(peer.planSource()),
     enrolledIn,
     outdatedFilesIn: (state) => outdatedFilesIn(peer, state, enrolledIn(state), now),
     refusalsOf: (access) => refusalsOfOldGateways(peer, access),

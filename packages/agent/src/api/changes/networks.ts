@@ -3,10 +3,13 @@
 import { droppedRestriction } from "@arctic/client/internal";
 import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
+import type { NamedServer } from "@arctic/core/access";
 import {
+  Access,
   capabilitiesOf,
   firstNames,
   firstNamesFor,
+  hostsIn,
   MOST,
   type Network,
   type Rule,
@@ -77,10 +80,21 @@ function checkGateways({ peer, invited, joining }: Scene, network: Network, befo
 
 /** @param networks the set's edits of networks. The rules use the names that the networks have afterwards. */
 export function planRules(
-  { policy }: Scene,
+  scene: Scene,
   changes: readonly Requested<"rule">[],
   networks: readonly Edit<Network>[],
+  servers: readonly Edit<NamedServer>[],
 ): (Planned & Edit<Rule>)[] {
+  if (changes.length === 0) return [];
+  const { policy } = scene;
+  const access = new Access(
+    itemsAfter<Network>(policy.networks, networks),
+    [],
+    itemsAfter<NamedServer>(policy.servers, servers),
+    [],
+    [],
+    policy.access.hosts,
+  );
   const namesBefore = firstNames(policy.networks);
   const namesAfter = firstNames(itemsAfter<Network>(policy.networks, networks));
   return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
@@ -92,11 +106,40 @@ export function planRules(
         "CONFLICT",
         `the rule ${name} has the field ${dropped}, which this request omits: upgrade the program that sent it, repeat the field, or set it to "never"`,
       );
-    const value = { ...valueOfRule(change.value), proxy: change.value.proxy === false ? false : undefined };
+    const opens_gateways = opensGateways(scene, access, { ...change.value, name }, before) || undefined;
+    const value = {
+      ...valueOfRule({ ...change.value, opens_gateways }),
+      proxy: change.value.proxy === false ? false : undefined,
+    };
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
     const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
     const selectors = new Set([...value.from, ...value.to]);
     const typed = Object.fromEntries([...namesAfter].filter(([selector]) => selectors.has(selector)));
-    return { change, before, after: { ...value, name }, facts: isWritten ? { typed } : undefined };
+    return { change, before, after: { ...value, name }, facts: isWritten ? { typed, opens_gateways } : undefined };
   });
+}
+
+/**
+ * Unless the request decides, a rule opens gateways from the moment that it gains an address which is a gateway's, or may
+ * turn out to be. Other edits keep the field, so a rule from an earlier release opens nothing. Throws Problem.
+ */
+function opensGateways(scene: Scene, access: Access, rule: Rule, before: Rule | undefined): boolean {
+  if (rule.opens_gateways !== undefined) return rule.opens_gateways;
+  if (before?.opens_gateways) {
+    if (!scene.leavesGatewaysClosed(rule.name)) return true;
+    throw new Problem(
+      "CONFLICT",
+      `the rule ${rule.name} opens a gateway, and this request would close it: upgrade the program that sent it`,
+    );
+  }
+  const mayBeGateway = (selector: string): boolean => {
+    const selection = access.select(selector);
+    if (selection.isGateway || hostsIn(selection).length === 0) return false;
+    return (
+      access.gatewaysNamedIn([selector]).length > 0 || selection.networks.some((one) => access.hasUnknownGateway(one))
+    );
+  };
+  return (
+    rule.to.some((one) => !before?.to.includes(one) && mayBeGateway(one)) && !scene.leavesGatewaysClosed(rule.name)
+  );
 }

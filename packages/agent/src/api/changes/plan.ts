@@ -5,7 +5,7 @@ import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
 import { isResumingBatch } from "@arctic/core/internal";
 import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
-import { signsSuspensions } from "../../compat/old-callers.ts";
+import { leavesGatewaysClosed, signsSuspensions } from "../../compat/old-callers.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
@@ -42,10 +42,10 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   const ofType = <Type extends Requested["type"]>(type: Type) =>
     changes.filter((change): change is Requested & Requested<Type> => change.type === type);
   const networks = planNetworks(scene, ofType("network"));
-  const rules = planRules(scene, ofType("rule"), networks);
   const [range] = onlyOne(ofType("device_range")).map((change) => planRange(policy, change));
   const defaults = onlyOne(ofType("device_defaults")).map((change) => planDefaults(policy, change));
   const servers = planServers(policy, ofType("server"));
+  const rules = planRules(scene, ofType("rule"), networks, servers);
   const domains = planDomains(policy, ofType("domain"));
   const [clusterDomain] = onlyOne(ofType("cluster_domain")).map((change) => planClusterDomain(policy, change));
   const withoutDevices = { ...emptyDraft(peer), networks, rules, range, servers, domains, clusterDomain };
@@ -92,6 +92,7 @@ function sceneOf({ peer: getPeer, context, caller }: Request, { joining = [], si
       return invited;
     },
     signsSuspensions: () => signsSuspensions(signed()),
+    leavesGatewaysClosed: (rule) => leavesGatewaysClosed(signed(), rule),
     isResuming: isResumingBatch(caller?.batch),
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
   };

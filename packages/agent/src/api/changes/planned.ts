@@ -20,6 +20,8 @@ export interface Scene {
   readonly signedDevices: () => readonly Device[];
   /** False if the caller has signed its records without the suspension that the agent asked for. */
   readonly signsSuspensions: () => boolean;
+  /** True if the caller has signed this rule without `opens_gateways`. */
+  readonly leavesGatewaysClosed: (rule: string) => boolean;
   /** Whether the caller's command is a resumption. */
   readonly isResuming: boolean;
 }

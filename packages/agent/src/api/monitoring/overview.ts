@@ -49,6 +49,9 @@ function withEmptyGroups({ access, rules }: Policy): Access {
     networks,
     rules.filter(({ name }) => inForce.has(name)),
     access.servers,
+    [],
+    [],
+    access.hosts,
   );
 }
 

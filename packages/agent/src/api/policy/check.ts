@@ -141,8 +141,10 @@ function withExpiries(verdict: Followed, { policy }: LocalPeer, traffic: Traffic
   if (expiring.length === 0) return verdict;
   const inForce = new Set(policy.access.rules.map(({ name }) => name));
   const expired = expiring.filter(({ name }) => !inForce.has(name));
-  const { networks, servers } = policy.access;
-  const names = verdict.is_allowed ? verdict.rules : new Access(networks, expired, servers).check(traffic).rules;
+  const { networks, servers, hosts } = policy.access;
+  const names = verdict.is_allowed
+    ? verdict.rules
+    : new Access(networks, expired, servers, [], [], hosts).check(traffic).rules;
   const notes = expiring
     .filter(({ name }) => names.includes(name))
     .map(({ name, expires_at = "" }) => {

@@ -1,5 +1,5 @@
 /** Finds the addresses behind the names that `access check` and `trace` are asked about. It reads only the cluster's records. */
-import { DEVICE_RESOLVER_ADDRESS, PROTOCOLS, parsePorts, type Traffic } from "@arctic/core/access";
+import { DEVICE_RESOLVER_ADDRESS, gatewayNamedBy, PROTOCOLS, parsePorts, type Traffic } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
@@ -41,6 +41,11 @@ export function namedEndsOf(peer: LocalPeer, text: string): NamedEnds | undefine
   }
   const device = devices.find((one) => one.name === label);
   if (device !== undefined) return { name, type: "device", ends: [{ address: device.address, device }] };
+  const { isGateway, addresses } = access.select(text);
+  if (isGateway && addresses.length > 0) {
+    const ends = addresses.map(({ family, network: value }) => endAt(peer, formatAddress({ family, value })));
+    return { name: `${gatewayNamedBy(text)}.${clusterDomain}`, type: "gateway", ends };
+  }
   if (text.replace(/\.$/, "") !== name) return undefined;
   const record = nameRecordsOf(access, gatewaysIn(peer.planSource())).find((one) => one.name === label);
   return (

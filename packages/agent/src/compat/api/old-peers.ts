@@ -2,7 +2,8 @@
 
 import type { ChangeEffects } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
-import { type Access, accessFrom, type Capabilities, capabilitiesOf } from "@arctic/core/access";
+import type { Policy } from "@arctic/core/access";
+import { Access, accessFrom, type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { hasNames } from "../../names/plan-resolver.ts";
 import type { PlanSource } from "../../network/plan-from-registry.ts";
@@ -33,7 +34,8 @@ export function policySeenBy({ policy }: LocalPeer, capabilities: Capabilities):
   const seesSessions = followsFailovers || policy.failovers.length === 0;
   const seesAll =
     seesSessions && rules.length === policy.rules.length && !hasNames(policy) && policy.delegation === undefined;
-  if (knowsRuleExpiry || seesAll) return plannedPolicyOf(policy);
+  if (capabilities.knowsGatewayRules) return plannedPolicyOf(policy);
+  if (knowsRuleExpiry || seesAll) return { ...plannedPolicyOf(policy), access: withoutHosts(policy) };
   const { networks, devices, deviceRange, requiresApproval } = policy;
   const inForce = new Set(policy.access.networks.map(({ device }) => device));
   const access = accessFrom(
@@ -47,24 +49,40 @@ export function policySeenBy({ policy }: LocalPeer, capabilities: Capabilities):
   return followsFailovers ? { ...seen, issuedFileOf: (device) => policy.issuedFileOf(device) } : seen;
 }
 
-/** Finds the gateways before 0.6 that are on the path of a rule which they cannot apply in full. */
+/** Up to 0.6, no rule reaches a gateway. */
+function withoutHosts({ access, rules }: Policy): Access {
+  const inForce = new Set(access.rules.map(({ name }) => name));
+  return new Access(
+    access.networks,
+    rules.filter(({ name }) => inForce.has(name)),
+    access.servers,
+  );
+}
+
+/** Finds the gateways before 0.7 that are on the path of a rule which they cannot apply in full. */
 export function refusalsOfOldGateways(peer: LocalPeer, { rules }: Access): ChangeEffects["refusing_gateways"] {
-  const isOld = (id: PeerId) => peer.bodyOf(id) !== undefined && !capabilitiesOf(peer.bodyOf(id)).knowsNames;
+  const isOld = (id: PeerId) => peer.bodyOf(id) !== undefined && !capabilitiesOf(peer.bodyOf(id)).knowsGatewayRules;
   const old = peer
     .otherAgents()
     .map(({ peerId }) => peerId)
     .filter(isOld);
-  return (old.length === 0 ? [] : rules).flatMap(({ name: rule, from, to, expires_at }) => {
+  return (old.length === 0 ? [] : rules).flatMap(({ name: rule, from, to, expires_at, opens = [] }) => {
     const networks = [...from, ...to].flatMap((selection) => selection.networks);
     const unknown = [
       expires_at !== undefined && "rules that expire",
       [...from, ...to].some(({ isServer }) => isServer) && "named servers",
       networks.some(({ enrolment }) => enrolment !== undefined) && "people who sign in",
     ].filter(Boolean);
+    const unknownTo = (id: PeerId) => [
+      ...(capabilitiesOf(peer.bodyOf(id)).knowsNames ? [] : unknown),
+      ...(to.some(({ isGateway }) => isGateway) || opens.some(({ host }) => host.peer_id === id)
+        ? ["rules for gateways"]
+        : []),
+    ];
     return old
       .filter((id) => networks.some(({ peer_ids }) => peer_ids.includes(id)))
       .flatMap((id) =>
-        unknown.map((what) => ({ gateway: peer.nameOf(id), rule, reason: `it is too old for ${what}` })),
+        unknownTo(id).map((what) => ({ gateway: peer.nameOf(id), rule, reason: `it is too old for ${what}` })),
       );
   });
 }

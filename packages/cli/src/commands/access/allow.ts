@@ -10,9 +10,10 @@ export default class AccessAllow extends PolicyCommand {
   static override summary = "Allow connections from some networks to others.";
   static override description =
     "Replies are allowed automatically. Rules only allow, so their order does not matter. `all` is every network, including those added later, " +
-    "except the internet.";
+    "except the internet. A rule reaches a gateway itself only if it names the gateway, or exactly one of its addresses.";
   static override examples = [
     "arctic access allow --name web --from branches --to hq --ports tcp/80,443,dns,ping",
+    "arctic access allow --name login --from hq --to north.gateway --ports ssh",
     "arctic access allow --name mesh --from all --to all",
     "arctic access allow --name telnet --from branches --to hq --ports tcp/23 --no-proxy",
     "arctic access allow --name repair --from vendor --to hq --ports ssh --expires 8h",
@@ -38,7 +39,10 @@ export default class AccessAllow extends PolicyCommand {
       });
     if (!(await this.mayChange(client, [{ type: "rule", name, value: input }], flags))) return;
     await this.watchDeviceFiles(client);
-    const isDone = same !== undefined && (flags.description === undefined || same.description === input.description);
+    const isDone =
+      same !== undefined &&
+      input.opens_gateways === undefined &&
+      (flags.description === undefined || same.description === input.description);
     const rule = isDone ? same : await putRule(same ? client.ifMatch(same.etag) : client.ifNew(), name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);

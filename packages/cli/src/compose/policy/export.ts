@@ -76,7 +76,12 @@ export function exportedAccess(
       };
     });
   const known = (side: readonly string[]) =>
-    side.filter((selector) => empty_groups.includes(selector) || access.select(selector).addresses.length > 0);
+    side.filter(
+      (selector) =>
+        empty_groups.includes(selector) ||
+        access.select(selector).isGateway ||
+        access.select(selector).addresses.length > 0,
+    );
   const rules = (observed?.rules ?? []).flatMap((given) => {
     const { name, from, to } = given;
     const rule = { name, ...fieldsOf(POLICY_FIELDS.rule, given), from: known(from), to: known(to) };

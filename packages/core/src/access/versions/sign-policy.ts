@@ -54,11 +54,13 @@ export function policyBody(value: object | undefined, notes: object = {}): JsonO
   return JSON.parse(JSON.stringify({ ...notes, ...(value === undefined ? { deleted: true } : { value }) }));
 }
 
-/** Like `foundCluster`, for a cluster whose services need an approval from the start. */
+/** Like `foundCluster`, for a cluster whose services need an approval from the start, and whose gateways answer pings. */
 export function foundClosedCluster(by: Decider, peer: PeerId): { clusterId: ClusterId; records: SignedRecord[] } {
   const { crypto, operator, customerId } = by;
   const { kind, id, version, body } = createClient(by, operator, ["admin"]) as LiveRecord;
   const head = { kind, id, version, customerId };
-  const founding = issueRecord(crypto, operator, head, { body: { ...body, requires_approval: true } });
+  const founding = issueRecord(crypto, operator, head, {
+    body: { ...body, requires_approval: true, pings_gateways: true },
+  });
   return { clusterId: `clu_${ulidOf(operator.clientId)}`, records: [founding, admitPeer(by, peer)] };
 }

@@ -35,6 +35,7 @@ export interface RoutingInput {
   readonly openedLinks: OpenedLinks;
   readonly hasExits: boolean;
   readonly hasDevices: boolean;
+  readonly hasHostRules: boolean;
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
   /** The families that services use. */
@@ -135,7 +136,7 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       rule("hairpin", marked(HOST_MARK.hairpin), VETH_TABLE),
       rule("hairpin", { ...marked(HOST_MARK.veth), inLink: VETH.host.name }, "exempt"),
       rule("marked", marked(HOST_MARK.veth), VETH_TABLE),
-      ...(config.exitPolicy.allowHost.length === 0
+      ...(config.exitPolicy.allowHost.length === 0 && !input.hasHostRules
         ? []
         : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
       // A flowtable looks up the route for a connection's replies by the interface alone.

@@ -2,7 +2,7 @@ import { overlaps } from "@arctic/core/match";
 import { type Cidr, type IpAddress, outermost, parseCidr, single } from "../../addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
-import { partsIn, policyWithinSite, realRules } from "../../contract/mapped-addresses.ts";
+import { partsIn, policyWithinSite, realRules, withHostRules } from "../../contract/mapped-addresses.ts";
 import type { ExitPolicy } from "../../contract/plan.ts";
 import { type AllowedMatch, atOtherSites, type RouteTable } from "../../contract/route-table.ts";
 import {
@@ -134,7 +134,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
       "ct direction reply ct state related accept",
       // The gateway's own programs get their address from `own_source`.
       ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
-      ...allowedHostMatches(policy).map((match) => `${match} jump device_rules`),
+      ...allowedHostMatches(withHostRules(table, policy)).map((match) => `${match} jump device_rules`),
       "goto device_denied",
     ]),
     { name: "device_own_rules", rules: ["jump device_rules", "drop"] },

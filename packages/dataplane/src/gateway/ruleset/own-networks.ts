@@ -9,8 +9,8 @@ import {
   single,
 } from "../../addresses/cidr.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
+import type { HostAccess } from "../../contract/mapped-addresses.ts";
 import { realRules } from "../../contract/mapped-addresses.ts";
-import type { ExitPolicy } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import { AddressSets, TO_SERVER } from "../../nftables/access-chains.ts";
 import { allowedHostMatches } from "../../nftables/exit-chains.ts";
@@ -35,7 +35,7 @@ interface OwnNetworksInput {
   readonly captures: Captures;
   readonly links: readonly HostLink[];
   readonly portForwards: readonly Cidr[];
-  readonly exitPolicy: ExitPolicy;
+  readonly exitPolicy: HostAccess;
   /** Undefined if the host has no devices. */
   readonly devicePort: number | undefined;
 }

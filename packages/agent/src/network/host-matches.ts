@@ -1,0 +1,26 @@
+/** Finds the connections to this host's own addresses that rules allow. Pure. */
+
+import type { PeerId } from "@arctic/core";
+import type { Access, ResolvedRule, SelectedMatch } from "@arctic/core/access";
+import { contains, matchesAt, PROTOCOLS, parsePorts } from "@arctic/core/access";
+import { formatCidr } from "@arctic/core/cidr";
+import type { PortRange } from "@arctic/core/match";
+
+const PING = [parsePorts("icmp") as PortRange];
+
+/** @param answersPing whether a rule that allows ping to a LAN includes this host's addresses there */
+export function hostMatches(access: Access, self: PeerId, answersPing: boolean): SelectedMatch[] {
+  const own = access.gatewayAddresses.filter(({ host }) => host.peer_id === self);
+  const rules = own.flatMap((address) => {
+    const { network, cidr } = address;
+    const to = [{ selector: formatCidr(cidr), networks: [network], addresses: [cidr] }];
+    const isPinged = ({ ports, to: sides }: ResolvedRule): boolean =>
+      (ports?.some(({ protocol }) => protocol === PROTOCOLS.icmp) ?? true) &&
+      sides.some(({ addresses }) => addresses.some((part) => contains(part, cidr)));
+    return access.rules.flatMap((rule) => {
+      if (rule.opens?.includes(address)) return { ...rule, to };
+      return answersPing && !network.isInternet && isPinged(rule) ? { ...rule, to, ports: PING } : [];
+    });
+  });
+  return matchesAt(rules, new Set(own.map(({ network }) => network)));
+}
