@@ -37,6 +37,7 @@ import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.t
 import { Notifier } from "./notifications/notifier.ts";
 import { followDataLinks } from "./peer/data-links.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
+import { followPartners } from "./peer/partner-server.ts";
 import { shareWatchOfPaths } from "./peer/quiet-paths.ts";
 import { SignInService } from "./sign-in/service/sign-in-service.ts";
 import { historyPath, linkHistoryPath, notificationsPath, signInPath, ticketsPath } from "./state/agent-files.ts";
@@ -167,6 +168,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
     const updateReport = reportStates(peer, dependencies, tickets);
+    followPartners(peer, log);
     notifier.onFailureChange = updateReport;
     signIn.onFaultsChange = updateReport;
     shareWatchOfPaths(peer);

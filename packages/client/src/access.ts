@@ -22,6 +22,7 @@ import {
   valueOfDefaults,
   valueOfFailover,
 } from "./schema/device.ts";
+import type { BodyOf } from "./schema/operations.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
 import type { Conflict, RevokedKey } from "./schema/policy/revocation.ts";
 import type { DeviceState } from "./schema/report.ts";
@@ -251,6 +252,12 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     listFailovers: () => call("listFailovers"),
     /** The groups of gateways between which devices fail over. Empty before 0.5. */
     allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
+    /** Throws unless the called gateway can take over a WireGuard server, once that server's port is free. */
+    checkImportedServer: (body: BodyOf<"checkImportedServer">) => call("checkImportedServer", { body }),
+    /** Gives the called gateway the secrets of a WireGuard server. Add the server's clients with `applyChanges`. */
+    putImportedServer: (body: BodyOf<"putImportedServer">) => call("putImportedServer", { body }),
+    /** Returns the called gateway to its own key and port for devices. */
+    deleteImportedServer: () => call("deleteImportedServer", {}),
     /**
      * Lets gateways serve each other's devices, and gives them all the same private key. Without `force`, the agent
      * refuses if a gateway's existing devices would need new files.

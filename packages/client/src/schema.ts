@@ -20,6 +20,7 @@ export * from "./schema/monitoring/overview.ts";
 export * from "./schema/monitoring/top.ts";
 export * from "./schema/operations.ts";
 export * from "./schema/peer.ts";
+export { MAX_IMPORTED } from "./schema/policy/imported-server.ts";
 export * from "./schema/policy/names.ts";
 export * from "./schema/policy/revocation.ts";
 export * from "./schema/policy/sign-in.ts";

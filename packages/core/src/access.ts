@@ -30,6 +30,7 @@ export {
   type IssuedFile,
   isSuspended,
   lanNameOf,
+  lansBehind,
   MTU_RANGE,
   networksOfDevice,
   SUSPENDED_EXPIRY,

@@ -8,7 +8,7 @@ import { TunnelCounters } from "./activity/tunnel-counters.ts";
 import type { GatewayReport, ProbedMachines } from "./contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "./contract/inspection.ts";
 import { hasTraffic, refusingAll } from "./contract/legs.ts";
-import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "./contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, DeviceRequest, NetworkPlan, Observation } from "./contract/plan.ts";
 import { LeasedAddresses } from "./dhcp/leased-addresses.ts";
 import { KernelModules } from "./diagnose/kernel-modules.ts";
 import { LastFailure, messageOf } from "./linux/log.ts";
@@ -252,10 +252,10 @@ export class Dataplane {
     return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed };
   }
 
-  async devices(privateKey: string | undefined): Promise<DeviceReport> {
-    const isNew = privateKey !== undefined && (await this.#tunnels.devices.setKey(privateKey));
+  async devices({ private_key: key, preshared_keys, check_port }: DeviceRequest): Promise<DeviceReport> {
+    const isNew = key !== undefined && (await this.#tunnels.devices.setKey(key, preshared_keys));
     if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
-    const report = await this.#tunnels.devices.report();
+    const report = await this.#tunnels.devices.report(check_port);
     return { ...report, can_share: true, knows_metered: true, expires_matches: true, has_resolver: true };
   }
 

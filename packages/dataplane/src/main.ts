@@ -170,7 +170,7 @@ function handlerFrom(
     gateway: (twins) => dataplane.gateway(twins),
     activity: () => dataplane.activity,
     repairs: () => dataplane.lossRepair?.report() ?? [],
-    devices: (privateKey) => dataplane.devices(privateKey),
+    devices: (request) => dataplane.devices(request),
     faults: async () => [...(await dataplane.faults()), ...traffic.faults()],
     traffic,
     resolver: dataplane.resolver,

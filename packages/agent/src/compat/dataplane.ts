@@ -31,6 +31,8 @@ export interface DataplaneCapabilities {
   readonly hasResolver: boolean;
   /** Since 0.7. A match may have `opens_host`. */
   readonly knowsHostRules?: boolean;
+  /** Since 0.7. The data plane takes the port and the preshared keys of an imported server. */
+  readonly canImport?: boolean;
 }
 
 /** The data plane's answers so far. */
@@ -52,6 +54,7 @@ export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers):
     remembersHandshakes: devices?.history !== undefined,
     expiresMatches: devices?.expires_matches === true,
     knowsHostRules: gateway !== "unsupported" && gateway?.exit_policy.hostRules !== undefined,
+    canImport: devices?.can_import === true,
     hasResolver: devices?.has_resolver === true,
   };
 }

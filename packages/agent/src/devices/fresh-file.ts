@@ -7,6 +7,7 @@ import {
   DEVICE_RESOLVER_ADDRESS,
   type Device,
   type DeviceSettings,
+  lansBehind,
   type Selection,
 } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
@@ -95,10 +96,10 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
         directionsOf(device).flatMap(({ otherSide }) => otherSide),
       ),
     (device) => {
-      const { peer_id, network, routes, dns, search_domains, endpoint, mtu } = device;
+      const { peer_id, routes, dns, search_domains, endpoint, mtu } = device;
       return JSON.stringify([
         peer_id,
-        network,
+        lansBehind(device),
         routes,
         dns,
         search_domains,
@@ -193,12 +194,12 @@ function freshFile(source: Shared, device: Device, otherSides: readonly Selectio
  * Returns the addresses that rules connect with the device. For a mapped network at the device's own gateway this
  * includes the real addresses, which also answer and which its resolver may return.
  */
-function connectedAddresses({ peer_id, network }: Device, otherSides: readonly Selection[]): Cidr[] {
+function connectedAddresses({ peer_id, ...device }: Device, otherSides: readonly Selection[]): Cidr[] {
   const addresses = otherSides.flatMap(({ addresses, networks }) => {
     const ownMapped = networks.filter(({ as, peer_ids }) => as !== undefined && peer_ids.includes(peer_id));
     return [...addresses, ...cidrsFrom(ownMapped.map(({ cidr }) => cidr))];
   });
-  return subtract(outermost(addresses.filter(({ family }) => family === 4)), cidrsFrom([network ?? ""]));
+  return subtract(outermost(addresses.filter(({ family }) => family === 4)), cidrsFrom(lansBehind(device)));
 }
 
 /** Returns the device ranges and the cluster's networks, under the addresses that a gateway's devices use for them. */
@@ -216,8 +217,8 @@ function networksAt({ access, range = "", enrolledRange = range }: FileSource, g
  * a rule, because the device may reach it across the internet.
  */
 function networksToRoute(all: readonly Cidr[], device: Device, connected: readonly Cidr[]): Cidr[] {
-  const [ownLan] = cidrsFrom([device.network ?? ""]);
-  const others = all.filter((network) => ownLan === undefined || !contains(ownLan, network));
+  const ownLans = cidrsFrom(lansBehind(device));
+  const others = all.filter((network) => !ownLans.some((lan) => contains(lan, network)));
   return outermost(others.filter((network) => !isPublic(network) || connected.some((part) => contains(network, part))));
 }
 

@@ -1,6 +1,13 @@
 /** Checks a device's file before it is issued. Pure. */
 import type { FILE_WARNING_CODES, FileFinding } from "@arctic/client/schema";
-import { contains, DEVICE_RESOLVER_ADDRESS, type Device, PROTOCOLS, type Traffic } from "@arctic/core/access";
+import {
+  contains,
+  DEVICE_RESOLVER_ADDRESS,
+  type Device,
+  lansBehind,
+  PROTOCOLS,
+  type Traffic,
+} from "@arctic/core/access";
 import { type Cidr, type IpAddress, parseAddress } from "@arctic/core/cidr";
 import {
   type DeviceGateway,
@@ -139,7 +146,7 @@ function resolverProblem(
   const [host] = hostRoutes([resolver]);
   if (host === undefined) return file.isFullTunnel ? ["ipv6", "a full tunnel carries no IPv6."] : undefined;
   const isIn = (networks: readonly Cidr[]) => networks.some((network) => contains(network, host));
-  if (isIn([...LOOPBACK, ...cidrsFrom([device.network ?? "", `${device.address}/32`])])) return undefined;
+  if (isIn([...LOOPBACK, ...cidrsFrom([...lansBehind(device), `${device.address}/32`])])) return undefined;
   if (!isIn(file.routes))
     return isPublic(host) ? undefined : ["no_route", "the file has no route to this private address."];
 

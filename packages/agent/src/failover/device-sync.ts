@@ -47,6 +47,11 @@ export class DeviceSync {
     return this.#hasHadSharedKey ? this.#offered.announced : publicKeys;
   }
 
+  /** The port of the imported server whose keys the data plane has. */
+  get importedPort(): number | undefined {
+    return this.#offered?.imported?.port;
+  }
+
   isHeard(publicKey: string): boolean {
     return this.isShared && this.#heard.has(publicKey, this.#clock.now());
   }
@@ -65,13 +70,19 @@ export class DeviceSync {
   async offerKey(link: Link): Promise<boolean> {
     const keys = this.#keys();
     if (keys === this.#offered) return false;
-    const report = await link.devices({ private_key: keys.privateKey.toString("base64url") }).catch(() => undefined);
+    const request = {
+      private_key: keys.privateKey.toString("base64url"),
+      preshared_keys: keys.imported?.preshared_keys,
+    };
+    const report = await link.devices(request).catch(() => undefined);
     if (report === undefined) return false;
     this.#offered = keys;
     this.#hasHadSharedKey ||= keys.isShared;
     this.report = report;
     this.service =
-      report.missing === undefined ? { public_key: wireguardPublicKey(keys.privateKey), port: report.port } : undefined;
+      report.missing === undefined
+        ? { public_key: wireguardPublicKey(keys.privateKey), port: keys.imported?.port ?? report.port }
+        : undefined;
     return true;
   }
 

@@ -14,6 +14,7 @@ import {
   wireguardPublicKey,
 } from "@arctic/core/access";
 import * as z from "zod";
+import type { LocalMetadata, ServerSettings } from "../store/store.ts";
 
 const key = z.string().regex(/^[\w-]{43}$/);
 
@@ -24,6 +25,8 @@ const announcedKeysSchema = z.object({
   transfer_key: key,
   /** The failover's private key, sealed for each recipient. */
   sealed: z.record(z.string(), z.string()),
+  /** Present if the peer's key for devices is an imported server's: the version of that server's settings. */
+  imported: z.int().optional(),
 });
 
 /** The field `device_keys` of a peer's record. It is absent if the peer's agent or data plane cannot share a key. */
@@ -42,10 +45,14 @@ export interface KeySource {
   readonly failover: Failover | undefined;
   /** Returns `undefined` for a peer that is not a member. */
   readonly bodyOfMember: (peer: PeerId) => PeerBody | undefined;
+  readonly servers?: ImportedServers;
 }
 
+type ImportedServers = Pick<LocalMetadata, "imported_server" | "partner_server">;
+
 /** The part of `LocalPeer` that a `KeySource` is read from. */
-interface RecordReader {
+export interface RecordReader {
+  readonly metadata: LocalMetadata;
   readonly identity: Identity;
   readonly node: ClusterNode;
   readonly policy: Policy;
@@ -55,6 +62,7 @@ interface RecordReader {
 export function keySourceOf(reader: RecordReader): KeySource {
   const self = reader.identity.peerId;
   return {
+    servers: reader.metadata,
     failover: failoverOf(reader.policy.failovers, self),
     bodyOfMember: (peer) => (peer === self || reader.node.peers.isMember(peer) ? reader.bodyOf(peer) : undefined),
   };
@@ -66,6 +74,8 @@ export interface GatewayKeyState {
   /** Whether `privateKey` is the key of a failover. */
   readonly isShared: boolean;
   readonly announced: AnnouncedKeys;
+  /** Present if `privateKey` belongs to an imported server. */
+  readonly imported?: ServerSettings;
 }
 
 /** Derives a gateway's keys. Pure, apart from a cache: the agent asks every second, and X25519 takes milliseconds. */
@@ -75,7 +85,7 @@ export class GatewayKeys {
   readonly #transferSecret: Buffer;
   #last: { readonly input: string; readonly state: GatewayKeyState } | undefined;
 
-  /** @param ownKey the private key with which this gateway serves devices outside a failover */
+  /** @param ownKey the private key with which this gateway serves devices outside a failover, unless it has imported a key */
   constructor(identity: Identity, ownKey: Buffer) {
     this.#self = identity.peerId;
     this.#ownKey = ownKey;
@@ -83,21 +93,25 @@ export class GatewayKeys {
     this.#transferSecret = createHash("sha256").update("arctic/transfer-key/v1\0").update(identity.secretKey).digest();
   }
 
-  stateFrom({ failover, bodyOfMember }: KeySource): GatewayKeyState {
+  stateFrom({ failover, bodyOfMember, servers = {} }: KeySource): GatewayKeyState {
     const gateways = (failover?.peer_ids ?? []).flatMap((peer): Gateway[] => {
       const keys = announcedKeysOf(bodyOfMember(peer));
       return keys === undefined ? [] : [{ peer, keys }];
     });
-    const input = JSON.stringify([failover?.public_key, gateways]);
-    if (this.#last?.input !== input) this.#last = { input, state: this.#derive(failover?.public_key, gateways) };
+    const { imported_server: own, partner_server } = servers;
+    const input = JSON.stringify([failover?.public_key, gateways, own?.version, partner_server?.version]);
+    if (this.#last?.input !== input) {
+      const ownKey = own === undefined ? this.#ownKey : Buffer.from(own.private_key, "base64url");
+      this.#last = { input, state: withImported(this.#derive(ownKey, failover?.public_key, gateways), servers) };
+    }
     return this.#last.state;
   }
 
-  #derive(publicKey: string | undefined, gateways: readonly Gateway[]): GatewayKeyState {
-    const own = { own_key: wireguardPublicKey(this.#ownKey), transfer_key: wireguardPublicKey(this.#transferSecret) };
-    const shared = publicKey === own.own_key ? this.#ownKey : this.#received(publicKey, gateways);
+  #derive(ownKey: Buffer, publicKey: string | undefined, gateways: readonly Gateway[]): GatewayKeyState {
+    const own = { own_key: wireguardPublicKey(ownKey), transfer_key: wireguardPublicKey(this.#transferSecret) };
+    const shared = publicKey === own.own_key ? ownKey : this.#received(publicKey, gateways);
     if (publicKey === undefined || shared === undefined)
-      return { privateKey: this.#ownKey, isShared: false, announced: { ...own, sealed: {} } };
+      return { privateKey: ownKey, isShared: false, announced: { ...own, sealed: {} } };
     const sealed = gateways.flatMap(({ peer: recipient, keys }) => {
       const ends = { sender: this.#self, recipient, ownSecret: this.#transferSecret, otherKey: keys.transfer_key };
       const text = sealDeviceKey({ ...ends, publicKey }, shared);
@@ -116,6 +130,20 @@ export class GatewayKeys {
     }
     return undefined;
   }
+}
+
+function withImported(state: GatewayKeyState, servers: ImportedServers): GatewayKeyState {
+  const imported = settingsFor(wireguardPublicKey(state.privateKey), servers);
+  return imported ? { ...state, imported, announced: { ...state.announced, imported: imported.version } } : state;
+}
+
+/** Returns the latest settings that this gateway has for the server with this key. */
+export function settingsFor(
+  publicKey: string,
+  { imported_server, partner_server }: ImportedServers,
+): ServerSettings | undefined {
+  const held = [imported_server, partner_server].flatMap((one) => (one?.public_key === publicKey ? one : []));
+  return held.sort((a, b) => b.version - a.version)[0];
 }
 
 interface Gateway {

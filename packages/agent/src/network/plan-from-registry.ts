@@ -54,6 +54,8 @@ export interface PlanSource {
   readonly agentPort: number;
   /** Whether the data plane serves devices with the key of a failover. */
   readonly sharesDeviceKey?: boolean;
+  /** The port of an imported WireGuard server. */
+  readonly devicePort?: number | undefined;
 }
 
 /**
@@ -88,12 +90,13 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
   const devices = mayCarry ? planDevices(source.policy, source.self) : undefined;
   const own = access && { ...access, ...given("devices", devices) };
   const served = mayCarry && source.sharesDeviceKey ? withStandbyDevices(own, source.policy, source.self) : own;
+  const withPort = served?.devices && { ...served.devices, ...given("port", source.devicePort) };
   return {
     format: 1,
     peer_id: source.self,
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
-    ...given("access", served),
+    ...given("access", served && { ...served, ...given("devices", withPort) }),
     ...given("resolver", served && source.isMember ? planResolver(source.policy, source.self, gateways) : undefined),
     cluster_endpoints: clusterEndpoints(source),
     ...given("device_endpoints", deviceEndpointsIn(source)),

@@ -333,6 +333,7 @@ export class LocalPeer {
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
+      devicePort: this.devices.importedPort,
       sharesDeviceKey: this.devices.isShared,
     };
   }

@@ -2,6 +2,17 @@ import { address, clusterId, customerId, licenseRoot, peerId, publicKey } from "
 import type { Change as NodeChange, Store as NodeStore, StoredState } from "@arctic/core/host";
 import * as z from "zod";
 
+/** What the clients of an imported WireGuard server need besides its private key. Keys are base64url. Secret. */
+export const serverSettingsSchema = z.object({
+  public_key: z.string(),
+  port: z.int().min(1).max(65_535),
+  /** By the client's public key. */
+  preshared_keys: z.record(z.string().regex(/^[\w-]{43}$/), z.string().regex(/^[\w-]{43}$/)),
+  /** Grows with each change. The gateways of a failover follow the highest version. */
+  version: z.int(),
+});
+export type ServerSettings = z.infer<typeof serverSettingsSchema>;
+
 /** The values set at bootstrap, and this peer's local settings that are not in its signed record. */
 export const localMetadataSchema = z.object({
   peer_id: peerId,
@@ -42,6 +53,10 @@ export const localMetadataSchema = z.object({
   announced_addresses: z.array(address).optional(),
   /** The date of a restored backup that had no second peer to return later removals. Present until it is dismissed. */
   removals_lost_since: z.string().optional(),
+  /** The WireGuard server that this gateway has taken over. */
+  imported_server: serverSettingsSchema.extend({ private_key: z.string() }).optional(),
+  /** The server that another gateway of this gateway's failover has taken over. */
+  partner_server: serverSettingsSchema.optional(),
 });
 export type LocalMetadata = z.infer<typeof localMetadataSchema>;
 

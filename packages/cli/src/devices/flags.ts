@@ -42,7 +42,10 @@ export const deviceFlags = (required: boolean) => ({
     helpValue: "GROUPS",
     summary: "Its groups, separated by commas. Rules can refer to a group.",
   }),
-  network: Flags.string({ helpValue: "CIDR", summary: "The IPv4 LAN behind it, if it is a router." }),
+  network: Flags.string({
+    helpValue: "CIDR",
+    summary: "The IPv4 LAN behind it, if it is a router. Separate several by commas.",
+  }),
   expires: Flags.string({
     helpValue: "TIME",
     summary:
@@ -63,14 +66,17 @@ export const deviceFlags = (required: boolean) => ({
 
 type SettingsFlags = Partial<Record<keyof typeof settingsFlags, string | undefined>>;
 type TextFlag = keyof SettingsFlags | "peer" | "network" | "expires" | "public-key" | "address" | "description";
-type DeviceFlags = Partial<Record<TextFlag, string | undefined>> & { readonly group?: string[] | undefined };
+export type DeviceFlags = Partial<Record<TextFlag, string | undefined>> & { readonly group?: string[] | undefined };
 
 /** Returns the device fields that the flags set. An empty string or `never` sets a field to `undefined`. */
 export function deviceFieldsFrom(flags: DeviceFlags, peers: readonly Peer[]): Partial<DeviceInput> {
   return {
     ...networkFieldsFrom({ group: flags.group, description: flags.description }, []),
     ...fieldFrom(flags, "peer_id", "peer", (text) => pickGateways(peers, text)[0]),
-    ...fieldFrom(flags, "network", "network"),
+    ...fieldFrom(flags, "network", "network", (text) => text.split(",")[0]),
+    ...fieldFrom(flags, "more_networks", "network", (text) =>
+      text.includes(",") ? text.split(",").slice(1) : undefined,
+    ),
     ...fieldFrom(flags, "expires_at", "expires", (text) =>
       futureTime(text, "lock the device out with arctic devices delete"),
     ),

@@ -1,4 +1,5 @@
 import type { Client, Device, DeviceState, Peer } from "@arctic/client";
+import { lansBehind } from "@arctic/core/access";
 import { expiryCell } from "../access/view.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { namesText, newFileAdvice } from "../session/file-watch.ts";
@@ -67,7 +68,7 @@ export function devicesTable(devices: readonly ListedDevice[], peers: readonly P
       { head: "name", cell: ({ name }) => name },
       { head: "person", cell: ({ person }) => person?.name ?? "" },
       { head: "address", cell: ({ address }) => address },
-      { head: "network", cell: ({ network = "" }) => network },
+      { head: "network", cell: (device) => lansBehind(device).join() },
       { head: "gateway", cell: (device) => gatewayText(device, peers) },
       { head: "groups", cell: ({ groups }) => groups.join(",") },
       { head: "handshake", cell: (device) => handshakeText(device, now) },

@@ -1,11 +1,10 @@
 /** Reads the secret of the provider's client, and hands it to gateways. No other peer ever receives it. */
 import { ApiError, type Client, ConnectionError, type Peer, TlsMismatchError } from "@arctic/client";
-import { EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { Failure, usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { askHidden } from "../host/prompt.ts";
-import { openClient, pinned } from "../session/clients.ts";
-import { acceptTimeoutMsOf, type Session, type SessionFlags, timeoutMsOf } from "../session/session.ts";
-import { knownPeerFrom } from "../session/update-config.ts";
+import { directClient } from "../session/direct-client.ts";
+import type { Session, SessionFlags } from "../session/session.ts";
 
 type ClientSecret = Parameters<Client["putSignInSecret"]>[0];
 
@@ -40,24 +39,4 @@ export async function handOverSecret(
       return (error as Error).message.replace(/\.$/, "");
     throw error;
   }
-}
-
-/** Opens a client that accepts only the gateway's certificate, so that no failover and no load balancer reaches another peer. */
-async function directClient(session: Session, flags: SessionFlags, gateway: Peer): Promise<Client> {
-  const { client, auth, config, cluster } = session;
-  // A token is valid only at the agent that the command calls, and plain HTTP reaches only loopback.
-  const isPlain = client.currentEndpoint().startsWith("http://");
-  const known = [...(cluster?.peers.filter(({ peer_id }) => peer_id === gateway.id) ?? []), ...knownPeerFrom(gateway)];
-  if (gateway.is_local && isPlain) return client;
-  const [first] = known;
-  if (first === undefined || (!gateway.is_local && auth.type !== "credentials"))
-    throw new Failure(EXIT.connection, "CONNECTION", "this command cannot call that agent itself.");
-  const endpoints = [...(gateway.is_local ? [client.currentEndpoint()] : []), ...known.flatMap((one) => one.endpoints)];
-  return openClient({
-    endpoints: [...new Set(endpoints)],
-    auth,
-    trust: pinned(first.tls_fingerprint),
-    timeoutMs: timeoutMsOf(flags, config),
-    acceptTimeoutMs: acceptTimeoutMsOf(flags, config),
-  });
 }

@@ -7,7 +7,7 @@ import { valueOfNetwork } from "../schema/access.ts";
  * @param hadNetwork whether a network was behind the device before this change
  */
 export function deviceNetworkStatements(name: string, value: Omit<Device, "name"> | undefined, hadNetwork: boolean) {
-  const networks = value === undefined ? [] : networksOfDevice({ ...value, name });
+  const networks = value === undefined ? [] : networksOfDevice({ ...value, name, more_networks: undefined });
   const names = new Set([name, ...networks.map((one) => one.name), ...(hadNetwork ? [lanNameOf(name)] : [])]);
   return [...names].map((one) => {
     const subject: Subject = `network:${one}`;

@@ -159,6 +159,8 @@ export const deviceInputSchema = z.strictObject({
   address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
   /** The LAN behind the device. */
   network: ipv4Network.optional(),
+  /** Further networks behind the device. A gateway before 0.7 ignores a device that has them. */
+  more_networks: z.array(ipv4Network).min(1).max(MOST.routes).optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
@@ -180,6 +182,7 @@ const deviceSchema = z.object({
   public_key: z.string(),
   address: z.string(),
   network: z.string().optional(),
+  more_networks: z.array(z.string()).optional(),
   groups: z.array(z.string()),
   expires_at: instant.optional(),
   is_expired: z.boolean(),

@@ -11,6 +11,7 @@ import { matrixOperations } from "./monitoring/matrix.ts";
 import { monitoringOperations } from "./monitoring/operations.ts";
 import { overviewOperations } from "./monitoring/overview.ts";
 import { peerOperations } from "./peer.ts";
+import { importedServerOperations } from "./policy/imported-server.ts";
 import { nameOperations } from "./policy/names.ts";
 import { revocationOperations } from "./policy/revocation.ts";
 import { signInOperations } from "./policy/sign-in.ts";
@@ -26,6 +27,7 @@ export const OPERATIONS = {
   ...serviceOperations,
   ...accessOperations,
   ...failoverOperations,
+  ...importedServerOperations,
   ...nameOperations,
   ...signInOperations,
   ...changeSetOperations,

@@ -38,6 +38,8 @@ export interface Device extends DeviceSettings {
   readonly address: string;
   /** The IPv4 LAN behind the device. */
   readonly network?: string | undefined;
+  /** Further IPv4 networks and addresses behind the device. A peer before 0.7 ignores a device that has them. */
+  readonly more_networks?: readonly string[] | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
   /** Free text for people. It has no effect on traffic. */
@@ -60,6 +62,7 @@ export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
   public_key: restricting(key32),
   address: restricting(matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address")),
   network: restricting(optional(ipv4Network), "adds"),
+  more_networks: restricting(optional(listOf(ipv4Network, MOST.routes, 1)), "adds"),
   groups: restricting(groupsShape),
   expires_at: restricting(optional(instant)),
   routes: SEPARATE,
@@ -138,13 +141,21 @@ export function networksOfDevice({
   peer_id,
   address,
   network,
+  more_networks = [],
   groups,
   person,
 }: Omit<Device, "public_key"> & { readonly person?: Pick<Person, "has_lease"> | undefined }): Network[] {
   const enrolment = person && ({ enrolment: person.has_lease ? "leased" : "lapsed" } as const);
   const shared = { device, peer_ids: [peer_id], groups, masquerade: false, ...enrolment };
   const lan = network === undefined ? [] : [{ ...shared, name: lanNameOf(device), cidr: network }];
-  return [{ ...shared, name: device, cidr: `${address}/32` }, ...lan];
+  // These names are not valid in a rule, which selects such a network by its device or by its CIDR.
+  const more = more_networks.map((cidr, at) => ({ ...shared, name: `${lanNameOf(device)}+${at + 1}`, cidr }));
+  return [{ ...shared, name: device, cidr: `${address}/32` }, ...lan, ...more];
+}
+
+/** Returns the CIDRs of all networks behind a device. */
+export function lansBehind({ network, more_networks = [] }: Pick<Device, "network" | "more_networks">): string[] {
+  return [network ?? [], more_networks].flat();
 }
 
 /** The devices in these policy records, whether they are in force or not. Peers keep a replaced record for 30 days. */

@@ -105,6 +105,8 @@ export const HOST_FAULTS = {
       "the data plane has no network namespace of its own, so it serves no devices: give it CAP_SYS_ADMIN",
     no_key: ({ port }: Facts<"port">) =>
       devicesCannotConnect("the agent has not sent the key for devices: upgrade arctic-agent", port),
+    import_failed: ({ error, port }: Facts<"error" | "port">) =>
+      `devices cannot connect: ${error}. If the imported WireGuard server has UDP port ${port} again, stop and disable it`,
     setup_failed: ({ error, port }: Facts<"error" | "port">) => devicesCannotConnect(error, port),
   },
   module_missing: MISSING_MODULE,

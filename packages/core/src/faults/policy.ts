@@ -120,6 +120,8 @@ export const POLICY_FAULTS = {
       `${gateway} is no longer a member: run arctic peers replace ${gateway}, or arctic devices failover --remove ${gateway}`,
     cannot_share_key: ({ gateway }: Gateway) =>
       `${gateway} cannot share a key for devices: it needs Arctic 0.5, and ${NEEDS_FOR_DEVICES}`,
+    import_not_received: ({ gateway }: Gateway) =>
+      `${gateway} has not received the imported server's port and preshared keys: it needs Arctic 0.7, and a link to a gateway that has them`,
     key_not_received: ({ gateway }: Gateway) =>
       `${gateway} has not received the key yet: its agent and the agent of a gateway with the key must be running`,
   },

@@ -1,6 +1,6 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device, DeviceWithTunnel } from "@arctic/client";
-import { isSuspended } from "@arctic/core/access";
+import { isSuspended, lansBehind } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { deviceDeletion } from "@arctic/planner";
 import { useState } from "preact/hooks";
@@ -52,7 +52,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
             ["Enrolled by", person?.name],
             ["Description", device.description],
             ["Address", device.address],
-            ["Network behind it", device.network],
+            ["Network behind it", lansBehind(device).join(", ") || undefined],
             ["Gateway", nameOf(state.peers, device.peer_id)],
             ["Groups", device.groups.join(", ")],
             person

@@ -95,6 +95,8 @@ const planDevices = z.strictObject({
       sees_mapped: z.literal(true).optional(),
     }),
   ),
+  /** The port of an imported WireGuard server. It replaces the setting device_port. */
+  port: port.optional(),
   /** The range contains most of the devices' addresses, and overlaps no network. */
   range: z.cidrv4().optional(),
   /** The host's networks whose servers see the host's address instead of a device's. */
@@ -215,7 +217,14 @@ const count = z.int().min(0);
  * The agent sends the key for devices each time it connects. The key is not part of the plan, because the plan appears
  * in bug reports.
  */
-export const deviceRequestSchema = z.strictObject({ private_key: tunnelKey.optional() });
+export const deviceRequestSchema = z.strictObject({
+  private_key: tunnelKey.optional(),
+  /** By the device's public key. They belong to `private_key`, and are replaced with it. */
+  preshared_keys: z.record(tunnelKey, tunnelKey).optional(),
+  /** Asks for `is_port_taken`. */
+  check_port: port.optional(),
+});
+export type DeviceRequest = z.infer<typeof deviceRequestSchema>;
 
 const handshakeHistorySchema = z.object({
   /** The history lists every key that has had a handshake since this time. */
@@ -248,6 +257,10 @@ export const deviceReportSchema = z.object({
   expires_matches: z.boolean().optional(),
   /** Whether the plan may have `resolver`. Absent before 0.6. */
   has_resolver: z.boolean().optional(),
+  /** Whether a request may have `preshared_keys` and `check_port`, and the plan's devices `port`. Absent before 0.7. */
+  can_import: z.boolean().optional(),
+  /** Whether a socket other than the devices' interface has the UDP port `check_port`. */
+  is_port_taken: z.boolean().optional(),
   /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),
 });

@@ -6,7 +6,7 @@ import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
-import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, DeviceRequest, NetworkPlan, Observation } from "../contract/plan.ts";
 import { DroppedValues } from "../linux/reading/plausible.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
@@ -33,7 +33,7 @@ export interface DataplaneClient {
   /** This host's faults, each with its code. Refused before 0.4. */
   faults(): Promise<HostFault[]>;
   /** The state of this host's devices. The request may include the host's key for devices. Refused before 0.4. */
-  devices(request: { readonly private_key?: string }): Promise<DeviceReport>;
+  devices(request: DeviceRequest): Promise<DeviceReport>;
   /** Measures the users' traffic for the requested time. Refused before 0.5. */
   top(request: TopRequest): Promise<TopReport>;
   /** Searches the flow log. Refused before 0.5. */

@@ -8,7 +8,7 @@ import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
-import type { DataplaneIdentity, DeviceReport, NetworkPlan, Observation } from "../contract/plan.ts";
+import type { DataplaneIdentity, DeviceReport, DeviceRequest, NetworkPlan, Observation } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../traffic/contract.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
@@ -33,7 +33,7 @@ export interface ControlHandler {
   inspect(withTexts: boolean): Promise<Inspection>;
   repairs(): PathRepair[];
   activity(): ActivityReport;
-  devices(privateKey: string | undefined): Promise<DeviceReport>;
+  devices(request: DeviceRequest): Promise<DeviceReport>;
   faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
   /** Absent if this host cannot run a resolver. */
@@ -147,7 +147,7 @@ async function perform(
     case "faults":
       return { id, result: await dataplane.faults() };
     case "devices":
-      return { id, result: await dataplane.devices(request.params.private_key) };
+      return { id, result: await dataplane.devices(request.params) };
     case "top":
       return dataplane.traffic ? { id, result: await dataplane.traffic.top(request.params) } : refusal(id, NO_METER);
     case "flows":

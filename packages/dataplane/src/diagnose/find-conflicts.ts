@@ -11,6 +11,7 @@ import type { NftGeneration } from "../linux/netlink/nft-generation.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { PegasusServiceCounters } from "../pegasus/contract.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import { devicePortOf } from "../planning/host-info.ts";
 import { type HostLink, isForeignLink } from "../planning/host-links.ts";
 import { findingsFrom } from "./conflict-findings.ts";
 import { readForeignChains } from "./foreign-ruleset.ts";
@@ -94,7 +95,7 @@ export async function findConflicts(
 ): Promise<Finding[]> {
   const { runner, host } = options;
   const services = plan.services.filter((service) => service.refuse === undefined);
-  const devicePort = plan.access?.devices && host.devicePort;
+  const devicePort = devicePortOf(plan, host);
   if (services.length === 0 && devicePort === undefined && desired.resolver === undefined) return [];
   const { links, routes } = withDeviceRoutes(plan, hostInfo, host);
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));

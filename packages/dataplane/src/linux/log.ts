@@ -50,7 +50,16 @@ function createPino({ format, level, write = writeToStdout }: LogOptions, redact
   return pino(settings, { write: (line) => write(format === "json" ? line : textLine(line)) });
 }
 
-const SECRET_NAMES = ["client_secret", "access_token", "authorization", "token", "secret", "secret_key", "private_key"];
+const SECRET_NAMES = [
+  "client_secret",
+  "access_token",
+  "authorization",
+  "token",
+  "secret",
+  "secret_key",
+  "private_key",
+  "preshared_keys",
+];
 
 const writeToStdout = (line: string): void => {
   process.stdout.write(line);

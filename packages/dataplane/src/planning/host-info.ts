@@ -1,7 +1,7 @@
 import type { MissingWireguard } from "@arctic/core/faults";
 import type { Cidr, IpAddress } from "../addresses/cidr.ts";
 import type { ExitReports } from "../contract/exit-report.ts";
-import type { ExitPolicy, PlanService } from "../contract/plan.ts";
+import type { ExitPolicy, NetworkPlan, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { HostLink } from "./host-links.ts";
 import type { PlainHistory } from "./plain/plain-networks.ts";
@@ -119,4 +119,12 @@ export const disableIpv6Path = (link: string): string => `net/ipv6/conf/${link}/
 /** The address families of the kernel. A kernel that was booted with `ipv6.disable=1` has no IPv6 settings. */
 export function familiesOf({ baseSysctl }: HostInfo): readonly (4 | 6)[] {
   return baseSysctl(disableIpv6Path("all")) === undefined ? [4] : [4, 6];
+}
+
+/** The UDP port that devices connect to. Undefined if the host has no devices. */
+export function devicePortOf(
+  { access }: Pick<NetworkPlan, "access">,
+  config: Pick<HostConfig, "devicePort">,
+): number | undefined {
+  return access?.devices && (access.devices.port ?? config.devicePort);
 }

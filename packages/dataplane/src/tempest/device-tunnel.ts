@@ -1,14 +1,17 @@
+import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
 import { DEVICE_TUNNEL_TIMING } from "../base/timing/tempest.ts";
 import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
 import { messageOf } from "../linux/log.ts";
+import { readUdpListeners } from "../linux/reading/udp-listeners.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { HandshakeLog } from "./devices/handshake-log.ts";
 import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
 
 export const DEVICE_KEY_FILE = "device-key.json";
+export const PRESHARED_KEYS_FILE = "device-preshared-keys.json";
 export const DEVICE_ENDPOINTS_FILE = "device-endpoints.json";
 
 /** The longest delay that a timer accepts. */
@@ -35,6 +38,8 @@ export class DeviceTunnel {
   readonly #options: DeviceTunnelOptions;
   readonly #handshakes: HandshakeLog;
   #key: string | undefined;
+  #presharedKeys: Readonly<Record<string, string>> | undefined;
+  #listenPort: number | undefined;
   /** Undefined at startup, when a previous data plane may have left an interface. */
   #state: "up" | "down" | undefined;
   #hasPeers = false;
@@ -49,12 +54,20 @@ export class DeviceTunnel {
     this.#handshakes = new HandshakeLog(options.state);
   }
 
-  /** Stores the private key, base64url. Returns true if the key has changed. */
-  async setKey(key: string): Promise<boolean> {
+  /** Stores the private key and the devices' preshared keys, base64url. Returns true if a key has changed. */
+  async setKey(key: string, presharedKeys: Readonly<Record<string, string>> = {}): Promise<boolean> {
+    const haveChanged = !isDeepStrictEqual(presharedKeys, await this.#storedPresharedKeys());
+    if (haveChanged) await this.#options.state.save(PRESHARED_KEYS_FILE, JSON.stringify(presharedKeys));
+    this.#presharedKeys = presharedKeys;
     await this.#options.state.save(DEVICE_KEY_FILE, JSON.stringify(key));
     const isNew = key !== this.#key;
     this.#key = key;
-    return isNew;
+    return isNew || haveChanged;
+  }
+
+  async #storedPresharedKeys(): Promise<Readonly<Record<string, string>>> {
+    if (this.#presharedKeys !== undefined) return this.#presharedKeys;
+    return (await this.#options.state.recall(PRESHARED_KEYS_FILE, z.record(z.string(), z.string()))) ?? {};
   }
 
   /**
@@ -62,7 +75,8 @@ export class DeviceTunnel {
    * @param haveUplinksChanged whether to contact the devices, so that they roam to the host's current address.
    */
   async follow(devices: PlanDevices | undefined, haveUplinksChanged = false): Promise<void> {
-    const { wireguard, missing, state, port, onDue } = this.#options;
+    const { wireguard, missing, state, onDue } = this.#options;
+    const port = devices?.port ?? this.#options.port;
     const ends = ({ expires_at }: PlanDevices["peers"][number]) => (expires_at ? Date.parse(expires_at) : Infinity);
     const now = Date.now();
     const live = devices?.peers.filter((peer) => ends(peer) > now) ?? [];
@@ -91,21 +105,30 @@ export class DeviceTunnel {
       const mayCall = (isNew || haveUplinksChanged) && devices.is_shared !== true;
       if (mayCall) await wireguard.forgetSources?.();
       const last = mayCall ? await this.#lastEndpoints(status) : undefined;
+      const presharedKeys = await this.#storedPresharedKeys();
       const peers = live.map(
         ({ public_key: publicKey, cidrs }) =>
-          ({ type: "roaming", publicKey, allowedIps: withIpv6(cidrs), lastEndpoint: last?.[publicKey] }) as const,
+          ({
+            type: "roaming",
+            publicKey,
+            presharedKey: presharedKeys[publicKey],
+            allowedIps: withIpv6(cidrs),
+            lastEndpoint: last?.[publicKey],
+          }) as const,
       );
       await wireguard.configure({ privateKey: Buffer.from(this.#key, "base64url"), listenPort: port, peers });
+      this.#listenPort = port;
       this.#state = "up";
       this.#hasPeers = peers.length > 0;
       this.#saver ??= setInterval(() => this.#save(), DEVICE_TUNNEL_TIMING.saveEveryMs).unref();
     } catch (error) {
       this.#state = undefined;
-      this.fault = fault("devices_failed", { cause: "setup_failed", error: messageOf(error), port: String(port) });
+      const cause = devices?.port === undefined ? "setup_failed" : "import_failed";
+      this.fault = fault("devices_failed", { cause, error: messageOf(error), port: String(port) });
     }
   }
 
-  async report(): Promise<DeviceReport> {
+  async report(checkedPort?: number): Promise<DeviceReport> {
     const { wireguard, missing, port } = this.#options;
     const status = this.#state === "up" ? await wireguard?.status() : undefined;
     if (status !== undefined) this.#handshakes.record(status);
@@ -120,9 +143,15 @@ export class DeviceTunnel {
       port,
       missing: missing && faultText(missing),
       has_device_path: true,
+      can_import: true,
+      ...(checkedPort && { is_port_taken: this.#isTaken(checkedPort) }),
       peers,
       history: await this.#handshakes.history(),
     };
+  }
+
+  #isTaken(port: number): boolean {
+    return !(this.#state === "up" && port === this.#listenPort) && readUdpListeners(port).length > 0;
   }
 
   /** Removes the interface, because only a running data plane can lock a device out. */

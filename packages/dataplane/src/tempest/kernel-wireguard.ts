@@ -45,6 +45,10 @@ export function kernelWireguard({ name, runner: onHost, inner }: WireguardPlace)
       const changes = wireguardChanges(await readDevice(), config, planned);
       settled = digest === undefined || changes !== undefined ? undefined : { digest, config };
       if (changes !== undefined) {
+        const secrets = presharedKeysText(changes);
+        // The error leaves out wg's message, which may quote a line of its input.
+        if (secrets !== "" && (await runner.run(["wg", "addconf", name, "/dev/stdin"], secrets)).code !== 0)
+          throw new Error(`wg addconf ${name} could not set the preshared keys`);
         const key = changes.privateKey?.toString("base64");
         const { code, stderr } = await runner.run(["wg", "set", name, ...wgSetArguments(changes)], key);
         if (code !== 0) throw new Error(`wg set ${name} failed with code ${code}: ${stderr.trim() || "no message"}`);
@@ -90,6 +94,16 @@ export function wgSetArguments({ privateKey, listenPort, removed, peers }: Wireg
   ];
 }
 
+/** The input of `wg addconf`, because `wg set` needs a file for each preshared key. It clears these peers' allowed IPs. */
+function presharedKeysText({ peers }: WireguardChanges): string {
+  const sections = peers.map(({ publicKey, presharedKey }) =>
+    presharedKey
+      ? `[Peer]\nPublicKey = ${base64FromKey(publicKey)}\nPresharedKey = ${base64FromKey(presharedKey)}\n`
+      : "",
+  );
+  return sections.join("");
+}
+
 const NONE = "(none)";
 
 /** Parses `wg show NAME dump`: a line for the interface, then one for each peer. Tabs separate the fields. */
@@ -104,9 +118,19 @@ export function deviceFromDump(text: string): WireguardDevice {
 }
 
 function peerFromDump(line: string): DevicePeer {
-  const [publicKey = "", , endpoint, allowedIps = NONE, handshakeAtS, bytesIn, bytesOut, keepaliveS] = line.split("\t");
+  const [
+    publicKey = "",
+    presharedKey = NONE,
+    endpoint,
+    allowedIps = NONE,
+    handshakeAtS,
+    bytesIn,
+    bytesOut,
+    keepaliveS,
+  ] = line.split("\t");
   return {
     publicKey: Buffer.from(publicKey, "base64").toString("base64url"),
+    presharedKey: presharedKey === NONE ? undefined : Buffer.from(presharedKey, "base64").toString("base64url"),
     endpoint: endpoint === NONE ? undefined : endpoint,
     allowedIps: allowedIps === NONE ? [] : allowedIps.split(","),
     ...handshakeOf(Number(handshakeAtS)),

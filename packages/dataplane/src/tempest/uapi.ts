@@ -46,6 +46,8 @@ export function uapiDeviceFrom(lines: readonly string[]): WireguardDevice {
       device.peers.push(peer);
     } else if (key === "listen_port") device.listenPort = Number(value);
     else if (key === "private_key") device.privateKey = value;
+    else if (key === "preshared_key" && /[^0]/.test(value))
+      peer.presharedKey = Buffer.from(value, "hex").toString("base64url");
     else if (key === "allowed_ip") peer.allowedIps.push(value);
     else if (key === "endpoint") peer.endpoint = value;
     else if (key === "rx_bytes") peer.bytesIn = Number(value);
@@ -60,6 +62,7 @@ export function uapiDeviceFrom(lines: readonly string[]): WireguardDevice {
 
 const emptyPeer = (publicKey: string) => ({
   publicKey,
+  presharedKey: undefined as string | undefined,
   allowedIps: [] as string[],
   endpoint: undefined as string | undefined,
   handshakeAt: undefined as number | undefined,
@@ -74,8 +77,9 @@ export function uapiSetRequest({ privateKey, listenPort, removed, peers }: Wireg
     ...(privateKey === undefined ? [] : [`private_key=${privateKey.toString("hex")}`]),
     ...(listenPort === undefined ? [] : [`listen_port=${listenPort}`]),
     ...removed.flatMap((publicKey) => [`public_key=${hexKey(publicKey)}`, "remove=true"]),
-    ...peers.flatMap(({ publicKey, endpoint, keepaliveS, allowedIps }) => [
+    ...peers.flatMap(({ publicKey, endpoint, keepaliveS, allowedIps, presharedKey }) => [
       `public_key=${hexKey(publicKey)}`,
+      ...(presharedKey === undefined ? [] : [`preshared_key=${hexKey(presharedKey)}`]),
       ...(endpoint === undefined ? [] : [`endpoint=${endpoint}`]),
       ...(keepaliveS === undefined ? [] : [`persistent_keepalive_interval=${keepaliveS}`]),
       ...(allowedIps === undefined

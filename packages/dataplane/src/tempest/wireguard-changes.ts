@@ -28,6 +28,7 @@ export interface DevicePeer extends WireguardPeerStatus {
   readonly publicKey: string;
   readonly allowedIps: readonly string[];
   readonly keepaliveS: number;
+  readonly presharedKey?: string | undefined;
 }
 
 /** An undefined field keeps its value. */
@@ -45,7 +46,12 @@ export interface PeerChange {
   readonly endpoint: string | undefined;
   readonly keepaliveS: number | undefined;
   readonly allowedIps: readonly string[] | undefined;
+  /** Base64url. A change with this field also has `allowedIps`. */
+  readonly presharedKey?: string;
 }
+
+/** WireGuard takes a key of zeros for no preshared key. */
+const NO_PRESHARED_KEY = "A".repeat(43);
 
 /**
  * Returns undefined if nothing differs. A peer that has roamed keeps its endpoint until the configuration names another
@@ -113,6 +119,9 @@ function peerChange(
     keepaliveS: keepaliveS === (found?.keepaliveS ?? 0) ? undefined : keepaliveS,
     allowedIps: canonical(allowedIps) === canonical(found?.allowedIps ?? []) ? undefined : allowedIps,
   };
+  const presharedKey = (peer.type === "roaming" && peer.presharedKey) || NO_PRESHARED_KEY;
+  if (presharedKey !== (found?.presharedKey ?? NO_PRESHARED_KEY))
+    return { publicKey: peer.publicKey, ...changed, allowedIps, presharedKey };
   const isSame = found !== undefined && Object.values(changed).every((value) => value === undefined);
   return isSame ? undefined : { publicKey: peer.publicKey, ...changed };
 }

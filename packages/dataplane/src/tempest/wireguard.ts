@@ -62,6 +62,7 @@ export type WireguardPeer =
   | {
       readonly type: "roaming";
       readonly publicKey: string;
+      readonly presharedKey?: string | undefined;
       readonly allowedIps: readonly string[];
       /**
        * `address:port`. WireGuard starts a handshake with this endpoint, triggered by a keepalive that the next

@@ -8,6 +8,7 @@ import {
   gatewaySelector,
   isMappable,
   lanNameOf,
+  lansBehind,
   networksOfDevice,
   overlaps,
   usualRange,
@@ -129,10 +130,10 @@ function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
     const twin = byAddress.get(device.address) ?? byKey.get(device.public_key);
     if (twin !== undefined)
       return `has the ${twin.address === device.address ? "address" : "key"} of ${twin.name}: each needs its own`;
-    const lan = parseCidr(device.network ?? "");
-    if (lan !== undefined && range !== undefined && overlaps(range, lan))
+    const lans = lansBehind(device).flatMap((text) => parseCidr(text) ?? []);
+    if (range !== undefined && lans.some((lan) => overlaps(range, lan)))
       return `has a network that overlaps ${rangeText}, the device range`;
-    if (lan !== undefined && contains(lan, parseCidr(`${device.address}/32`) as Cidr))
+    if (lans.some((lan) => contains(lan, parseCidr(`${device.address}/32`) as Cidr)))
       return "has an address inside its own network: leave the address out";
     const own = networksOfDevice(device);
     if (own.some(({ name }) => networkNames.has(name))) return "has the name of a network: choose another one";

@@ -7,6 +7,7 @@ import {
   contains,
   endOfDevice,
   joinPorts,
+  lansBehind,
   type Network,
   parsePorts,
   type Rule,
@@ -84,8 +85,7 @@ function selectorsInRules(access: Access): ReadonlySet<string> {
 }
 
 function deviceGrants(before: Settings, after: Settings): boolean {
-  const hasLargerLan =
-    after.network !== undefined && (before.network === undefined || !covers(before.network, after.network));
+  const hasLargerLan = lansBehind(after).some((lan) => !lansBehind(before).some((old) => covers(old, lan)));
   return (
     after.public_key !== before.public_key ||
     // A rule may name the new address.

@@ -3,6 +3,7 @@ import { OPERATIONS, TOKEN_PATH } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import { AGENT_VERSION } from "../../host/version.ts";
+import { answerPartner } from "../../peer/partner-server.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
@@ -77,7 +78,10 @@ export function createApi(context: ApiContext): Api {
       const answer = await reply(incoming);
       if (answer !== undefined) writeAnswer(answer, response);
     },
-    answerRelayed: async (from, body) => (await answerHandshakes(context, from, body)) ?? answerRequest(from, body),
+    answerRelayed: async (from, body) =>
+      answerPartner(context.peer(), from, body) ??
+      (await answerHandshakes(context, from, body)) ??
+      answerRequest(from, body),
   };
 }
 

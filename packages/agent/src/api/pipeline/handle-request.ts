@@ -23,6 +23,7 @@ import { deviceDefaultsHandlers } from "../policy/device-files.ts";
 import { deviceStateHandlers } from "../policy/device-states.ts";
 import { deviceHandlers } from "../policy/devices.ts";
 import { failoverHandlers } from "../policy/failovers.ts";
+import { importedServerHandlers } from "../policy/imported-server.ts";
 import { nameHandlers } from "../policy/names.ts";
 import { networkHandlers } from "../policy/networks.ts";
 import { signInHandlers } from "../policy/sign-in.ts";
@@ -75,6 +76,7 @@ const HANDLERS: Handlers = {
   ...deviceDefaultsHandlers,
   ...deviceStateHandlers,
   ...failoverHandlers,
+  ...importedServerHandlers,
   ...nameHandlers,
   ...signInHandlers,
   ...changeSetHandlers,

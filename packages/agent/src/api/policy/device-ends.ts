@@ -2,6 +2,7 @@
 import type { DeviceEnds, DeviceState } from "@arctic/client/schema";
 import { parseAddress } from "@arctic/core";
 import type { AnyDevice, Device } from "@arctic/core/access";
+import { lansBehind } from "@arctic/core/access";
 import { isInCidr, parseCidr } from "@arctic/core/cidr";
 import { knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -26,7 +27,9 @@ export function endAt(peer: LocalPeer, text: string): End {
   const isServed = liveServices(peer)
     .flatMap((record) => bodyOf(record).routes)
     .some(({ source_cidr, dest_cidr }) => isInside(text, source_cidr) || isInside(text, dest_cidr));
-  const device = knownDevicesOf(peer).find((one) => one.address === text || (!isServed && isInside(text, one.network)));
+  const device = knownDevicesOf(peer).find(
+    (one) => one.address === text || (!isServed && lansBehind(one).some((lan) => isInside(text, lan))),
+  );
   return { address: text, device };
 }
 

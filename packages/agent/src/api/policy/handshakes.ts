@@ -2,11 +2,12 @@
  * Asks a gateway about its devices' handshakes, over the link between two members. The query needs no operator's token,
  * so any peer can report on any device. The answer holds only times, not endpoints or traffic.
  */
-import { type PeerId, parseJson, rfc3339FromMs } from "@arctic/core";
+import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
+import { parsedCall } from "../../transport/call-text.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 
@@ -49,7 +50,7 @@ export async function askHandshakes(
 
 /** Answers another agent's handshake query. Returns `undefined` if the text is not such a query. */
 export async function answerHandshakes(context: ApiContext, from: PeerId, text: string): Promise<string | undefined> {
-  const question = parsed(questionSchema, text);
+  const question = parsedCall(questionSchema, text);
   if (question === undefined || context.peer()?.isFollower(from) !== false) return undefined;
   return JSON.stringify(await ownHandshakes(context, question.keys));
 }
@@ -61,7 +62,7 @@ async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string
   const outcome = await peer.call(gateway, JSON.stringify({ question: "handshakes", keys }));
   if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
   // An agent that does not know the query treats it as a malformed relayed request.
-  return parsed(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
+  return parsedCall(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
 }
 
 async function ownHandshakes(context: ApiContext, keys: readonly string[]): Promise<HandshakeAnswer> {
@@ -78,12 +79,4 @@ async function ownHandshakes(context: ApiContext, keys: readonly string[]): Prom
   const { remembersHandshakes } = capabilitiesOfDataplane({ devices: report });
   if (!remembersHandshakes && handshakes.length === 0) return { type: "unknown", cause: "outdated" };
   return { type: "seen", complete_since: report.history?.complete_since ?? rfc3339FromMs(now), handshakes };
-}
-
-function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
-  try {
-    return schema.safeParse(parseJson(text)).data;
-  } catch {
-    return undefined;
-  }
 }

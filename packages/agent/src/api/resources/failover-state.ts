@@ -6,14 +6,21 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { gatewaysAhead } from "../../peer/partner-server.ts";
 
 /** The listed gateways that do not serve devices with the failover's key, and why. */
-export function gatewaysWithoutKey(
-  peer: LocalPeer,
-  { public_key, peer_ids }: Failover,
-): { peer_id: PeerId; fault: Fault }[] {
+export function gatewaysWithoutKey(peer: LocalPeer, failover: Failover): { peer_id: PeerId; fault: Fault }[] {
+  const { public_key, peer_ids } = failover;
+  const isBehind = (id: PeerId) => gatewaysAhead(peer, failover, announcedKeysOf(peer.bodyOf(id))?.imported).length > 0;
   const without = peer_ids.filter((id) => !isMember(peer, id) || !servesWith(peer, id, public_key));
-  return without.map((peer_id) => ({ peer_id, fault: whyWithoutKey(peer, peer_id) }));
+  return peer_ids.flatMap((peer_id) => {
+    if (without.includes(peer_id)) return { peer_id, fault: whyWithoutKey(peer, peer_id) };
+    if (!isBehind(peer_id)) return [];
+    return {
+      peer_id,
+      fault: fault("device_without_failover", { cause: "import_not_received", gateway: peer.nameOf(peer_id) }),
+    };
+  });
 }
 
 function whyWithoutKey(peer: LocalPeer, id: PeerId): Fault {

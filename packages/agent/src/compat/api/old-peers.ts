@@ -73,7 +73,12 @@ export function refusalsOfOldGateways(peer: LocalPeer, { rules }: Access): Chang
       [...from, ...to].some(({ isServer }) => isServer) && "named servers",
       networks.some(({ enrolment }) => enrolment !== undefined) && "people who sign in",
     ].filter(Boolean);
+    const lans = Map.groupBy(
+      new Set(networks.filter(({ name, device = name }) => name !== device)),
+      ({ device }) => device,
+    );
     const unknownTo = (id: PeerId) => [
+      ...([...lans.values()].some(({ length }) => length > 1) ? ["devices with several networks"] : []),
       ...(capabilitiesOf(peer.bodyOf(id)).knowsNames ? [] : unknown),
       ...(to.some(({ isGateway }) => isGateway) || opens.some(({ host }) => host.peer_id === id)
         ? ["rules for gateways"]

@@ -17,6 +17,7 @@ import type { RouteTable } from "../../contract/route-table.ts";
 import type { Tuple } from "../../linux/netlink/conntrack.ts";
 import { STUN_PORT, UPLINK_PROBE_PORT } from "../../planning/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../../planning/host-info.ts";
+import { devicePortOf } from "../../planning/host-info.ts";
 import { connectedNetworksOf } from "../../planning/host-links.ts";
 import { leadsOutward, outwardLinks } from "../../planning/site.ts";
 import { forwardsByItself } from "./forwarding.ts";
@@ -82,7 +83,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
   const routes = [...new Map(all.map((route) => [routeKey(route), route])).values()];
   const destinations = new Prefixes(routes.map(({ destination }) => destination));
   const connected = new Set(connectedNetworksOf(hostInfo.links).map(({ network }) => formatCidr(network)));
-  const devicePorts = table.access?.devices !== undefined && config.devicePort ? [config.devicePort] : [];
+  const devicePort = devicePortOf(table, config);
   return {
     routes,
     foreign,
@@ -92,7 +93,7 @@ export function capturesFrom(plan: NetworkPlan, table: RouteTable, hostInfo: Hos
     exempt: exemptEndpoints(plan, destinations, hostInfo),
     ownPorts: [
       ...portsOf("tcp", [...plan.agent_ports, config.pegasusPort]),
-      ...portsOf("udp", [config.tunnelPort, ...devicePorts, STUN_PORT, UPLINK_PROBE_PORT]),
+      ...portsOf("udp", [config.tunnelPort, ...(devicePort ? [devicePort] : []), STUN_PORT, UPLINK_PROBE_PORT]),
     ],
   };
 }

@@ -4,6 +4,7 @@ import { joinedParts, type TableParts } from "../../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
 import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
 import type { HostConfig, HostInfo } from "../../planning/host-info.ts";
+import { devicePortOf } from "../../planning/host-info.ts";
 import type { Ruleset } from "../../planning/ruleset.ts";
 import type { Captures } from "../routing/captures.ts";
 import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
@@ -47,7 +48,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const { exitPolicy } = inner;
   const lookups = lookupsFrom(captures.routes);
   const portForwards = inner.access?.portForwards ?? [];
-  const devicePort = hasDevices ? (config.devicePort ?? 0) : undefined;
+  const devicePort = hasDevices ? (devicePortOf(table, config) ?? 0) : undefined;
   const devices = hasDevices ? { ownAddress: ownAddresses(table, links, 4)[0] } : undefined;
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
@@ -66,7 +67,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
   if (hasDevices) parts.push(deviceParts({ table, site, links, config }));
-  if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(config));
+  if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
   if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   return staged(parts, config, bystanderExemptions(links));
@@ -102,7 +103,7 @@ const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_O
  * Lets WireGuard answer a device only from the address that the device dialled. When a shared address leaves this host,
  * WireGuard sends from the host's own address. The device would roam to that address and never fail over again.
  */
-function sharedAddressParts({ devicePort = 0 }: HostConfig): TableParts {
+function sharedAddressParts(devicePort = 0): TableParts {
   return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };
 }
 

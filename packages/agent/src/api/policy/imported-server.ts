@@ -1,0 +1,89 @@
+/** Lets this gateway take over the key and the port of an existing WireGuard server, so that its clients keep their files. */
+
+import { isDeepStrictEqual } from "node:util";
+import { MAX_IMPORTED } from "@arctic/client/schema";
+import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
+import { shortNames } from "@arctic/planner";
+import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
+import { settingsFor } from "../../failover/gateway-keys.ts";
+import type { DeviceService } from "../../network/device-files.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { LocalMetadata } from "../../store/store.ts";
+import { Problem } from "../http/problem.ts";
+import type { Call, Handlers } from "../resources/context.ts";
+import { reply } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
+
+export const importedServerHandlers: Pick<
+  Handlers,
+  "checkImportedServer" | "putImportedServer" | "deleteImportedServer"
+> = {
+  checkImportedServer: async (call) => {
+    const is_port_taken = await isPortTaken(call, call.body.port);
+    checkFilesSurvive(call.peer(), call.body);
+    return reply({ is_port_taken });
+  },
+  putImportedServer: async (call) => {
+    const peer = call.peer();
+    const { private_key, port } = call.body;
+    const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
+    if (await isPortTaken(call, port))
+      throw new Problem("CONFLICT", `another program has UDP port ${port}: first stop the old WireGuard interface`);
+    checkFilesSurvive(peer, { public_key, port });
+    const before = settingsFor(public_key, peer.metadata);
+    const entries = Object.entries({ ...before?.preshared_keys, ...call.body.preshared_keys });
+    const preshared_keys = Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== null));
+    if (Object.keys(preshared_keys).length > MAX_IMPORTED)
+      throw new Problem("TOO_LARGE", `a gateway keeps at most ${MAX_IMPORTED} preshared keys`);
+    const is_changed = before?.port !== port || !isDeepStrictEqual(before?.preshared_keys, preshared_keys);
+    const version = Math.max(Math.floor(call.context.clock.now()), (before?.version ?? 0) + 1);
+    if (is_changed) store(peer, { private_key, public_key, port, preshared_keys, version });
+    return reply({ is_changed });
+  },
+  deleteImportedServer: (call) => {
+    const peer = call.peer();
+    if (peer.metadata.imported_server === undefined)
+      throw new Problem("NOT_FOUND", `${peer.nameOf(peer.identity.peerId)} has imported no WireGuard server`);
+    checkFilesSurvive(peer, undefined);
+    store(peer, undefined);
+    return reply(undefined);
+  },
+};
+
+function store(peer: LocalPeer, imported_server: LocalMetadata["imported_server"]): void {
+  peer.storeMetadata({ ...peer.metadata, imported_server });
+  peer.dataplane.changed();
+}
+
+/** Throws Problem if the data plane cannot serve an imported server's clients. */
+async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, port: number): Promise<boolean> {
+  const devices = await askDataplane(call, (dataplane) => dataplane.devices({}));
+  if (devices.missing !== undefined) throw new Problem("CONFLICT", devices.missing);
+  if (!capabilitiesOfDataplane({ devices }).canImport)
+    throw new Problem("CONFLICT", "this gateway's data plane is too old to import a server: upgrade Arctic there");
+  return (await askDataplane(call, (dataplane) => dataplane.devices({ check_port: port }))).is_port_taken === true;
+}
+
+/** Throws Problem if a device or a failover depends on another key or port than the wanted one. */
+function checkFilesSurvive(peer: LocalPeer, wanted: DeviceService | undefined): void {
+  const self = peer.identity.peerId;
+  const gateway = peer.nameOf(self);
+  const failover = failoverOf(peer.policy.failovers, self);
+  const present = (failover === undefined && peer.metadata.imported_server) || peer.devices.service;
+  const hasKey = wanted !== undefined && present?.public_key === wanted.public_key;
+  if (hasKey && present.port === wanted.port) return;
+  const names = peer.policy.allDevices.filter(({ peer_id }) => peer_id === self).map(({ name }) => name);
+  if (names.length > 0) {
+    const why =
+      wanted === undefined ? "still has devices" : `already has devices under another ${hasKey ? "port" : "key"}`;
+    throw new Problem(
+      "CONFLICT",
+      `${gateway} ${why}, and their files would stop working: first delete or move ${shortNames(names)}`,
+    );
+  }
+  if (failover !== undefined)
+    throw new Problem(
+      "CONFLICT",
+      `${gateway} has the key of the failover ${failover.name}: first run arctic devices failover --remove ${gateway}`,
+    );
+}
