@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,6 +38,16 @@ function fileOf(port: number, scale: number): object {
   return { version: "v1", peers, networks: [{ name: "hq", cidr: "10.1.0.0/16", peer: "hq" }], devices, access };
 }
 
+function serverFileOf(clients: number): string {
+  const key = () => randomBytes(32).toString("base64");
+  const peers = Array.from(
+    { length: clients },
+    (_, at) =>
+      `# laptop-${at}\n[Peer]\nPublicKey = ${key()}\nPresharedKey = ${key()}\nAllowedIPs = 10.8.${1 + (at >> 8)}.${at & 255}/32\n`,
+  );
+  return [`[Interface]\nAddress = 10.8.0.1/16\nListenPort = 51820\nPrivateKey = ${key()}\n`, ...peers].join("\n");
+}
+
 function cpuSecondsOf(pid: number | undefined): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8")
     .replace(/^.*\) /, "")
@@ -45,22 +56,23 @@ function cpuSecondsOf(pid: number | undefined): number {
 }
 
 /** Applies a file to an empty cluster with the built CLI and agent. The data plane only receives the plan. */
-async function costOfApply(scale: number): Promise<Cost> {
+async function costOf(command: string, textFor: (port: number) => string): Promise<Cost> {
   const directory = mkdtempSync(join(tmpdir(), "arctic-bench-apply-"));
   const at = (name: string) => join(directory, name);
   const authority = createAuthority();
   const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/16"]));
   dataplane.devicePort = 51_830;
+  dataplane.deviceReport = { can_import: true };
   const agent = await started(at("agent"), authority.rootsPath, { ARCTIC_DATAPLANE_SOCKET: at("dataplane.sock") });
   const env = { PATH: process.env.PATH, ARCTIC_CONFIG: at("config.yaml"), XDG_CACHE_HOME: at("cache") };
   const arctic = (...args: string[]) => promisify(execFile)(ARCTIC, args, { env, maxBuffer: 2 ** 28 });
   try {
     writeFileSync(at("license.json"), JSON.stringify(authority.issue()));
-    writeFileSync(at("cluster.yaml"), JSON.stringify(fileOf(agent.port, scale)));
+    writeFileSync(at("input"), textFor(agent.port));
     await arctic("bootstrap", "--url", agent.url, "--license-file", at("license.json"), "--name", "hq");
     const cpuBefore = cpuSecondsOf(agent.process.pid);
     const startedAt = performance.now();
-    await arctic("compose", "apply", at("cluster.yaml"), "--yes");
+    await arctic(...command.split(" "), at("input"), "--yes");
     return {
       cpuSeconds: cpuSecondsOf(agent.process.pid) - cpuBefore,
       seconds: (performance.now() - startedAt) / 1_000,
@@ -73,20 +85,22 @@ async function costOfApply(scale: number): Promise<Cost> {
   }
 }
 
-async function medianCost(scale: number): Promise<Cost> {
+async function medianCost(...run: Parameters<typeof costOf>): Promise<Cost> {
   const costs: Cost[] = [];
-  for (let round = 0; round < ROUNDS; round += 1) costs.push(await costOfApply(scale));
+  for (let round = 0; round < ROUNDS; round += 1) costs.push(await costOf(...run));
   return {
     cpuSeconds: median(costs.map(({ cpuSeconds }) => cpuSeconds)),
     seconds: median(costs.map(({ seconds }) => seconds)),
   };
 }
 
-const small = await medianCost(1);
-const large = await medianCost(10);
+const small = await medianCost("compose apply", (port) => JSON.stringify(fileOf(port, 1)));
+const large = await medianCost("compose apply", (port) => JSON.stringify(fileOf(port, 10)));
+const imported = await medianCost("devices import", () => serverFileOf(1_000));
 report([
   limited("300 devices and 500 rules: the agent's CPU time", "s", small.cpuSeconds, 5),
   shown("the same: the whole command", "s", small.seconds),
   row("ten times as many: the agent's CPU time", "s", large.cpuSeconds, "a tenth", small.cpuSeconds, { atMost: 12 }),
   shown("the same: the whole command", "s", large.seconds),
+  limited("importing 1,000 WireGuard clients: the whole command", "s", imported.seconds, 10),
 ]);

@@ -22,6 +22,8 @@ export const gatewayPackages = [
   ...trafficPackages,
   "python3",
   "keepalived",
+  "dropbear-bin",
+  "openssh-client",
   "iptables",
   "conntrack",
   "ufw",

@@ -17,6 +17,9 @@ const WAIT_LIMIT_MS = 90_000;
 /** The functions that a page calls, by name. */
 export type Actions = Readonly<Record<string, (sites: Sites) => Promise<unknown>>>;
 
+/** The name of an action that runs without a comment on the page. */
+export const AFTER_EACH_COMMAND = "after each command";
+
 /** Returns the page with this run's output under each command that shows output. Throws if an exit code differs. */
 export async function followPage(sites: Sites, page: string, actions: Actions = {}): Promise<string> {
   /** Maps each value on the page to the value that this run printed in its place. */
@@ -34,7 +37,10 @@ export async function followPage(sites: Sites, page: string, actions: Actions = 
       continue;
     }
     parts.push(page.slice(end, index), "```console\n");
-    for (const step of session.split(/^(?=[\w-]+ # )/m)) parts.push(await runStep(sites, step, realByShown));
+    for (const step of session.split(/^(?=[\w-]+ # )/m)) {
+      parts.push(await runStep(sites, step, realByShown));
+      await actions[AFTER_EACH_COMMAND]?.(sites);
+    }
     parts.push("```");
     end = index + whole.length;
   }

@@ -308,6 +308,10 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
       ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),
+      "meta l4proto { icmp, ipv6-icmp } jump to_networks",
+      ...incoming
+        .flatMap((one) => (one.to !== "internet" && one.to.own !== undefined ? arriving(one) : []))
+        .map(accept),
       "drop",
     ]),
     // The host's own source NAT skips traffic to other sites and to devices, as docs/firewalls.md says.

@@ -31,6 +31,7 @@ export interface ScriptedDataplane {
   flows?: FlowSearch;
   /** The device key and the plan that the agent sent most recently. */
   deviceKey?: string;
+  presharedKeys?: Record<string, string> | undefined;
   plan: NetworkPlan | undefined;
   twins: readonly ProbedMachines[];
   /** Closes the agent's connection, and answers with the given report from then on. */
@@ -64,13 +65,17 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
   const sockets = new Set<Socket>();
   const answer = (
     method: string,
-    params: Pick<ScriptedDataplane, "plan" | "twins"> & LookupRequest & { private_key?: string },
+    params: Pick<ScriptedDataplane, "plan" | "twins"> &
+      LookupRequest & { private_key?: string; preshared_keys?: Record<string, string> },
   ): object | undefined => {
     if (method === "identity") return IDENTITY;
     if (method === "apply") dataplane.plan = params.plan;
     if (method === "apply" || method === "observe") return OBSERVATION;
     if (method === "repairs") return dataplane.report && dataplane.repairs;
-    if (params?.private_key !== undefined) dataplane.deviceKey = params.private_key;
+    if (params?.private_key !== undefined) {
+      dataplane.deviceKey = params.private_key;
+      dataplane.presharedKeys = params.preshared_keys;
+    }
     if (method === "devices" && dataplane.devicePort !== undefined)
       return { port: dataplane.devicePort, peers: [], ...dataplane.deviceReport };
     if (method === "trace") return dataplane.trace;

@@ -158,7 +158,7 @@ function resolverProblem(
   if (isCarried(traffic)) return undefined;
   return [
     "refused",
-    `a gateway refuses it. A gateway's own address needs exit_allow_host there. See arctic access check DEVICE ${resolver} udp/${DNS_PORT}`,
+    `a gateway refuses it. A gateway's own address needs a rule that names it. See arctic access check DEVICE ${resolver} udp/${DNS_PORT}`,
   ];
 }
 

@@ -81,7 +81,16 @@ export function planServerImport(file: ServerFile, { gateway, groups, reinstates
     const device = { type: "device", name, value, if_new: true, reinstate: reinstates } as const;
     return client.isDisabled ? [device, { type: "suspension", name, value: {} }] : [device];
   });
-  return { changes, omissions };
+  // While the old server runs, a network of the gateway can stand for its clients. The devices replace that network.
+  const subnets = file.addresses
+    .map((text) => networkOf(text) as Cidr)
+    .filter(({ family, prefix }) => family === 4 && prefix < 32)
+    .map(formatCidr);
+  const replaced = networks.filter(
+    ({ cidr, peer_ids }) => changes.length > 0 && subnets.includes(cidr) && peer_ids.join() === gateway.id,
+  );
+  const deletions = replaced.map(({ name, etag }) => ({ type: "network", name, value: null, if_match: etag }) as const);
+  return { changes: [...deletions, ...changes], omissions };
 }
 
 /** The client's address is the first host in the server's subnet, even if it is written as `10.8.0.2/24`. */

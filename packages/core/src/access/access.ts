@@ -155,6 +155,12 @@ export class Access {
     return device === undefined && peer_ids.some((id) => !this.hosts.some(({ peer_id }) => peer_id === id));
   }
 
+  /** True if the selector names a peer that has no LAN yet. Its rule can come first, so that no login is interrupted. */
+  awaitsNetwork(selector: string): boolean {
+    const host = this.hosts.find(({ name }) => name === gatewayNamedBy(selector));
+    return host !== undefined && !this.select(ALL).networks.some(({ peer_ids }) => peer_ids.includes(host.peer_id));
+  }
+
   /** Finds the rules that allow a connection between two sites. */
   check(traffic: Traffic): Verdict {
     const isAllowing = ({ from, to, ports }: ResolvedRule) =>
@@ -225,7 +231,7 @@ export class Access {
     if (gateway !== undefined) return { cause: "from_gateway", selector: gateway };
     const mayBeEmpty = (selector: string): boolean =>
       this.select(selector).isGateway
-        ? this.networks.some((network) => this.hasUnknownGateway(network))
+        ? this.awaitsNetwork(selector) || this.networks.some((network) => this.hasUnknownGateway(network))
         : this.#mayBeEmpty.has(selector) || this.#index.named(selector).length > 0;
     const unknown = [...from, ...to].find((one) => this.select(one).addresses.length === 0 && !mayBeEmpty(one));
     if (unknown === ALL) return { cause: "no_networks", selector: unknown };

@@ -114,12 +114,13 @@ function ignoredExpiry(networks: readonly Site[], gateways: Gateways): Fault[] {
   );
 }
 
-/** Reports the names of gateways that no peer has yet. */
+/** Reports the named gateways that have not joined, or have no LAN yet. */
 function awaitedGateways({ to }: ResolvedRule, access: Access): Fault[] {
   return to
     .filter(({ isGateway, addresses }) => isGateway && addresses.length === 0)
     .map(({ selector }) => {
       const gateway = gatewayNamedBy(selector) ?? selector;
+      if (access.awaitsNetwork(selector)) return fault("rule_gateway_closed", { cause: "no_network", gateway });
       const awaited = access.networks.filter((one) => access.hasUnknownGateway(one)).map(({ name }) => name);
       const network = awaited.includes(gateway) ? gateway : (awaited[0] ?? gateway);
       return fault("rule_network_unusable", { cause: "gateway_awaited", network, gateway });

@@ -151,6 +151,8 @@ export const POLICY_FAULTS = {
   rule_gateway_closed: {
     not_opened: ({ gateway, rule }: Gateway & Facts<"rule">) =>
       `it names an address of the gateway ${gateway}, but does not open that host. To open it: arctic access update ${rule} --open-gateways`,
+    no_network: ({ gateway }: Gateway) =>
+      `it reaches ${gateway} only when that peer has a network: see arctic networks add`,
     vetoed: ({ gateway }: Gateway) =>
       `it does not reach the gateway ${gateway}, whose owner has turned such rules off: set ARCTIC_HOST_RULES=on there`,
     outdated: ({ gateway }: Gateway) =>

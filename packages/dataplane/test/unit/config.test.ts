@@ -10,7 +10,7 @@ test("without flags or environment the defaults apply", () => {
     pegasusPort: 61_000,
     capturePort: 61_001,
     workers: 1,
-    exitPolicy: { allowHost: [], allow: [], sources: [] },
+    exitPolicy: { allowHost: [], hostRules: true, allow: [], sources: [] },
     agentSilenceLimitMs: 72 * 3_600_000,
     drainLimitMs: 24 * 3_600_000,
     tunnelKeyLifetimeMs: 30 * 86_400_000,
@@ -39,6 +39,7 @@ test("the host owner's restrictions are parsed", () => {
     {},
   );
   expect(exitPolicy).toEqual({
+    hostRules: true,
     allowHost: [{ cidr: "10.0.0.5/32", protocol: "udp", port: 53 }, { cidr: "fd00::5/128" }],
     allow: ["10.0.0.0/8", "fd00::/8"],
     sources: ["10.1.0.0/16"],

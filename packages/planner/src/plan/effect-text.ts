@@ -15,7 +15,7 @@ export function effectWarnings({
   const byReason = Map.groupBy(outdated_files, ({ reason }) => reason);
   return [
     ...(locked.length === 0 ? [] : [`This locks out ${shortNames(locked)}.`]),
-    ...rerouted.map(({ text, is_cut }) => (is_cut ? `Warning: ${text}.` : `Note: ${text}.`)),
+    ...rerouted.map(({ text, is_cut }) => (is_cut ? `Warning: ${text}` : `Note: ${text}.`)),
     ...broken.map((text) => `Warning: ${text}`),
     ...refusing_gateways.map(
       ({ gateway, rule, reason }) =>

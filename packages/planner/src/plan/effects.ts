@@ -110,8 +110,8 @@ function brokenRules(was: Access, is: Access, after: State): string[] {
       return !selects(lasting, selector);
     });
     if (lost === undefined) return [];
-    const [flaw = `refers to ${lost}, a group without members`] =
-      is.flawOfRule({ ...rule, from: [], to: [lost] }) ?? [];
+    const empty = is.select(lost).isGateway ? "a gateway without a known address" : "a group without members";
+    const [flaw = `refers to ${lost}, ${empty}`] = is.flawOfRule({ ...rule, from: [], to: [lost] }) ?? [];
     return `the rule ${rule.name} then ${flaw}`;
   });
 }

@@ -90,7 +90,11 @@ function takenRoute(takeover: Takeover, access: Access, gateways: Gateways): Rer
   const when = network.peer_ids.every((id) => gateways(id).isAwaited) ? " when its gateway joins" : "";
   const taken = `${subject}. Arctic takes over ${network.name}${when}`;
   if (whole !== undefined)
-    return { gateway, is_cut: false, text: `${taken}, and the rule ${whole.name} replaces that route` };
+    return {
+      gateway,
+      is_cut: false,
+      text: `${taken}, and the rule ${whole.name} replaces that route for clients in ${shortNames(lansOf(peer, access).map(({ name }) => name))}`,
+    };
   const text =
     rules.length > 0
       ? `${taken}, and then carries only what these rules allow: ${shortNames(rules.map(({ name }) => name))}`

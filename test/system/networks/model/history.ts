@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { commandsBetween } from "./commands.ts";
 import {
+  connectedLans,
   deviceLansOf,
   familyOf,
   GATEWAYS,
@@ -12,6 +13,7 @@ import {
   isDevice,
   type Lan,
   lansOf,
+  OWN_NUMBER,
   PORT,
   partOf,
   type Setup,
@@ -22,7 +24,9 @@ import {
   activeGateway,
   BRANCHES,
   EMPTY,
+  gatewaysOf,
   groupOf,
+  hostIn,
   INTERNET,
   isResolved,
   type Network,
@@ -240,6 +244,26 @@ const addRule: Change = (dice, state) => ({
   state: { ...state, rules: [...state.rules, ...ruleFrom(dice, state, freeRuleName(state))] },
 });
 
+/** Adds a rule from all networks, or from a device, to a gateway's own address. */
+const addGatewayRule: Change = (dice, state, setup) => {
+  const addresses = setup.hosts.flatMap(({ name: gateway }) =>
+    state.networks
+      .filter(({ site }) => gatewaysOf(state, site).includes(gateway) && gateway !== state.failure?.gateway)
+      .filter((network) => connectedLans(setup, gateway).some(({ name }) => name === network.name))
+      .map((network) => hostIn(visiblePrefix(network), OWN_NUMBER[gateway])),
+  );
+  if (addresses.length === 0) return { state };
+  const from = state.devices.length > 0 && dice.chance(0.5) ? [dice.pick(state.devices).name] : ["all"];
+  const rule = {
+    name: freeRuleName(state),
+    from,
+    to: [dice.pick(addresses)],
+    ports: dice.pick(PORTS),
+    isProxied: true,
+  };
+  return { state: { ...state, rules: [...state.rules, rule] } };
+};
+
 /** Adds a rule from or to devices. The rule's other side has networks of any site, other devices, or the internet. */
 const addDeviceRule: Change = (dice, state) => {
   if (state.devices.length === 0) return { state };
@@ -359,6 +383,8 @@ const restart: Change = (dice, state, setup) => ({
 });
 
 const DEVICE_CHANGES = [
+  addGatewayRule,
+  addGatewayRule,
   addDeviceRule,
   addDeviceRule,
   addOrDeleteDevice,

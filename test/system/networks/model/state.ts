@@ -3,12 +3,14 @@
  * product's code.
  */
 import {
+  addressIn,
   cidrOf,
   type Family,
   familyOf,
   type Gateway,
   isDevice,
   type Lan,
+  OWN_NUMBER,
   partOf,
   realCidrOf,
   type Site,
@@ -81,6 +83,8 @@ export const EMPTY: State = {
 export interface Selection {
   readonly network: Network;
   readonly isPart: boolean;
+  /** Present if the selection is one of a gateway's own addresses: that address's number. */
+  readonly own?: number;
 }
 
 /** Clients that a rule lets connect to servers at another site. If one end is a device, both may be at one site. */
@@ -120,6 +124,8 @@ export function isGateway(state: State, gateway: Gateway): boolean {
 export function select({ networks, devices }: State, selector: string): Selection[] {
   return [...networks, ...devices].flatMap((network): Selection[] => {
     if (selector === partOf(visiblePrefix(network)) && !isDevice(network)) return [{ network, isPart: true }];
+    const own = Object.values(OWN_NUMBER).find((number) => selector === hostIn(visiblePrefix(network), number));
+    if (own !== undefined && network.device === undefined) return [{ network, isPart: true, own }];
     const isNamed = [network.name, network.device?.name ?? "all", groupOf(network)].includes(selector);
     return isNamed ? [{ network, isPart: false }] : [];
   });
@@ -153,17 +159,22 @@ export const internetClients = (state: State): Selection[] =>
   permissionsOf(state).flatMap(({ from, to }) => (to === "internet" ? [from] : []));
 
 /** The addresses of a selection, as a site sees them. */
-export function cidrAt(site: Site, { network, isPart }: Selection): string {
+export function cidrAt(site: Site, { network, isPart, own }: Selection): string {
   if (isDevice(network)) return realCidrOf(network);
-  return (isPart ? partOf : cidrOf)(network.site === site ? network.real : visiblePrefix(network));
+  const prefix = network.site === site ? network.real : visiblePrefix(network);
+  return own === undefined ? (isPart ? partOf : cidrOf)(prefix) : hostIn(prefix, own);
 }
+
+export const hostIn = (prefix: string, number: number): string =>
+  `${addressIn(prefix, number)}/${familyOf(prefix) === 4 ? 32 : 128}`;
 
 /** The addresses of a selection, as other sites see them. */
 export const visibleCidr = (selection: Selection): string =>
   cidrAt(selection.network.site === "a" ? "b" : "a", selection);
 
 /** Whether a selection contains an address of its own site. */
-export function hasAddress({ network: { real }, isPart }: Selection, address: string): boolean {
+export function hasAddress({ network: { real }, isPart, own }: Selection, address: string): boolean {
+  if (own !== undefined) return address === addressIn(real, own);
   const number = Number.parseInt(address.slice(real.length), familyOf(real) === 6 ? 16 : 10);
   return address.startsWith(real) && (!isPart || (number >= 8 && number < 16));
 }

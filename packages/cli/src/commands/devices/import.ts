@@ -201,6 +201,7 @@ function fieldsOfRow({ line, flags }: DeviceRow, peers: readonly Peer[]): Partia
 }
 
 function changeText(change: PolicyChange): string {
+  if (change.type === "network") return `delete the network ${change.name}, which has the clients' addresses`;
   if (change.type === "suspension") return `suspend ${change.name}, which the file has disabled`;
   const { name, value } = change as { name: string; value: DeviceInput };
   const addresses = [value.address ?? [], lansBehind(value)].flat().join(", ");

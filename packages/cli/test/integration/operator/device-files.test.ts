@@ -77,7 +77,7 @@ test("a resolver on the gateway itself is reported, and so is the end of a resol
   await add("laptop", "--dns 10.1.0.53");
   await said("access allow --name work --from staff --to hq");
   await expect.poll(() => said("devices get laptop")).not.toContain("cannot reach the resolver");
-  expect(await add("phone", "--dns 10.1.0.1")).toContain("exit_allow_host");
+  expect(await add("phone", "--dns 10.1.0.1")).toContain("needs a rule that names it");
   expect(await said("access delete work --yes")).toContain(
     "for laptop, the device cannot reach the resolver 10.1.0.53",
   );

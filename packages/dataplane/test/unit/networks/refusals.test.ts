@@ -120,6 +120,10 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
     atExit(GATEWAY, "10.2.0.9", "10.1.0.1"),
     "refused: the destination 10.1.0.1 is this host itself:",
   ],
+  gateway_not_named: [
+    atExit(GATEWAY, "10.2.0.9", "10.1.0.1", { policy: { hostRules: true } }),
+    "refused: the destination 10.1.0.1 is this host itself, and a rule must name it",
+  ],
   destination_is_twin: [atExit(WITH_TWIN, "10.2.0.9", "10.1.0.2"), "refused: 10.1.0.2 is another gateway"],
   destination_not_allowed: [
     atExit(GATEWAY, "10.2.0.9", "10.1.0.7", { policy: { allow: [FAR] } }),

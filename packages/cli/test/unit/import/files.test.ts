@@ -1,0 +1,75 @@
+import { describe, expect, test } from "vitest";
+import { readDeviceList } from "../../../src/import/device-list.ts";
+import { readServerFile } from "../../../src/import/server-file.ts";
+
+const key = (seed: number) => Buffer.alloc(32, seed).toString("base64");
+const HEAD = `# Our server\n[Interface]\nPrivateKey = ${key(1)}\nListenPort = 51820\n`;
+const body = (seed: number) => `PublicKey = ${key(seed)}\nAllowedIPs = 10.8.0.${seed}/32`;
+
+describe("a server's file", () => {
+  test.each([
+    ["PiVPN", "### begin NAME ###\n[Peer]\nBODY\n### end NAME ###\n"],
+    ["wg-easy", "\n# Client: NAME (0b1c-77)\n[Peer]\nBODY\n"],
+    ["angristan's script", "\n### Client NAME\n[Peer]\nBODY\n"],
+    ["Nyr's script", "# BEGIN_PEER NAME\n[Peer]\nBODY\n# END_PEER NAME\n"],
+    ["wireguard-ui", "\n# ID:    c9\n# Name:    NAME\n# Email:  a@example.com\n[Peer]\nBODY\n"],
+    ["a comment above", "\n# Laptops\n\n# NAME\n[peer]\nBODY\n"],
+    ["a comment beside", "[PEER] # NAME\nBODY\n"],
+    ["a comment inside", "[Peer]\n\t# NAME\nBODY\n"],
+    ["a comment with a key", `# ${key(9)}\n# NAME\n[Peer]\nBODY\n`],
+    ["a former client", `# Name = gone\n#[Peer]\n#PublicKey = ${key(8)}\n# NAME\n[Peer]\nBODY\n`],
+  ])("has its clients' names: %s", (_, form) => {
+    const peers = ["anna", "ben"].map((name, at) => form.replaceAll("NAME", name).replace("BODY", body(at + 2)));
+    expect(readServerFile(HEAD + peers.join("")).clients).toMatchObject([
+      { label: "anna", allowedIps: ["10.8.0.2/32"] },
+      { label: "ben", allowedIps: ["10.8.0.3/32"] },
+    ]);
+  });
+
+  test.each([
+    [HEAD.replace(/Listen.*/, ""), "line 2: [Interface] has no ListenPort"],
+    [HEAD.replace(key(1), key(1).slice(1)), "line 3: PrivateKey is not"],
+    [`${HEAD}${key(1)}`, "line 5: expected"],
+    [`${HEAD}Jc = 4`, "line 5: WireGuard has no setting Jc"],
+    [`${HEAD}[Peer]\n${body(2)}\n${body(3)}`, "line 8: the section has a second PublicKey"],
+    [`${HEAD}[Peer]\n${body(2)}\n[Peer]\n${body(2)}`, "line 8: this peer has the key of the peer in line 5"],
+    [`${HEAD}[Peer]\n${body(2)}, 10.300.0.0/16`, "line 7: AllowedIPs"],
+    [HEAD + "[Peer]\n".repeat(5_001), "more than 5000 devices"],
+  ])("names mistake %# without a secret", (text, message) => {
+    expect(() => readServerFile(text)).toThrow(message);
+    expect(() => readServerFile(text)).not.toThrow(key(1).slice(4, 20));
+  });
+});
+
+describe("a list of devices", () => {
+  test.each([
+    'name,group\nanna,"a,b"\nben',
+    "sep=;\nStaff, March;\n;\nDevice Name;GROUPS;\nAnna;a,b;\n\nBEN;;\n",
+    "group\tname\na,b\tanna\n\tben\n",
+    '# new\n"Name" | "Group"\n anna | a,b\n"ben"|""',
+  ])("reads %j", (text) => {
+    expect(readDeviceList(text).map(({ name, flags }) => [name, flags])).toEqual([
+      ["anna", { group: ["a,b"] }],
+      ["ben", {}],
+    ]);
+  });
+
+  test.each(["anna\nben", "New laptops\n\nanna\n\nben,\n", "Staff\nName\nanna\nben"])(
+    "reads the names in %j",
+    (text) => {
+      expect(readDeviceList(text).map(({ name }) => name)).toEqual(["anna", "ben"]);
+    },
+  );
+
+  test.each([
+    ["anna\n\nAnna", "line 3: anna is also in line 1"],
+    ["anna\nBen Öz", "line 2: the device's name is not a name"],
+    ["name,expirse\nanna,30d", 'line 1: the column "expirse"'],
+    ["anna,staff", "line 1: a cell has no heading"],
+    ['name\nanna\n\n"ben\ncarl', "line 4: a quotation mark"],
+    ["name\n", "no devices"],
+    ["a\n".repeat(5_001), "more than 5000"],
+  ])("names mistake %#", (text, message) => {
+    expect(() => readDeviceList(text)).toThrow(message);
+  });
+});
