@@ -21,6 +21,8 @@ export interface Evidence {
   readonly remote: readonly PeerView[];
   /** The peers whose data plane answers this host, although their agent is down. */
   readonly withoutAgent: readonly string[];
+  /** The peers that were down while this peer still heard from another site. Their failures are their own. */
+  readonly provenDown?: ReadonlySet<PeerId>;
   isMetered(peer: PeerId): boolean;
   readonly now: Millis;
 }
@@ -29,13 +31,27 @@ export interface Evidence {
 const RECONNECT_MS = { ordinary: 15_000, metered: 90_000 } as const;
 const NEXT_REPORT_MS = 15_000;
 
+/** After a restart, a peer counts as down from this long after it was last seen. */
+const LONGEST_SILENCE_MS = 3_600_000;
+
+/** Since when each peer has been reported as down. */
+const downSinceByAgent = new WeakMap<LocalPeer, ReadonlyMap<PeerId, Millis>>();
+
 /** When this peer last found a report's owner down. A newer report is another object. */
 const ownerDownAtMsByReport = new WeakMap<StateReport, number>();
 
 export function presenceOf(peer: LocalPeer): Presence {
   const twins = twinsOf(peer);
+  const remote = peer.otherAgents().filter(({ peerId }) => !twins.has(peerId));
+  const lastContactAt = Math.max(...remote.map(({ lastSeenAt = 0 }) => lastSeenAt));
+  const isAlone = !remote.some(isHeardOf);
+  const downSince = ({ peerId, lastSeenAt = Infinity }: PeerView) =>
+    Math.min(downSinceByAgent.get(peer)?.get(peerId) ?? Infinity, isAlone ? lastSeenAt + LONGEST_SILENCE_MS : Infinity);
   return presenceFrom({
-    remote: peer.otherAgents().filter(({ peerId }) => !twins.has(peerId)),
+    remote,
+    provenDown: new Set(
+      remote.filter((view) => isDown(view) && downSince(view) < lastContactAt).map(({ peerId }) => peerId),
+    ),
     withoutAgent: stateReportOfPeer(peer, peer.identity.peerId)?.without_agent ?? [],
     isMetered: (id) => hasMeteredPath(peer, id),
     now: peer.clock.now(),
@@ -50,7 +66,12 @@ export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport 
 
 /** Marks the reports of the peers that are down. Call it about once a second. */
 export function noteAbsences(peer: LocalPeer): void {
-  for (const view of peer.otherMembers().filter(isDown)) {
+  const down = peer.otherMembers().filter(isDown);
+  const before = downSinceByAgent.get(peer);
+  const unknown = down.length === 0 ? undefined : presenceOf(peer).unknown;
+  const reported = down.filter(({ peerId }) => !unknown?.has(peerId));
+  downSinceByAgent.set(peer, new Map(reported.map(({ peerId }) => [peerId, before?.get(peerId) ?? peer.clock.now()])));
+  for (const view of down) {
     const report = stateReportOfPeer(peer, view.peerId);
     if (report !== undefined) ownerDownAtMsByReport.set(report, peer.clock.elapsedMs());
   }
@@ -69,9 +90,10 @@ export function reportedFaults(peer: LocalPeer, view: PeerView): StateReport["fa
 
 /** Pure. */
 export function presenceFrom(evidence: Evidence): Presence {
-  const { remote, withoutAgent } = evidence;
+  const { withoutAgent, provenDown } = evidence;
+  const remote = evidence.remote.filter(({ peerId }) => !provenDown?.has(peerId));
   const idsOf = (views: readonly PeerView[]) => new Set(views.map(({ peerId }) => peerId));
-  if (remote.some(isHeardOf)) return { isCutOff: false, unknown: idsOf(reconnecting(evidence)) };
+  if (remote.some(isHeardOf)) return { isCutOff: false, unknown: idsOf(reconnecting({ ...evidence, remote })) };
   // The uplink works if a data plane answers. With a single other site, the two failures cannot be told apart.
   if (withoutAgent.length > 0 || remote.length < 2) {
     const isWatched = (view: PeerView) => view.lastHandshakeAt !== undefined || remote.length < 2;

@@ -1,12 +1,15 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
+import { isPeerDown } from "../compose/prepare.ts";
 import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
-import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
+import { configFailure, EXIT, type ExitCode, Failure, messageOf } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
+import { localAccess } from "../session/local-agent.ts";
 import { acceptTimeoutMsOf, checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { savePeers } from "../session/update-config.ts";
 import { table } from "../view/table.ts";
@@ -24,6 +27,7 @@ interface Target {
 interface Answer {
   readonly context: string;
   readonly endpoint: string;
+  readonly peer_id?: string | undefined;
   readonly status: "ok" | "ready" | "not_ready" | "no_answer";
   readonly reason?: string;
   readonly checks?: Readiness["checks"];
@@ -32,7 +36,7 @@ interface Answer {
 export default class Health extends ClusterCommand {
   static override summary = "Check whether agents are running, or with --readyz whether they are ready.";
   static override description =
-    "Asks all agents of the current cluster, or the one at --url. An agent only has to answer at one of its endpoints. The check needs no credentials. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
+    "Asks all agents of the current cluster, or the one at --url. An agent only has to answer at one of its endpoints. A member that this host cannot dial is asked through the others, which needs a credential. Without a configuration, root asks through this host's agent. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
   static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
@@ -44,36 +48,82 @@ export default class Health extends ClusterCommand {
     const { flags } = await this.parse(Health);
     const config = readConfig(configPathOf(flags));
     const timeoutMs = timeoutMsOf(flags, config);
-    const askOne = (agent: Target) => ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config));
+    const askOne = async (agent: Target): Promise<Answer> => ({
+      ...(await ask(agent, flags.readyz, timeoutMs, acceptTimeoutMsOf(flags, config))),
+      peer_id: agent.peerId,
+    });
     const askAll = async (agents: readonly Target[]) => {
       const byPeer = [...Map.groupBy(agents, ({ peerId }) => peerId).values()];
       const all = await Promise.all(byPeer.map((endpoints) => Promise.all(endpoints.map(askOne))));
       return all.flatMap(withoutUnusedEndpoints);
     };
-    const answers = await askAll(agentsToAsk(config, flags, flags["all-contexts"]));
-    const isOnlyFounderKnown = flags.url === undefined && currentCluster(config)?.peers.length === 1;
-    if (isOnlyFounderKnown && answers.every(({ status }) => status !== "no_answer"))
-      answers.push(...(await askAll(await this.#joinedSince(flags, config))));
+    const isLocal =
+      flags.url === undefined && Object.keys(config.clusters).length === 0 && localAccess(flags) !== undefined;
+    const direct = isLocal
+      ? [await askOne(localTarget(flags))]
+      : await askAll(agentsToAsk(config, flags, flags["all-contexts"]));
+    const byContext = [...Map.groupBy(direct, ({ context }) => context).values()];
+    const answers =
+      flags.url === undefined
+        ? (await Promise.all(byContext.map((some) => this.#withMembers(some, flags, config)))).flat()
+        : direct;
     this.print(flags, { agents: answers }, () => answersTable(answers));
     process.exitCode = exitCodeOf(answers);
   }
 
-  /**
-   * Adds the hosts that have joined by ticket to the configuration, and returns them. Returns an empty list if the
-   * agent does not list its peers.
-   */
-  async #joinedSince(flags: GlobalFlags, before: Config): Promise<Target[]> {
-    const known = new Set(currentCluster(before)?.peers.map(({ peer_id }) => peer_id));
+  /** Lets an agent that has answered speak for the members that have not. Without a credential, returns the same answers. */
+  async #withMembers(
+    direct: Answer[],
+    flags: GlobalFlags & { readonly readyz: boolean },
+    config: Config,
+  ): Promise<Answer[]> {
+    const answered = direct.filter(({ status }) => status !== "no_answer");
+    const [first] = answered;
+    if (first === undefined) return direct;
     try {
-      const session = await this.connect(flags);
-      savePeers(session, await session.client.allPeers());
+      const cluster = Object.values(config.clusters).find(({ peers }) =>
+        peers.some(({ peer_id }) => peer_id === first.peer_id),
+      );
+      const session = await this.connect(cluster ? { ...flags, url: first.endpoint } : flags);
+      const peers = await session.client.allPeers();
+      savePeers({ ...session, cluster }, peers);
+      const others = peers.filter(
+        (peer) => isAgent(peer) && !peer.is_local && !answered.some(({ peer_id }) => peer_id === peer.id),
+      );
+      const reports = others.map(async (peer): Promise<Answer> => {
+        const silent = direct.find(({ peer_id }) => peer_id === peer.id);
+        const row = {
+          context: first.context,
+          endpoint: silent?.endpoint ?? `https://${peer.address ?? peer.addresses[0]}`,
+          peer_id: peer.id,
+        };
+        if (isPeerDown(peer)) return silent ?? { ...row, status: "no_answer", reason: `${peer.name} is down` };
+        const reason = `${peer.name}, as the cluster sees it`;
+        // A recovery token is not relayed.
+        if (session.auth.type === "recovery") return { ...row, status: "ok", reason };
+        const member = session.client.viaPeer(peer.id);
+        const asked = member
+          .getPeer(peer.id)
+          .then(
+            async (): Promise<Pick<Answer, "status" | "checks">> =>
+              flags.readyz ? member.getReady() : { status: "ok" as const },
+          );
+        return asked.then(
+          (found) => ({ ...row, ...found, reason }),
+          (error: unknown) => silent ?? { ...row, status: "no_answer", reason: messageOf(error) },
+        );
+      });
+      return [...answered, ...(await Promise.all(reports))];
     } catch (error) {
-      if (!(failureFromClient(error) instanceof Failure)) throw error;
+      if (failureFromClient(error) instanceof Failure) return direct;
+      throw error;
     }
-    const cluster = currentCluster(readConfig(configPathOf(flags)));
-    const peers = cluster?.peers.filter(({ peer_id }) => !known.has(peer_id)) ?? [];
-    return cluster === undefined ? [] : targetsOf({ ...cluster, peers }, flags);
   }
+}
+
+function localTarget(flags: GlobalFlags): Target {
+  const { url = "", tlsFingerprint = "" } = localAccess(flags) ?? {};
+  return { context: "this host", endpoint: url, trust: pinned(tlsFingerprint) };
 }
 
 function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Target[] {

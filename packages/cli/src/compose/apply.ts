@@ -25,7 +25,7 @@ import {
   serviceChange,
 } from "./plan.ts";
 import { type AccessStep, isAccessStep, planAccess } from "./policy/plan.ts";
-import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
+import { type Access, addressOf, type Hub, isKnownIn, isPeerDown, type Prepared } from "./prepare.ts";
 import { elapsedText, stepText } from "./step-text.ts";
 
 export interface ApplyOptions {
@@ -270,8 +270,8 @@ class PlanRunner {
       const peer = members.find((candidate) => candidate.id === id);
       // Skip internal peers, which accept relayed changes but do not answer queries.
       if (peer?.api_access === "internal" && name !== this.#hub?.name) return [];
-      if (peer === undefined || (this.#options.isIgnoringUnreachable && peer.state === "unreachable")) return [];
-      if (peer.state === "unreachable" && this.#prepared.probes.get(name)?.type === "silent") this.#down.add(name);
+      if (peer === undefined || (this.#options.isIgnoringUnreachable && isPeerDown(peer))) return [];
+      if (isPeerDown(peer) && this.#prepared.probes.get(name)?.type === "silent") this.#down.add(name);
       if (this.#down.has(name) || this.#unchecked.has(name)) return [];
       try {
         return (await ask(this.#clientFor(name, peer))).map((text) => `${name}: ${text}`);
@@ -282,6 +282,8 @@ class PlanRunner {
           this.#unchecked.add(name);
           return [];
         }
+        // The hub may be too old to forward a request to a member that it cannot dial.
+        if (isUnreachable(error) && peer.state === "unreachable") this.#down.add(name);
         if (error instanceof ConnectionError || error instanceof ApiError) return [`${name}: ${error.message}`];
         throw error;
       }

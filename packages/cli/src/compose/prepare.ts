@@ -164,6 +164,11 @@ export interface Access {
 async function probePeers(compose: Compose, access: Access): Promise<Map<string, Probe>> {
   const known = new Set(access.store.clusters().flatMap(endpointsOf));
   const probes = compose.peers.map(async ({ name, address }): Promise<[string, Probe]> => {
+    if (compose.peers.some((other) => other.address === address && other.name !== name))
+      return [
+        name,
+        { type: "silent", reason: "another peer has the same address, so this one must join with a ticket" },
+      ];
     // Use a short timeout for a known member: if its agent hangs, other members can report on it. A new host must
     // answer itself.
     const isReplaceable = access.url !== undefined || (known.has(address) && compose.peers.length > 1);
@@ -336,7 +341,7 @@ function observedPeer(name: string, address: string, seen: Probe | undefined, me
       const found = named.length === 1 ? named : live.filter((peer) => hasAddress(peer, address));
       const [member] = found;
       if (member !== undefined && found.length === 1)
-        return { type: "member", peer: member, isDown: member.state === "unreachable" };
+        return { type: "member", peer: member, isDown: isPeerDown(member) };
       return { type: "unreachable", reason: seen?.reason ?? "no answer" };
     }
   }
@@ -371,4 +376,9 @@ export function accessFrom(
     timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
     acceptTimeoutMs: acceptTimeoutMsOf(flags, readConfig(configPath)),
   };
+}
+
+/** A member that the answering peer cannot dial is not down while another member reaches it. */
+export function isPeerDown({ is_down, is_agent_down, state }: Peer): boolean {
+  return is_agent_down === true || (is_down ?? state === "unreachable");
 }

@@ -167,10 +167,13 @@ function referenceIssues(compose: Compose): Issue[] {
       path: ["peers", index, "name"],
       message: "is used twice",
     })),
-    ...repeated(compose.peers.map((peer) => peer.address)).map((index) => ({
-      path: ["peers", index, "address"],
-      message: "is used twice",
-    })),
+    // Branches behind NAT can have the same private address. An export gives them `addresses`.
+    ...repeated(compose.peers.map((peer, at) => (peer.addresses === undefined ? peer.address : String(at)))).map(
+      (index) => ({
+        path: ["peers", index, "address"],
+        message: "is used twice",
+      }),
+    ),
     ...(["networks", "failovers", "devices", "names", "domains", "access", "services"] as const).flatMap((section) =>
       repeated(compose[section]?.map(({ name }) => name) ?? []).map((index) => ({
         path: [section, index, "name"],

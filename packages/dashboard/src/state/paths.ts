@@ -13,7 +13,7 @@ export type Path = Link & { readonly reporter_id: string };
  */
 const PREFERRED: readonly Link["condition"][] = ["lossy", "busy", "idle", "broken", undefined];
 
-/** One path for each pair of sites. */
+/** One path for each pair of sites, unless the two neither have nor need a path. */
 export function pathsIn({ reportByPeer }: Pick<State, "reportByPeer">): Path[] {
   const pathByEnds = new Map<string, Path>();
   for (const { peer_id: reporter_id, links } of reportByPeer.values()) {
@@ -24,7 +24,7 @@ export function pathsIn({ reportByPeer }: Pick<State, "reportByPeer">): Path[] {
         pathByEnds.set(ends, { ...link, reporter_id });
     }
   }
-  return [...pathByEnds.values()];
+  return [...pathByEnds.values()].filter(({ state, condition }) => condition !== undefined || state !== "unreachable");
 }
 
 /** Returns the combined rate of both directions, in bits per second. */

@@ -12,6 +12,7 @@ import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/
 import { Problem, problemFromError } from "../http/problem.ts";
 import type { StaticFile } from "../http/static-files.ts";
 import { answerHandshakes } from "../policy/handshakes.ts";
+import { answerForwarded } from "../relaying/forwarding.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import { SeenRecords } from "../relaying/seen-records.ts";
 import type { ApiContext } from "../resources/context.ts";
@@ -80,6 +81,7 @@ export function createApi(context: ApiContext): Api {
     },
     answerRelayed: async (from, body) =>
       answerPartner(context.peer(), from, body) ??
+      (await answerForwarded(context.peer(), from, body)) ??
       (await answerHandshakes(context, from, body)) ??
       answerRequest(from, body),
   };

@@ -8,6 +8,7 @@ import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { parsedCall } from "../../transport/call-text.ts";
+import { callMember } from "../relaying/forwarding.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 
@@ -59,7 +60,7 @@ async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string
   const view = peer.node.peers.get(gateway);
   if (view === undefined || !peer.node.peers.isMember(gateway) || isDown(view))
     return { type: "unknown", cause: "gateway_down" };
-  const outcome = await peer.call(gateway, JSON.stringify({ question: "handshakes", keys }));
+  const outcome = await callMember(peer, gateway, JSON.stringify({ question: "handshakes", keys }));
   if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
   // An agent that does not know the query treats it as a malformed relayed request.
   return parsedCall(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };

@@ -1,10 +1,10 @@
-import { isId, LIMITS, type PeerId, parseJson } from "@arctic/core";
+import { isId, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
-import { systemClock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Conditions } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
+import { callMember } from "./forwarding.ts";
 import { SEEN_HEADER, seenIn } from "./seen-records.ts";
 
 /** An operator's request on its way to another peer. */
@@ -63,29 +63,12 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
   if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
   if (peer.isFollower(to))
     throw new Problem("INVALID_REQUEST", `${peer.nameOf(to)} is a follower: it runs no agent, and takes no requests`);
-  if (await staysUnlinked(peer, to)) throw unreachable(to);
-  const outcome = await peer.call(to, JSON.stringify({ format: 1, ...request }));
+  const outcome = await callMember(peer, to, JSON.stringify({ format: 1, ...request }));
   if (outcome.type === "answered") return answerFrom(to, request, outcome.body);
   if (outcome.wasSent) {
     throw unknownOutcome(request, `the request was sent to ${to}, and no answer came`);
   }
   throw unreachable(to);
-}
-
-const LINK_WAIT_MS = 700;
-
-/**
- * Dials a peer that should be linked, or that was unreachable, and returns true if it is still not connected after a
- * short wait. An empty call starts the dial, because the real request would stay queued and could be carried out after
- * its caller was told that it failed.
- */
-async function staysUnlinked(peer: LocalPeer, to: PeerId): Promise<boolean> {
-  const reachability = peer.node.peers.get(to)?.reachability;
-  if (reachability === "connected") return false;
-  // In a large cluster, most peers are dialled only when they are needed.
-  if (reachability === "idle" && peer.otherMembers().length >= LIMITS.fullMeshPeers) return false;
-  await Promise.race([peer.call(to, "{}"), new Promise<void>((resolve) => systemClock.after(LINK_WAIT_MS, resolve))]);
-  return peer.node.peers.get(to)?.reachability !== "connected";
 }
 
 function unreachable(to: PeerId): Problem {

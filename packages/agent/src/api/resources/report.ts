@@ -86,6 +86,9 @@ export function linksOf(peer: LocalPeer): Report["links"] {
 function conditionOf({ dataplane }: LocalPeer, view: PeerView): Report["links"][number]["condition"] {
   const { rate_sent_bps, rate_received_bps } = dataplane.trafficTo(view.peerId);
   const isUnreached = view.reachability === "unreachable" && dataplane.pathTo(view.peerId).path === undefined;
+  // Two branches behind NAT have no path until a rule or a service needs one.
+  if (isUnreached && !isDown(view) && !dataplane.planned.some(({ peer_id }) => peer_id === view.peerId))
+    return undefined;
   if (rate_received_bps === 0 && (isDown(view) || isUnreached)) return "broken";
   if (dataplane.lossTo(view.peerId)?.overPercent !== undefined) return "lossy";
   return rate_sent_bps + rate_received_bps > 0 ? "busy" : "idle";
