@@ -17,6 +17,7 @@ const FILES_WITH_MESSAGES = [
   "packages/cli/src/commands/cluster/upgrade.ts",
   "packages/cli/src/commands/services/approve.ts",
   "packages/cli/src/devices/view.ts",
+  "packages/cli/src/ticket/succession.ts",
   "packages/client/src/portable/issued-file.ts",
   "packages/client/src/portable/traffic/gateway-poll.ts",
   "packages/client/src/schema/cluster.ts",

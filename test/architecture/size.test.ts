@@ -26,9 +26,9 @@ describe("in a browser", () => {
     expect(bytes).toBeLessThanOrEqual(16_000);
     expect(inputs.filter((path) => path.includes("/zod/"))).toEqual([]);
   });
-  it("all of core is at most 50 kB", async () => {
+  it("all of core is at most 64 kB", async () => {
     const { bytes } = await bundled("core/src/index");
-    expect(bytes).toBeLessThanOrEqual(50_000);
+    expect(bytes).toBeLessThanOrEqual(64_000);
   });
   it("a team is at most 96 kB, with its host, core and the channel", async () => {
     const { bytes } = await bundled("team/src/browser");

@@ -27,6 +27,9 @@ export class Hosts {
     const site = this.#random.pick(cluster.running) as Site;
     const dead = this.#random.pick(cluster.sites.filter((other) => other !== site)) as Site;
     const oldId = dead.peerId;
+    // A successor has no ticket, and waits for the members that used to dial the dead host.
+    const isSuccession = cluster.running.includes(dead) && this.#random.pick([true, false]);
+    if (isSuccession) await site.client.dialMember({ address: dead.address });
     await cluster.stop([dead]);
     rmSync(dead.stateDir, { recursive: true });
     this.#steps.forget(dead);
@@ -35,12 +38,7 @@ export class Hosts {
     // The command relays a request to the new host, and its token is valid for only a minute.
     dead.skewMs = site.skewMs;
     await dead.start();
-    const { ticket } = await this.#run(site, "peers invite");
-    const join = `join ${ticket} --name ${dead.name} --recovery-token-file ${dead.name}/recovery.token`;
-    requireSuccess(await cluster.run(CARETAKER, dead, join, `https://${dead.address}`));
-    await cluster.waitUntilAnnounced(site, dead);
-    await cluster.converge();
-    await this.#moveSubjects(site, oldId, dead);
+    await (isSuccession ? this.#succeed(site, oldId, dead) : this.#joinByTicket(site, oldId, dead));
     if (cluster.running.length < cluster.sites.length) {
       this.#steps.log.push("all sites are connected");
       await cluster.start(cluster.sites);
@@ -51,9 +49,35 @@ export class Hosts {
     await this.#steps.judge.checkSites();
   }
 
+  async #joinByTicket(site: Site, oldId: Site["peerId"], heir: Site): Promise<void> {
+    const cluster = this.#cluster;
+    const { ticket } = await this.#run(site, "peers invite");
+    const join = `join ${ticket} --name ${heir.name} --recovery-token-file ${heir.name}/recovery.token`;
+    requireSuccess(await cluster.run(CARETAKER, heir, join, `https://${heir.address}`));
+    await cluster.waitUntilAnnounced(site, heir);
+    await cluster.converge();
+    await this.#moveSubjects(site, oldId, heir);
+  }
+
+  async #succeed(site: Site, oldId: Site["peerId"], heir: Site): Promise<void> {
+    const cluster = this.#cluster;
+    const moving = await subjectsAt(site.client, oldId);
+    const line = `peers replace ${oldId} --recovery-token-file ${heir.name}/recovery.token`;
+    this.#steps.log.push(`${CARETAKER} at the new ${heir.name}: arctic ${line}`);
+    requireSuccess(
+      await cluster.run(cluster.copyConfig(CARETAKER, "successor"), heir, line, `https://${heir.address}`),
+    );
+    await cluster.waitUntilAnnounced(site, heir);
+    await this.#judgeMove(site, moving);
+  }
+
   async #moveSubjects(site: Site, oldId: Site["peerId"], heir: Site): Promise<void> {
     const moving = await subjectsAt(site.client, oldId);
     await this.#run(site, `peers replace ${oldId} --with ${heir.peerId}`);
+    await this.#judgeMove(site, moving);
+  }
+
+  async #judgeMove(site: Site, moving: Awaited<ReturnType<typeof subjectsAt>>): Promise<void> {
     this.#steps.judge.moved(moving, CARETAKER);
     await this.#cluster.converge();
     await this.#steps.judge.checkCommand(site, new Map());

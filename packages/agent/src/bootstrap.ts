@@ -100,12 +100,24 @@ export function bootstrapPeer(
  */
 export function joinPeer(parts: BootstrapParts, license: License, request: Join, now: Millis): Omit<NewPeer, "reply"> {
   const identity = invitedIdentity(parts.crypto, request);
-  const metadata = { ...metadataOf(identity, license, request.cluster_id, now), license_root: request.license_root };
+  const { license_root, succession } = request;
+  // A successor announces the name or the forwarded address under which the members have found it.
+  const addresses = succession && !parts.addresses.includes(request.address) ? [request.address] : undefined;
+  const metadata = {
+    ...metadataOf(identity, license, request.cluster_id, now),
+    license_root,
+    ...(succession && { succession }),
+    ...(addresses && { announced_addresses: addresses }),
+  };
   const decisions = request.records as unknown as readonly SignedRecord[];
-  const records = memberRecords(parts, { identity, license, metadata, decisions, request }, now);
+  const records = memberRecords(
+    parts,
+    { identity, license, metadata, decisions, request: { ...request, addresses } },
+    now,
+  );
   // Remember the address that worked from this host. The addresses that the member announces may not work.
   const inviter = { peer: request.invited_by, provenAddresses: [request.address], reachability: "idle" as const };
-  commitPeer(parts, identity, { records, metadata, license, book: [inviter] });
+  commitPeer(parts, identity, { records, metadata, license, book: succession ? [] : [inviter] });
   return { identity, metadata };
 }
 

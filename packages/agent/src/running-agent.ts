@@ -20,6 +20,7 @@ import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
 import { createApi } from "./api/pipeline/app.ts";
+import { searchForSuccessors } from "./api/succession/search.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
 import { ownPrivileges, postureOf } from "./config/posture.ts";
@@ -144,7 +145,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       ...dependencies,
       identity,
       metadata,
-      roots: rootsWith(metadata.license_root),
+      roots: configuredRoots,
       store,
       transport,
       heartbeatEveryMs: fixed.heartbeatEveryMs,
@@ -168,6 +169,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     integrityScan = new IntegrityScan({ node: peer.node, crypto: given.crypto, clock, log });
     recordHistory(peer, history, dependencies);
     const updateReport = reportStates(peer, dependencies, tickets);
+    searchForSuccessors(peer, dependencies);
     followPartners(peer, log);
     notifier.onFailureChange = updateReport;
     signIn.onFaultsChange = updateReport;

@@ -1,4 +1,4 @@
-/** The client's methods for merging two clusters. `arctic cluster merge` shows the order in which to call them. */
+/** The client's methods that move hosts into a cluster. `arctic cluster merge` and `arctic peers replace` show their order. */
 import { admitPeer, type Decider, type PeerId, type SignedRecord } from "@arctic/core";
 import type { Parts } from "./http/session.ts";
 import type { BodyOf, OperationName, ReplyOf } from "./schema/operations.ts";
@@ -22,5 +22,13 @@ export function mergeMethods(call: Call, decided: Decided) {
     checkMove: (body: BodyOf<"checkMove">) => call("checkMove", { body }),
     /** Moves the peer into an older cluster. If the request is relayed, the peer's links close before it can answer. */
     move: (body: BodyOf<"move">) => call("move", { body }),
+    /** Makes the peer dial a member whose address has changed. */
+    dialMember: (body: BodyOf<"dialMember">) => call("dialMember", { body }),
+    /** On a new host: shows the claim for a minute, and returns the members' answers so far. */
+    claimSuccession: (body: BodyOf<"claimSuccession">) => call("claimSuccession", { body }),
+    /** Returns the host's claim to replace a member. The caller must verify it. */
+    getSuccession: () => call("getSuccession"),
+    /** Answers a verified claim. Only a member's agent can sign the body. */
+    handOver: (body: BodyOf<"handOver">) => call("handOver", { body }),
   };
 }

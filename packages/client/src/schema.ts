@@ -24,6 +24,7 @@ export { MAX_IMPORTED } from "./schema/policy/imported-server.ts";
 export * from "./schema/policy/names.ts";
 export * from "./schema/policy/revocation.ts";
 export * from "./schema/policy/sign-in.ts";
+export { type HandOver, type SuccessionClaim, successionClaimSchema } from "./schema/policy/succession.ts";
 export * from "./schema/report.ts";
 export * from "./schema/service.ts";
 export * from "./schema/service-body.ts";

@@ -1,5 +1,6 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
+export { NOT_PUBLIC } from "./access/access.ts";
 export { DEFAULTS_FIELDS } from "./access/devices.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns/readers.ts";
 export { DNS_LIMITS, isDnsName } from "./access/dns/resources.ts";
@@ -26,8 +27,10 @@ export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
 export { isResumingBatch } from "./compat/old-suspensions.ts";
+export { signObject } from "./crypto/signed.ts";
 export { operatorsOf } from "./license/license.ts";
 export { VERSION_PER_MS } from "./registry/record.ts";
 export { signConsent } from "./trust/consent.ts";
 export { authorityAfter, lostByRenewal, type TrustChange } from "./trust/recovery.ts";
 export { revokeKeepingRemovals } from "./trust/sign-decision.ts";
+export { isClaimValid, isHandOverValid, isSignedWith } from "./trust/succession.ts";

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Actions, followPage, wordsOf } from "./follow-page.ts";
+import type { Layout } from "./sites.ts";
 import { makeSites, type Sites } from "./sites.ts";
 
 /** To write the output into the pages: `ARCTIC_RECORD=1 npm test -- test/system/manual` */
@@ -13,10 +14,10 @@ type Page = readonly [name: string, checked: "output" | "exit codes"];
 const PAGE_LIMIT_MS = 600_000;
 
 /** Defines a test for each page, on fresh hosts. Each page continues with the cluster that the previous page left. */
-export function testPages(pages: readonly Page[], actions?: Actions): void {
+export function testPages(pages: readonly Page[], actions?: Actions, layout?: Layout): void {
   let sites: Sites;
   beforeAll(async () => {
-    sites = await makeSites();
+    sites = await makeSites(layout);
   });
   afterAll(() => sites?.destroy());
 
@@ -25,7 +26,7 @@ export function testPages(pages: readonly Page[], actions?: Actions): void {
     const page = readFileSync(path, "utf8");
     const seen = await followPage(sites, page, actions);
     expect(seen).toContain("```console");
-    if (isRecording) writeFileSync(path, seen);
+    if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);
     else if (checked === "output") expect(wordsOf(seen)).toBe(wordsOf(page));
   });
 }

@@ -17,6 +17,8 @@ import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 const LANS = { "site-a": "client", "site-b": "server", "site-c": "printer" } as const;
 const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 9, phone: 10 } as const;
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
+const BRANCHES = ["site-b", "site-c", "new-host"];
+const routerOf = (branch: string): string => `${branch}-nat`;
 const RUNS_ARCTIC = /^site-|^new-host$/;
 
 /**
@@ -44,11 +46,14 @@ ${startScript("arctic-agent", "agent.listening")}
 `;
 
 /** Returns a script that starts a program, and ends when the program has logged `isReady`. */
-function startScript(program: string, isReady: string): string {
+export function startScript(program: string, isReady: string): string {
   const log = `/run/${program}.log`;
   return `${program} >${log} 2>&1 & echo $! >/run/${program}.pid
 until grep -qs ${isReady} ${log}; do kill -0 $! || { cat ${log}; exit 1; }; sleep 0.1; done`;
 }
+
+/** With "nat", each host but site-a is behind a NAT router of its own, and all have the same private address. */
+export type Layout = "public" | "nat";
 
 export interface Ran {
   readonly code: number;
@@ -64,8 +69,9 @@ export interface Sites {
   destroy(): Promise<void>;
 }
 
-export async function makeSites(): Promise<Sites> {
-  const world = await makeHosts(MACHINES);
+export async function makeSites(layout: Layout = "public"): Promise<Sites> {
+  const hidden = layout === "public" ? [] : BRANCHES;
+  const world = await makeHosts([...MACHINES, ...hidden.map(routerOf)]);
   const shells = new Map<string, Promise<Shell>>();
   const run = async (machine: string, line: string): Promise<Ran> => {
     if (!MACHINES.includes(machine)) throw new Error(`there is no machine ${machine}, only ${MACHINES.join(", ")}`);
@@ -85,7 +91,7 @@ export async function makeSites(): Promise<Sites> {
     for (const name of ["arctic", "arctic-agent", "arctic-dataplane"] as const) launcher(`${world.folder}/bin`, name);
     writeFileSync(`${world.folder}/bin/resolvconf`, RESOLVCONF, { mode: 0o755 });
     writeFileSync(`${world.folder}/bin/systemctl`, SYSTEMCTL, { mode: 0o755 });
-    await wire(world);
+    await wire(world, hidden);
     await world.file("index.html", "Hello from site B\n");
     world.start("server", "busybox", "httpd", "-f", "-h", world.folder);
   } catch (error) {
@@ -95,7 +101,7 @@ export async function makeSites(): Promise<Sites> {
   return { run, programOn, destroy: world.destroy };
 }
 
-async function wire(world: World<string>): Promise<void> {
+async function wire(world: World<string>, hidden: readonly string[]): Promise<void> {
   const shell = (machine: string, script: string) => world.inside(machine, "sh", "-ec", `ip link set lo up; ${script}`);
   const cable = (link: string, machine: string, end: string) =>
     `ip link add ${link} up type veth peer name ${end} netns ${world.name(machine)}`;
@@ -103,8 +109,16 @@ async function wire(world: World<string>): Promise<void> {
     `ip link set ${link} up; ip address add ${address}/24 dev ${link}; ip route add default via ${gateway}`;
   await shell("internet", "ip link add br0 up type bridge; ip address add 203.0.113.254/24 dev br0");
   for (const [machine, number] of Object.entries(UPLINKS)) {
-    await shell("internet", `${cable(machine, machine, "wan0")}; ip link set ${machine} master br0`);
-    await shell(machine, connect("wan0", `203.0.113.${number}`, "203.0.113.254"));
+    const edge = hidden.includes(machine) ? routerOf(machine) : machine;
+    await shell("internet", `${cable(machine, edge, "wan0")}; ip link set ${machine} master br0`);
+    await shell(edge, connect("wan0", `203.0.113.${number}`, "203.0.113.254"));
+    if (edge === machine) continue;
+    await shell(
+      edge,
+      `${cable("lan0", machine, "wan0")}; ip address add 192.168.178.1/24 dev lan0; sysctl -qw net.ipv4.ip_forward=1
+      nft 'add table ip nat; add chain ip nat out { type nat hook postrouting priority srcnat; }; add rule ip nat out oifname wan0 masquerade'`,
+    );
+    await shell(machine, connect("wan0", "192.168.178.2", "192.168.178.1"));
   }
   for (const [index, [gateway, machine]] of Object.entries(LANS).entries()) {
     const lan = `192.168.${index + 1}`;

@@ -8,7 +8,7 @@ import {
   type LicenseRoot,
   type Now,
 } from "@arctic/core";
-import type { Snapshot } from "../store/store.ts";
+import type { LocalMetadata, Snapshot } from "../store/store.ts";
 import { REPORT_KINDS } from "./gateway-record.ts";
 
 export interface NodeOptions {
@@ -27,7 +27,7 @@ export function createNode(options: NodeOptions, stored: Snapshot, startedAt: No
   return createClusterNode({
     crypto,
     identity,
-    roots,
+    roots: rootsOf(roots, metadata),
     license,
     bootId: base64urlFromBytes(crypto.randomBytes(16)),
     stored,
@@ -39,4 +39,12 @@ export function createNode(options: NodeOptions, stored: Snapshot, startedAt: No
       : { open: { until: metadata.open_until, ...(acceptKey === undefined ? {} : { acceptKey }) } }),
     startedAt,
   });
+}
+
+/** Returns the configured roots, and the roots that the peer has stored. */
+export function rootsOf(
+  configured: readonly LicenseRoot[],
+  { license_root, next_license_root }: LocalMetadata,
+): LicenseRoot[] {
+  return [...configured, ...[license_root ?? [], next_license_root ?? []].flat()];
 }

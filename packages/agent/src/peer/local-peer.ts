@@ -36,7 +36,7 @@ import { type PlanSource, planFromRegistry } from "../network/plan-from-registry
 import { plannedPolicyOf, policyOf } from "../network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../store/store.ts";
 import type { Transport } from "../transport/websocket-transport.ts";
-import { createNode, type NodeOptions } from "./create-node.ts";
+import { createNode, type NodeOptions, rootsOf } from "./create-node.ts";
 import { gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
@@ -160,7 +160,7 @@ export class LocalPeer {
 
   /** The roots that may sign licenses on this host. */
   get roots(): readonly LicenseRoot[] {
-    return this.#options.roots;
+    return rootsOf(this.#options.roots, this.#metadata);
   }
 
   get licenseState(): LicenseState {

@@ -1,4 +1,12 @@
-import { address, clusterId, customerId, licenseRoot, peerId, publicKey } from "@arctic/client/schema";
+import {
+  address,
+  clusterId,
+  customerId,
+  licenseRoot,
+  peerId,
+  publicKey,
+  successionClaimSchema,
+} from "@arctic/client/schema";
 import type { Change as NodeChange, Store as NodeStore, StoredState } from "@arctic/core/host";
 import * as z from "zod";
 
@@ -53,6 +61,10 @@ export const localMetadataSchema = z.object({
   announced_addresses: z.array(address).optional(),
   /** The date of a restored backup that had no second peer to return later removals. Present until it is dismissed. */
   removals_lost_since: z.string().optional(),
+  /** Present if this host has replaced a member. A member that was offline then still needs the claim. */
+  succession: successionClaimSchema.optional(),
+  /** The root of the license to which a merge is moving this peer. */
+  next_license_root: licenseRoot.optional(),
   /** The WireGuard server that this gateway has taken over. */
   imported_server: serverSettingsSchema.extend({ private_key: z.string() }).optional(),
   /** The server that another gateway of this gateway's failover has taken over. */

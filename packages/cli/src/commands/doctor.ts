@@ -1,6 +1,10 @@
-import type { Device } from "@arctic/client";
+import { isIP } from "node:net";
+import type { Device, Peer } from "@arctic/client";
 import { capabilitiesOfPeer } from "@arctic/client/portable";
-import { type ClusterProblem, problemsOf } from "@arctic/planner";
+import type { Cidr } from "@arctic/core/cidr";
+import { isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
+import { NOT_PUBLIC } from "@arctic/core/internal";
+import { type ClusterProblem, isAgent, problemsOf } from "@arctic/planner";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
@@ -37,10 +41,31 @@ export default class Doctor extends ClusterCommand {
     const lockedOut = cluster.devices?.filter(hasOldGatewayKey) ?? [];
     if (lockedOut.length > 0)
       say(oneLine(`Warning: the gateway has a new key, so ${namesText(lockedOut)} cannot connect. ${NEW_FILE_ADVICE}`));
+    const hub = onlyBareAddress(cluster.peers);
+    if (hub !== undefined)
+      say(
+        oneLine(
+          `Note: the other members can dial only ${hub.name}, which has no DNS name, so a new address would strand them. To give it one: arctic peers update ${hub.name} --address NAME:8080`,
+        ),
+      );
     if (missing.length > 0) say(`Not checked: ${missingText(missing)}.`);
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
+}
+
+/** Returns the only member with a public address, if it announces no name. */
+function onlyBareAddress(peers: readonly Peer[]): Peer | undefined {
+  const agents = peers.filter(isAgent);
+  const publicHostsOf = ({ addresses }: Peer) =>
+    addresses.map((text) => text.replace(/^\[|\]?:\d+$/g, "")).filter((host) => !isPrivate(host));
+  const [hub, second] = agents.filter((peer) => publicHostsOf(peer).length > 0);
+  return hub && !second && agents.length > 1 && publicHostsOf(hub).every((host) => isIP(host) !== 0) ? hub : undefined;
+}
+
+function isPrivate(host: string): boolean {
+  const address = parseAnyAddress(host);
+  return address !== undefined && NOT_PUBLIC.some((text) => isInCidr(parseCidr(text) as Cidr, address));
 }
 
 function hasOldGatewayKey({ file_status }: Device): boolean {

@@ -99,7 +99,9 @@ export default class Init extends ClusterCommand {
         `${network.cidr} is the network ${network.name}. To add a site with its LAN: arctic peers invite --name SITE --network CIDR. ` +
           "To connect all sites: arctic access allow --from all --to all",
       );
-    say(`Copy ${flags["license-key"]} to a safe place. You need it to recover the cluster if this host is lost.`);
+    say(
+      `Move ${flags["license-key"]} to a safe place off this host. With it and this host's address or DNS name, you can replace the host if it is lost.`,
+    );
   }
 }
 

@@ -1,5 +1,9 @@
 /** Carries out a merge: first the configuration, so that each host finds it when it arrives, and then the hosts. */
 import { ApiError, ConnectionError, type PeerId } from "@arctic/client";
+import type { MergeFacts } from "@arctic/client/schema";
+import type { JsonObject } from "@arctic/core";
+import { nobleCrypto } from "@arctic/core";
+import { signObject } from "@arctic/core/internal";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { waitUntil } from "../session/wait-until.ts";
 import { say } from "../view/output.ts";
@@ -32,10 +36,21 @@ export async function carryOutMerge(plan: MergePlan): Promise<void> {
   }
 }
 
-async function moveHost({ older, younger }: MergePlan, { host, to }: Move, followed_by: PeerId[]): Promise<void> {
+async function moveHost(
+  { older, younger, licenseKey }: MergePlan,
+  { host, to }: Move,
+  followed_by: PeerId[],
+): Promise<void> {
   const admission = await older.client.viaPeer(to.peer_id).createAdmission(host.id);
+  const terms = {
+    peer_id: host.id,
+    cluster_id: admission.cluster_id,
+    license: older.license.license as JsonObject,
+    root: older.facts.license_root as NonNullable<MergeFacts["license_root"]>,
+  };
+  const transfer = licenseKey && signObject(nobleCrypto, "license-transfer", licenseKey.secretKey, terms);
   try {
-    await younger.client.viaPeer(host.id).move({ ...admission, address: to.address, followed_by });
+    await younger.client.viaPeer(host.id).move({ ...admission, address: to.address, followed_by, transfer });
   } catch (error) {
     // A host that moves closes its links before it can answer. The older cluster shows whether it has arrived.
     const isUnknown =

@@ -2,7 +2,10 @@
 
 import type { ChangeEffects } from "@arctic/client";
 import { ApiError, MAX_DIALLED, type MemberAddress, type Peer, type Service, type UndoneChange } from "@arctic/client";
+import { isAgent } from "@arctic/planner";
+import { isPeerDown } from "../compose/prepare.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+import type { RootKey } from "../license/root-key.ts";
 import { oneLine } from "../view/table.ts";
 import { type CarriedConfiguration, carriedConfiguration } from "./configuration.ts";
 import type { Side } from "./side.ts";
@@ -16,6 +19,8 @@ export interface MergePlan extends Omit<CarriedConfiguration, "obstacles"> {
   readonly moves: readonly Move[];
   /** The removals in the older cluster that the change set undoes. */
   readonly undoes: readonly UndoneChange[];
+  /** Present if the hosts move to the older cluster's license: the key of their present license. */
+  readonly licenseKey?: RootKey | undefined;
   /** The effects in the older cluster. */
   readonly effects: ChangeEffects | undefined;
 }
@@ -27,7 +32,7 @@ export interface Move {
 }
 
 /** Throws a Failure that lists the obstacles. */
-export async function planMerge(older: Side, younger: Side): Promise<MergePlan> {
+export async function planMerge(older: Side, younger: Side, key?: RootKey): Promise<MergePlan> {
   const refuseIfAny = (obstacles: readonly string[]) => {
     if (obstacles.length === 0) return;
     const lines = obstacles.map((one) => `\n  - ${oneLine(one)}`).join("");
@@ -36,8 +41,7 @@ export async function planMerge(older: Side, younger: Side): Promise<MergePlan> 
       details: { obstacles },
     });
   };
-  if (older.status.customer_id !== younger.status.customer_id)
-    refuseIfAny([`they belong to different customers, ${younger.status.customer_id} and ${older.status.customer_id}`]);
+  if (isTransfer(older, younger)) refuseIfAny(await transferObstacles(older, younger, key));
   const arrived = new Set(older.peers.map(({ id }) => id));
   const hosts = younger.peers
     .filter(({ id }) => !arrived.has(id))
@@ -81,6 +85,7 @@ export async function planMerge(older: Side, younger: Side): Promise<MergePlan> 
     ...carried,
     older,
     younger,
+    licenseKey: isTransfer(older, younger) ? key : undefined,
     approvals,
     moves: moves.flat(),
     effects: checked?.effects,
@@ -108,9 +113,30 @@ function addressesOf({ peers }: Side): MemberAddress[] {
     .slice(0, MAX_DIALLED);
 }
 
+const isTransfer = (older: Side, younger: Side): boolean => older.status.customer_id !== younger.status.customer_id;
+
+async function transferObstacles(older: Side, younger: Side, key: RootKey | undefined): Promise<string[]> {
+  if (key === undefined)
+    return [
+      `they belong to different customers, ${younger.status.customer_id} and ${older.status.customer_id}: add --license-key with the license key of ${younger.name}`,
+    ];
+  if (older.facts.license_root === undefined)
+    return [`${older.name} is too old to take hosts of another license: upgrade Arctic there`];
+  const arrived = new Set(older.peers.map(({ id }) => id));
+  const hosts = younger.peers.filter((peer) => isAgent(peer) && !isPeerDown(peer) && !arrived.has(peer.id));
+  const found = hosts.map(async ({ id, name }) => {
+    const { license_root } = await younger.client.viaPeer(id).getMergeFacts();
+    if (license_root === undefined) return [`${name} is too old to change its license: upgrade Arctic there`];
+    return license_root.public_key === key.root.public_key
+      ? []
+      : [`--license-key is not the license key of ${younger.name}`];
+  });
+  return [...new Set((await Promise.all(found)).flat())];
+}
+
 function licenseObstacles(older: Side, younger: Side, newHosts: number, newServices: number): string[] {
   const { license_id, max_nodes, max_services, state } = older.status.license;
-  if (older.license.hash !== younger.license.hash)
+  if (!isTransfer(older, younger) && older.license.hash !== younger.license.hash)
     return [
       `they have different licenses, ${younger.status.license.license_id} and ${license_id}: install one that replaces both in each cluster, with arctic license update`,
     ];
@@ -124,7 +150,7 @@ function licenseObstacles(older: Side, younger: Side, newHosts: number, newServi
     obstacles.push(`together they have ${hosts} hosts, and the license allows ${max_nodes}: ${larger}`);
   if (services > max_services)
     obstacles.push(`together they have ${services} services, and the license allows ${max_services}: ${larger}`);
-  if (younger.facts.has_license_decisions)
+  if (younger.facts.has_license_decisions && !isTransfer(older, younger))
     obstacles.push(
       `${younger.name} was recovered by license, so its decisions would also count in ${older.name}: add its hosts one by one with arctic peers add`,
     );

@@ -70,7 +70,7 @@ test("one command makes a cluster, and prints the command for the next host", as
   expect(stdout).toMatch(
     /^Cluster created\. To add a host, run there: {2}arctic join arctic1:\S+ {2}\(one host, valid for 1 hour\)\n$/,
   );
-  expect(stderr).toContain(`Copy ${at("license.key")} to a safe place`);
+  expect(stderr).toContain(`Move ${at("license.key")} to a safe place`);
   used = /arctic1:\S+/.exec(stdout)?.[0] ?? "";
   expect(await json("peers", "get", "site-a")).toMatchObject({ is_relay: true });
   expect(await ok("license", "status")).toMatch(/expires +never\nnodes +no limit\nservices +no limit/);

@@ -8,6 +8,7 @@ import {
   customerId,
   instant,
   licenseId,
+  licenseRoot,
   peerId,
   publicKey,
   tlsFingerprint,
@@ -295,6 +296,8 @@ const mergeFactsSchema = z.object({
   carried: z.array(z.string()),
   /** Whether an operator that the license names has signed anything. Its records count in every cluster with that license. */
   has_license_decisions: z.boolean(),
+  /** The root that has signed the cluster's license. Absent before 0.7. */
+  license_root: licenseRoot.optional(),
 });
 export type MergeFacts = z.infer<typeof mergeFactsSchema>;
 
@@ -348,6 +351,16 @@ export const mergeOperations = {
       address,
       /** The hosts that move after this one. The peer keeps its data plane's plan until they have arrived. */
       followed_by: z.array(peerId).max(MAX_HOSTS),
+      /** Moves the peer to the older cluster's license. The root of its present license has signed the other fields. */
+      transfer: z
+        .strictObject({
+          peer_id: peerId,
+          cluster_id: clusterId,
+          license: z.record(z.string(), z.unknown()),
+          root: licenseRoot,
+          signature: z.string(),
+        })
+        .optional(),
     }),
     reply: undefined,
     status: 204,

@@ -15,6 +15,7 @@ import { importedServerOperations } from "./policy/imported-server.ts";
 import { nameOperations } from "./policy/names.ts";
 import { revocationOperations } from "./policy/revocation.ts";
 import { signInOperations } from "./policy/sign-in.ts";
+import { successionOperations } from "./policy/succession.ts";
 import { reportOperations } from "./report.ts";
 import { serviceOperations } from "./service.ts";
 
@@ -27,6 +28,7 @@ export const OPERATIONS = {
   ...serviceOperations,
   ...accessOperations,
   ...failoverOperations,
+  ...successionOperations,
   ...importedServerOperations,
   ...nameOperations,
   ...signInOperations,

@@ -11,6 +11,7 @@ import {
   peerId,
   tlsFingerprint,
 } from "./common/fields.ts";
+import { successionClaimSchema } from "./policy/succession.ts";
 
 const license = z.record(z.string(), z.unknown());
 const records = z.array(z.record(z.string(), z.unknown())).max(1024);
@@ -112,5 +113,7 @@ export const joinSchema = z.strictObject({
   /** A member that was reached, and its address. */
   invited_by: peerId,
   address,
+  /** Present if the host replaces a member. The members then dial this host, and `address` is its own. */
+  succession: successionClaimSchema.optional(),
 });
 export type Join = z.infer<typeof joinSchema>;

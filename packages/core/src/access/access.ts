@@ -54,7 +54,7 @@ type FlawFacts = Extract<FactsOf<"rule_matches_nothing">, { selector: string }>;
 type ServerFlaw = FactsOf<"server_unusable">;
 
 /** Addresses that are not on the internet (RFC 6890). */
-const NOT_PUBLIC = [
+export const NOT_PUBLIC: readonly string[] = [
   "0.0.0.0/8",
   "10.0.0.0/8",
   "100.64.0.0/10",

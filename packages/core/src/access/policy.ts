@@ -143,7 +143,7 @@ export class Policy {
    * operator turns approvals on.
    */
   readonly requiresApproval: boolean;
-  /** Whether a client that may ping a network can ping its gateways. True in a cluster that was founded since 0.7. */
+  /** Whether a client that may ping a network can ping its gateways. The founder's credential says so. */
   readonly pingsGateways: boolean;
   readonly #hosts: readonly GatewayHost[];
   readonly #names: Versions;

@@ -9,7 +9,7 @@ import { verifySignature } from "./strict-ed25519.ts";
  * The purpose of a signature. It is part of the signed bytes, so a signature for one purpose is invalid for every
  * other.
  */
-export type Purpose = "record" | "license" | "voucher";
+export type Purpose = "record" | "license" | "voucher" | "succession" | "hand-over" | "license-transfer";
 
 /**
  * `arctic/<purpose>/v1` 0x00 canonicalJson(object without its `signature`). Throws if the object has no canonical JSON.

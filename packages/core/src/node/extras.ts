@@ -50,7 +50,7 @@ export class Extras {
         this.#state.setFlags({ invited: [] });
         return undefined;
       case "move":
-        return this.takeover.move(input.cluster, input.records, undefined);
+        return this.takeover.move(input.cluster, input.records, undefined, input.transfer);
       case "call": {
         const outcome = this.calls.call(input.peer, input.call, input.body);
         if (outcome === "dial") this.#events.onLinkWanted(input.peer);

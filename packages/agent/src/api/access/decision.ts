@@ -121,7 +121,7 @@ interface Signer {
 /** Returns the caller as a signer of decisions, if it has given this peer its secret. */
 export function deciderOf({ crypto, clock }: Signer, peer: LocalPeer, caller: Caller | undefined): Decider | undefined {
   const { operator, batch } = caller ?? {};
-  return operator && { crypto, operator, customerId: peer.metadata.customer_id, now: clock.now(), batch };
+  return operator && { crypto, operator, customerId: peer.node.cluster.license.customer_id, now: clock.now(), batch };
 }
 
 /** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */

@@ -1,16 +1,19 @@
 /** Moves this peer into an older cluster, and admits the peers of a younger cluster. */
 import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
+import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
+import { isSignedWith } from "@arctic/core/internal";
 import { batchFrom } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { issuedFileOf } from "../changes/devices.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
+import { licenseRootOf } from "../tickets/hosts.ts";
 
 export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" | "checkMove" | "move"> = {
-  getMergeFacts: ({ peer }) => reply(factsOf(peer())),
+  getMergeFacts: ({ peer }) => reply({ ...factsOf(peer()), license_root: licenseRootOf(peer()) }),
   createAdmission: (call) => {
     const { cluster, registry } = call.peer().node;
     const { peer_id } = call.body;
@@ -28,17 +31,47 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
     if (ulidOf(cluster) >= ulidOf(own))
       throw new Problem("CONFLICT", `${cluster} is not older than this peer's cluster ${own}: move its hosts instead`);
     const records = call.body.records as unknown as SignedRecord[];
+    const transfer = transferOf(call);
+    // Store the root first: after a crash, the peer must be able to verify either license.
+    if (transfer)
+      peer.storeMetadata({ ...peer.metadata, license_root: licenseRootOf(peer), next_license_root: transfer.root });
     peer.moveHold.during(
-      () => throwIfRejected(peer.feed({ type: "move", cluster, records })),
+      () => throwIfRejected(peer.feed({ type: "move", cluster, records, ...(transfer && { transfer }) })),
       () =>
         peer.node.registry.live("policy").length >= policy_records &&
         followed_by.every((id) => peer.bodyOf(id) !== undefined),
     );
+    if (transfer) {
+      const { root: license_root, license } = transfer;
+      peer.storeMetadata({
+        ...peer.metadata,
+        customer_id: license.customer_id,
+        license_root,
+        next_license_root: undefined,
+      });
+    }
     // If this dial fails, the peer dials the addresses in the members' records.
     peer.join(address, undefined, undefined).catch(() => undefined);
     return reply(undefined, { cluster_id: cluster });
   },
 };
+
+/** Throws Problem unless the root of this peer's license has released this peer to that cluster. */
+function transferOf({
+  peer,
+  context,
+  body,
+}: Call<"move">): { license: License; root: ReturnType<typeof licenseRootOf> } | undefined {
+  const { transfer, cluster_id } = body;
+  if (transfer === undefined) return undefined;
+  const isForThisMove = transfer.peer_id === peer().identity.peerId && transfer.cluster_id === cluster_id;
+  if (isForThisMove && isSignedWith(context.crypto, "license-transfer", licenseRootOf(peer()).public_key, transfer))
+    return { license: transfer.license as License, root: transfer.root };
+  throw new Problem(
+    "LICENSE_MISMATCH",
+    "body.transfer: the key of this peer's license has not signed it for this move",
+  );
+}
 
 const DIAL_LIMIT_MS = 8_000;
 

@@ -42,6 +42,7 @@ import { peerHandlers } from "../resources/peers.ts";
 import { reportHandlers } from "../resources/report.ts";
 import { serviceHandlers } from "../resources/services.ts";
 import { sharedClientHandlers } from "../resources/shared-client.ts";
+import { successionHandlers } from "../succession/handlers.ts";
 import { openTicketHandlers } from "../tickets/handlers.ts";
 import { ticketHandlers } from "../tickets/hosts.ts";
 import { loginHandlers } from "../tickets/logins.ts";
@@ -76,6 +77,7 @@ const HANDLERS: Handlers = {
   ...deviceDefaultsHandlers,
   ...deviceStateHandlers,
   ...failoverHandlers,
+  ...successionHandlers,
   ...importedServerHandlers,
   ...nameHandlers,
   ...signInHandlers,

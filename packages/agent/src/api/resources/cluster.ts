@@ -25,7 +25,7 @@ export const clusterHandlers: Pick<
     context.join(body);
     // Dial the inviting peer now, or each side may wait for the other to dial. If the dial fails, this peer retries
     // later.
-    await peer().join(body.address, undefined, undefined);
+    if (body.succession === undefined) await peer().join(body.address, undefined, undefined);
     return reply(identityOf(peer(), context));
   },
   getIdentity: ({ peer, context }) => reply(identityOf(peer(), context)),
@@ -69,7 +69,7 @@ function identityOf({ metadata, node }: LocalPeer, context: ApiContext): Cluster
 }
 
 function statusOf(peer: LocalPeer): ClusterStatus {
-  const { node, identity, metadata } = peer;
+  const { node, identity } = peer;
   const { license, standing, ending, openUntil } = node.cluster;
   const views = node.peers.list();
   const members = views.filter((view) => view.standing === "member");
@@ -77,7 +77,7 @@ function statusOf(peer: LocalPeer): ClusterStatus {
   return {
     peer_id: identity.peerId,
     cluster_id: node.cluster.id,
-    customer_id: metadata.customer_id,
+    customer_id: node.cluster.license.customer_id,
     license: {
       license_id: license.license_id,
       state: peer.licenseState,

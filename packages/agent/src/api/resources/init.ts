@@ -64,7 +64,7 @@ function foundNewCluster({ context, signsApprovals }: Call<"initCluster">, peer:
   const now = clock.now();
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
-  const by = { crypto, operator, customerId: peer.metadata.customer_id, now };
+  const by = { crypto, operator, customerId: peer.node.cluster.license.customer_id, now };
   const { clusterId, records } = (signsApprovals ? foundClosedCluster : foundCluster)(by, peer.identity.peerId);
   throwIfRejected(peer.feed({ type: "move", cluster: clusterId, records }));
   return { cluster_id: clusterId, client_id: operator.clientId, client_secret: secret };

@@ -33,7 +33,7 @@ import { ownState, peersWithoutAgent, servesDashboard, stateOfPeer } from "./pee
 
 export const peerHandlers: Pick<
   Handlers,
-  "listPeers" | "getPeer" | "addPeer" | "updatePeer" | "deletePeer" | "removeSelf"
+  "listPeers" | "getPeer" | "addPeer" | "dialMember" | "updatePeer" | "deletePeer" | "removeSelf"
 > = {
   listPeers: ({ peer, query }) => {
     const { is_local } = query;
@@ -43,6 +43,20 @@ export const peerHandlers: Pick<
   },
   getPeer: ({ peer, params }) => reply(peerOrProblem(peer(), params.peer_id)),
   addPeer,
+  dialMember: async (call) => {
+    const { address } = call.body;
+    await checkAddress(call, address);
+    const outcome = await call.peer().join(address, undefined, undefined);
+    if (outcome.type === "joined") return reply({ peer_id: outcome.peer, name: call.peer().nameOf(outcome.peer) });
+    const why =
+      outcome.found === undefined
+        ? "no peer answers there"
+        : `${outcome.found.peer} answers there, and is not a member`;
+    throw new Problem(
+      "PEER_UNREACHABLE",
+      `no member was reached at ${address}: ${why}. Check the address and its port`,
+    );
+  },
   updatePeer: (call) => {
     const peer = call.peer();
     const { peer_id } = call.params;
@@ -136,7 +150,7 @@ function memberAt(peer: LocalPeer, address: string): PeerView | undefined {
     .find((view) => view.provenAddresses.includes(address) || peer.bodyOf(view.peerId)?.addresses.includes(address));
 }
 
-async function checkAddress(call: Call<"addPeer">, address: string): Promise<void> {
+async function checkAddress(call: Pick<Call<"addPeer">, "context" | "peer">, address: string): Promise<void> {
   const host = parseHostPort(address)?.host ?? "";
   try {
     await call.context.resolve(host);

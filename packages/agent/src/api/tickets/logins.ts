@@ -37,7 +37,8 @@ export const loginHandlers: Pick<Handlers, "createLogin" | "redeemLogin"> = {
     applyDecisions(peer(), login.credential);
     context.tickets.forget(login.credential.id);
     const client_id = login.credential.id as ClientId;
-    const { peer_id, customer_id } = metadata;
+    const { peer_id } = metadata;
+    const { customer_id } = peer().node.cluster.license;
     const name = clientNames(node).get(client_id) ?? "";
     return reply(
       { client_id, name, key_half: login.keyHalf, customer_id, peer_id, peer_name: peer().nameOf(peer_id) },

@@ -54,7 +54,7 @@ export const sharedTicketHandlers: Pick<Handlers, "createSharedTicket" | "redeem
       expires_at,
       addresses: addressesFor(peer),
       cluster_id: peer.node.cluster.id,
-      customer_id: peer.metadata.customer_id,
+      customer_id: peer.node.cluster.license.customer_id,
       license_root: licenseRootOf(peer),
     };
     applyDecisions(peer, credential);

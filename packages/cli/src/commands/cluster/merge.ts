@@ -6,6 +6,7 @@ import { planEffectLines } from "../../access/preview.ts";
 import { currentCluster, type KnownCluster, pickCluster } from "../../config/config.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
+import { readRootKey } from "../../license/root-key.ts";
 import { carryOutMerge } from "../../merge/carry-out.ts";
 import { type MergePlan, planMerge } from "../../merge/plan.ts";
 import { type Contact, contactOf, readSide } from "../../merge/side.ts";
@@ -20,7 +21,7 @@ export default class ClusterMerge extends ClusterCommand {
   static override summary = "Merge the current cluster with another one.";
   static override description =
     "The older cluster keeps its id and its credentials, and gets the hosts and the whole policy of the " +
-    "younger one. You need an admin's credential for each cluster, and both need the same license. Overlapping networks and " +
+    "younger one. You need an admin's credential for each cluster, and either the same license or the younger one's license key. Overlapping networks and " +
     "clashing names are refused before anything changes. Exits with 6 if the merge stops halfway: run it again to continue.";
   static override examples = ["arctic cluster merge north --dry-run", "arctic cluster merge north --yes"];
   static override args = {
@@ -32,10 +33,15 @@ export default class ClusterMerge extends ClusterCommand {
   };
   static override flags = {
     "dry-run": Flags.boolean({ summary: "Check the merge, show its plan and change nothing." }),
+    "license-key": Flags.string({
+      helpValue: "FILE",
+      summary: "The younger cluster's key from arctic init. Its hosts then move to the older cluster's license.",
+    }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ClusterMerge);
+    const key = flags["license-key"] === undefined ? undefined : readRootKey(flags["license-key"]);
     const session = await this.connect(flags);
     const { config } = session;
     const named = config.clusters[pickCluster(config, args.cluster)] as KnownCluster;
@@ -63,7 +69,7 @@ export default class ClusterMerge extends ClusterCommand {
     }
 
     const [older, younger] = ulidOf(own.clusterId) < ulidOf(other.clusterId) ? [own, other] : [other, own];
-    const readPlan = async () => planMerge(await readSide(older, config), await readSide(younger, config));
+    const readPlan = async () => planMerge(await readSide(older, config), await readSide(younger, config), key);
     const plan = await readPlan();
     if (flags["dry-run"]) return this.print(flags, { ...summaryOf(plan), is_merged: false }, () => planText(plan));
     say(planText(plan));
@@ -103,7 +109,17 @@ function summaryOf({ older, younger, changes, approvals, moves, notes, undoes, e
   };
 }
 
-function planText({ older, younger, changes, approvals, moves, notes, undoes, effects }: MergePlan): string {
+function planText({
+  older,
+  younger,
+  changes,
+  approvals,
+  moves,
+  notes,
+  undoes,
+  effects,
+  licenseKey,
+}: MergePlan): string {
   const named = changes.filter((change) => "name" in change).filter((change) => !("if_match" in change));
   const rows = [
     { label: "hosts", items: moves.map(({ host }) => host) },
@@ -119,6 +135,11 @@ function planText({ older, younger, changes, approvals, moves, notes, undoes, ef
       ({ type, name, action, changed_by, changed_by_name = changed_by, changed_at }) =>
         `${changed_by_name} ${action} a ${type} named ${name} in ${older.name} at ${changed_at}. The merge adds one with that name.`,
     ),
+    ...(licenseKey
+      ? [
+          `The hosts of ${younger.name} move to the license of ${older.name}. Their old license key and backups then no longer help.`,
+        ]
+      : []),
     `The credentials, open tickets and history of ${younger.name} end. Invite its operators again: arctic credentials invite --name NAME`,
   ];
   const lines = [

@@ -1,11 +1,10 @@
 import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
-import { operatorsOf } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { writeNew } from "../../host/files.ts";
 import { expiryFrom, licenseFields, licenseText, readLicense, signLicense } from "../../license/license-file.ts";
-import { operatorFrom } from "../../license/operator-key.ts";
+import { operatorOf } from "../../license/operator-key.ts";
 import { readRootKey } from "../../license/root-key.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
@@ -95,20 +94,6 @@ export default class LicenseRenew extends BaseCommand {
     writeNew(flags.out, licenseText(license), 0o644, "the license");
     this.print(flags, license, () => licenseFields(license, now));
   }
-}
-
-/** Returns the operators of the new license. A replaced operator moves below the new one, so its decisions stay valid. */
-function operatorOf(old: License, text: string | undefined): Pick<License, "operator" | "former_operators"> {
-  if (text === undefined) return {};
-  const operator = operatorFrom(text);
-  if (old.operator === undefined || old.operator.client_id === operator.client_id) return { operator };
-  const former_operators = operatorsOf(old);
-  if (former_operators.every(({ client_id }) => client_id !== operator.client_id))
-    return { operator, former_operators };
-  throw usageFailure(
-    `${operator.client_id} was the license's operator before, and cannot become it again.`,
-    "Create a new operator: arctic license operator-key",
-  );
 }
 
 type Ends = NonNullable<License["ends"]>;

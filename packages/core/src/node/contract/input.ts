@@ -1,5 +1,5 @@
 import type { ClusterId, PeerId } from "../../identity/id.ts";
-import type { License } from "../../license/license.ts";
+import type { License, LicenseRoot } from "../../license/license.ts";
 import type { RecordBody, SignedRecord } from "../../registry/record.ts";
 import type { Voucher } from "../../trust/voucher.ts";
 
@@ -62,7 +62,13 @@ export type Input =
    */
   | { readonly type: "open"; readonly until: number; readonly acceptKey?: Uint8Array }
   /** The owner moves this peer to another cluster. The decisions must make it a member there. */
-  | { readonly type: "move"; readonly cluster: ClusterId; readonly records: readonly SignedRecord[] }
+  | {
+      readonly type: "move";
+      readonly cluster: ClusterId;
+      readonly records: readonly SignedRecord[];
+      /** Present if that cluster belongs to another customer. The host must pass `root` to every later start. */
+      readonly transfer?: { readonly license: License; readonly root: LicenseRoot };
+    }
   /** A relayed operator call to a peer, over a link. */
   | { readonly type: "call"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   /** The answer to a `called` notice. */

@@ -53,8 +53,8 @@ export class NodeState {
   readonly crypto: Crypto;
   readonly identity: Identity;
   readonly self: PeerId;
-  readonly customerId: CustomerId;
-  readonly roots: readonly LicenseRoot[];
+  customerId: CustomerId;
+  roots: readonly LicenseRoot[];
   readonly bootId: string;
   readonly startedAt: Now;
   readonly writesAtOnce: boolean;
@@ -188,7 +188,7 @@ export class NodeState {
   }
 
   /** The authority that follows from a set of decisions. */
-  authorityOf(cluster: ClusterId, decisions: readonly SignedRecord[]): Authority {
+  authorityOf(cluster: ClusterId, decisions: readonly SignedRecord[], license = this.license): Authority {
     const left = [...this.registry.ofKind("peer")].flatMap(({ record }) =>
       isTombstone(record) ? [record.owner as PeerId] : [],
     );
@@ -196,7 +196,7 @@ export class NodeState {
     const leases = this.kinds.has("lease") ? this.registry.live("lease") : [];
     return new Authority({
       cluster,
-      license: this.license,
+      license,
       decisions: sortedDecisions([...decisions, ...leases.map(admissionIn)]),
       left,
       closedKeys: new Set(this.flags.closedKeys),

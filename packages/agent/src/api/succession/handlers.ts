@@ -1,0 +1,62 @@
+/** The new host's side of a succession: it shows its claim, and collects the members' hand-overs for the operator's command. */
+
+import type { BodyOf, HandOver, SuccessionClaim } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
+import { isHandOverValid } from "@arctic/core/internal";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { Problem } from "../http/problem.ts";
+import type { ApiContext, Handlers } from "../resources/context.ts";
+import { reply } from "../resources/context.ts";
+import { licenseRootOf } from "../tickets/hosts.ts";
+import { membershipRecords } from "./search.ts";
+
+/** A claim before the host has joined. It lives in memory, while the command keeps repeating it. */
+interface Waiting extends BodyOf<"claimSuccession"> {
+  readonly endsAtMs: number;
+  readonly handOvers: Map<PeerId, HandOver>;
+}
+
+const CLAIM_MS = 60_000;
+const MAX_HAND_OVERS = 16;
+
+const waitingByAgent = new WeakMap<ApiContext, Waiting>();
+
+function waitingAt(context: ApiContext): Waiting | undefined {
+  const waiting = context.peer() === undefined ? waitingByAgent.get(context) : undefined;
+  return waiting !== undefined && context.clock.elapsedMs() < waiting.endsAtMs ? waiting : undefined;
+}
+
+export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccession" | "handOver"> = {
+  claimSuccession: ({ context, body }) => {
+    if (context.peer() !== undefined)
+      throw new Problem("ALREADY_BOOTSTRAPPED", "this host is a peer already, so it cannot become a successor");
+    if ((body.cluster_id ?? body.root_key) === undefined)
+      throw new Problem("MISSING_FIELD", "body: set cluster_id or root_key");
+    const before = waitingAt(context);
+    const handOvers = before?.claim.signature === body.claim.signature ? before.handOvers : new Map();
+    waitingByAgent.set(context, { ...body, handOvers, endsAtMs: context.clock.elapsedMs() + CLAIM_MS });
+    return reply({ hand_overs: [...handOvers.values()] });
+  },
+  getSuccession: ({ context }) => reply({ claim: context.peer()?.metadata.succession ?? waitingAt(context)?.claim }),
+  handOver: ({ context, body }) => {
+    const peer = context.peer();
+    const waiting = waitingAt(context);
+    const expected = peer?.metadata.succession ? expectationOf(peer, peer.metadata.succession) : waiting;
+    const { cluster_id = body.cluster_id, root_key = body.license_root.public_key } = expected ?? {};
+    const isExpected =
+      expected?.claim.peer_id === body.to &&
+      cluster_id === body.cluster_id &&
+      root_key === body.license_root.public_key;
+    const hasEnded = ["left", "revoked"].includes(peer?.node.peers.get(body.from)?.standing ?? "");
+    if (!isExpected || hasEnded || !isHandOverValid(context.crypto, body))
+      throw new Problem("NOT_FOUND", "this host waits for no such hand-over");
+    if (waiting !== undefined && waiting.handOvers.size < MAX_HAND_OVERS) waiting.handOvers.set(body.from, body);
+    if (peer === undefined) return reply({});
+    const records = membershipRecords(peer, [peer.identity.peerId]).filter(({ kind }) => kind !== "peer");
+    return reply({ joined: { license: { ...peer.node.cluster.license }, records } });
+  },
+};
+
+function expectationOf(peer: LocalPeer, claim: SuccessionClaim): BodyOf<"claimSuccession"> {
+  return { claim, cluster_id: peer.node.cluster.id, root_key: licenseRootOf(peer).public_key };
+}

@@ -1,0 +1,114 @@
+/** A member's side of a succession: while a peer that it used to dial is gone, it asks who answers at that peer's addresses. */
+import { type Client, createClient, fetchTlsFingerprint } from "@arctic/client";
+import type { HandOver } from "@arctic/client/schema";
+import type { Crypto, JsonObject, License, LiveRecord, PeerId, PeerView, SignedRecord } from "@arctic/core";
+import { bytesFromBase64url } from "@arctic/core";
+import { isClaimValid, signObject } from "@arctic/core/internal";
+import type { Log } from "../../host/log.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { hasMeteredPath } from "../../peer/quiet-paths.ts";
+import { isDown } from "../../peer/state-report.ts";
+import { licenseRootOf } from "../tickets/hosts.ts";
+
+const PAUSE_MS = { ordinary: 4_000, metered: 120_000 } as const;
+const ANSWER_LIMIT_MS = 5_000;
+
+/** Searches for one missing peer at a time, until the peer stops. */
+export function searchForSuccessors(
+  peer: LocalPeer,
+  { crypto, log }: { readonly crypto: Crypto; readonly log: Log },
+): void {
+  const asking = new Set<string>();
+  let turn = 0;
+  const search = (): void => {
+    const missing = missingPeers(peer);
+    turn += 1;
+    const view = missing[turn % missing.length];
+    const isMetered = hasMeteredPath(peer, view?.peerId ?? peer.identity.peerId);
+    cancel = peer.clock.after(isMetered ? PAUSE_MS.metered : PAUSE_MS.ordinary, search);
+    if (view === undefined) return;
+    for (const address of [...view.provenAddresses, ...(peer.bodyOf(view.peerId)?.addresses ?? [])]) {
+      if (asking.has(address)) continue;
+      asking.add(address);
+      void meet(peer, crypto, view.peerId, address)
+        .then((successor) => successor && log.warn("peer.successor_accepted", { peer_id: successor, address }))
+        .catch((error: unknown) => log.debug("peer.no_successor", { address, reason: String(error) }))
+        .finally(() => asking.delete(address));
+    }
+  };
+  let cancel = peer.clock.after(PAUSE_MS.ordinary, search);
+  peer.subscribe(({ type }) => type === "stopped" && cancel());
+}
+
+/** A revoked peer counts only while this peer has no link, because an operator may have revoked it before replacing it. */
+function missingPeers({ node }: LocalPeer): PeerView[] {
+  const all = node.cluster.standing === "member" ? node.peers.list() : [];
+  const isAlone = !all.some(({ standing, reachability }) => standing === "member" && reachability === "connected");
+  return all.filter(
+    (view) => view.provenAddresses.length > 0 && (isDown(view) || (isAlone && view.standing === "revoked")),
+  );
+}
+
+/** Sends nothing about the cluster before it has verified a claim. Returns the successor once it is linked. */
+async function meet(peer: LocalPeer, crypto: Crypto, missing: PeerId, address: string): Promise<PeerId | undefined> {
+  const url = `https://${address}`;
+  const fingerprint = await fetchTlsFingerprint(url, ANSWER_LIMIT_MS);
+  const client = createClient({
+    endpoints: [url],
+    trust: { type: "fingerprints", sha256: [fingerprint] },
+    timeoutMs: ANSWER_LIMIT_MS,
+  });
+  try {
+    const { claim } = await client.getSuccession();
+    if (claim?.tls_fingerprint !== fingerprint) return undefined;
+    const { cluster, peers } = peer.node;
+    if (peers.get(claim.peer_id)?.reachability === "connected" || claim.peer_id === peer.identity.peerId)
+      return undefined;
+    if (!peers.isMember(claim.peer_id)) {
+      const standingOf = (id: PeerId) => peers.get(id)?.standing;
+      const judge = { clients: cluster.clients, rootKey: licenseRootOf(peer).public_key, standingOf };
+      if (!isClaimValid(crypto, claim, judge)) throw new Error("no operator of this cluster has signed its claim");
+      await handOver(peer, crypto, client, { to: claim.peer_id, missing, address });
+    }
+    if (!peer.node.peers.isMember(claim.peer_id)) return undefined;
+    const outcome = await peer.join(address, bytesFromBase64url(claim.public_key), undefined);
+    return outcome.type === "joined" ? outcome.peer : undefined;
+  } finally {
+    client.close();
+  }
+}
+
+async function handOver(
+  peer: LocalPeer,
+  crypto: Crypto,
+  client: Client,
+  ends: Pick<HandOver, "to" | "missing" | "address">,
+): Promise<void> {
+  const { identity, node } = peer;
+  const unsigned = {
+    ...ends,
+    from: identity.peerId,
+    cluster_id: node.cluster.id,
+    members: peer.otherMembers().length + 1,
+    license: node.cluster.license,
+    license_root: licenseRootOf(peer),
+    records: membershipRecords(peer, [identity.peerId, ends.missing]),
+  };
+  const signed = signObject(crypto, "hand-over", identity.secretKey, unsigned as unknown as JsonObject);
+  const { joined } = await client.handOver(signed as HandOver);
+  if (joined === undefined) return;
+  // Core verifies each document, and refuses a license or a decision that is outdated here.
+  peer.feed({ type: "license", document: joined.license as License });
+  const decisions = joined.records as unknown as SignedRecord[];
+  for (const record of decisions.filter(({ id }) => id === ends.missing || id === ends.to))
+    peer.feed({ type: "decide", records: [record] });
+}
+
+/** Returns the records that show who the operators are, and that these peers are members. */
+export function membershipRecords({ node: { registry } }: LocalPeer, peers: readonly string[]): HandOver["records"] {
+  const isWanted = ({ id }: LiveRecord) => peers.includes(id);
+  return [
+    ...["credential", "rotation", "revocation"].flatMap((kind) => registry.live(kind)),
+    ...["admission", "peer"].flatMap((kind) => registry.live(kind).filter(isWanted)),
+  ].map((record) => ({ ...record }));
+}
