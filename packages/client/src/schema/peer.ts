@@ -74,7 +74,7 @@ const peerSchema = z.object({
    * reconnected. `is_down` then means only that the peer cannot be reached from here.
    */
   is_unknown: z.boolean().optional(),
-  /** Present on the answering peer if no other site answers. Its own uplink has probably failed. */
+  /** True on the answering peer if all other sites fell silent together. Its own uplink has probably failed. */
   is_cut_off: z.boolean().optional(),
   /** Present if the peer is down, but its data plane still answers other peers. */
   is_agent_down: z.boolean().optional(),

@@ -85,7 +85,7 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
   const self = peers.find(({ is_local }) => is_local);
   const down = peers.filter(({ is_down, is_unknown }) => is_down === true && is_unknown !== true);
   const ids = new Set<string>(down.map(({ id }) => id));
-  if (self?.is_cut_off === true || isUnflaggedCutOff(peers)) {
+  if (self?.is_cut_off ?? isUnflaggedCutOff(peers)) {
     const [hub, ...others] = peers.filter(({ is_unknown, last_seen_at }) => is_unknown && last_seen_at !== undefined);
     const facts: Fault["facts"] = hub !== undefined && others.length === 0 ? { hub: ofPeer(hub).name } : {};
     return [

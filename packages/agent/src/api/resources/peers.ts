@@ -230,7 +230,7 @@ function ownPeer(peer: LocalPeer, { isCutOff }: Presence = presenceOf(peer)): Pe
     public_key: peer.metadata.public_key,
     is_local: true,
     state: ownState(peer),
-    ...(isCutOff && { is_cut_off: true }),
+    ...((isCutOff || peer.otherAgents().some(isDown)) && { is_cut_off: isCutOff }),
     problems: ownProblems(peer),
     faults: ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note"),
   };

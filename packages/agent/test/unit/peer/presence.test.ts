@@ -1,5 +1,5 @@
 import type { Peer } from "@arctic/client/schema";
-import type { PeerView } from "@arctic/core";
+import type { PeerId, PeerView } from "@arctic/core";
 import { overviewOf, problemsOf, siteState } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
 import { type Evidence, presenceFrom } from "../../../src/peer/presence.ts";
@@ -42,6 +42,15 @@ describe("what a peer says about other sites", () => {
     ["a site that fails after an outage is down at once", ["just linked", "just lost"], false, []],
   ])("%s", (_, states, isCutOff, unknown) => {
     expect(verdict(states)).toEqual([isCutOff, unknown]);
+  });
+
+  it("sites that fail one after the other are each reported as down", () => {
+    expect(verdict(["lost", "just lost"], { provenDown: new Set(["0" as PeerId]) })).toEqual([false, []]);
+    const problems = problemsOf(cluster({ alpha: { is_cut_off: false }, beta: DOWN, charlie: DOWN }));
+    expect(problems.map(({ code, subject }) => `${code} ${subject.name}`)).toEqual([
+      "peer_down beta",
+      "peer_down charlie",
+    ]);
   });
 
   it("a metered site gets more time to reconnect", () => {
