@@ -36,6 +36,18 @@ export const gatewayPackages = [
   "python3-nftables",
 ];
 
+/** A domain controller and its clients. */
+export const directoryPackages = [
+  "samba",
+  "samba-ad-provision",
+  "samba-dsdb-modules",
+  "samba-vfs-modules",
+  "winbind",
+  "krb5-user",
+  "ldap-utils",
+  "libsasl2-modules-gssapi-mit",
+];
+
 /** The probes of the failure matrix, and the real programs that it watches. */
 export const failurePackages = [
   ...trafficPackages,

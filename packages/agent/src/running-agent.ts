@@ -19,6 +19,7 @@ import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { StaticFiles } from "./api/http/static-files.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
+import { rememberResolver } from "./api/monitoring/resolver.ts";
 import { createApi } from "./api/pipeline/app.ts";
 import { searchForSuccessors } from "./api/succession/search.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
@@ -170,6 +171,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     recordHistory(peer, history, dependencies);
     const updateReport = reportStates(peer, dependencies, tickets);
     searchForSuccessors(peer, dependencies);
+    rememberResolver(peer);
     followPartners(peer, log);
     notifier.onFailureChange = updateReport;
     signIn.onFaultsChange = updateReport;

@@ -252,6 +252,10 @@ export function accessMethods(session: Session, extra: CallHeaders) {
     listFailovers: () => call("listFailovers"),
     /** The groups of gateways between which devices fail over. Empty before 0.5. */
     allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
+    /** Returns the state of the answering gateway's resolver, and its recent clients. */
+    getResolver: () => call("getResolver", {}),
+    /** Turns the answering gateway's resolver on or off. */
+    putResolver: (body: BodyOf<"putResolver">) => call("putResolver", { body }),
     /** Throws unless the called gateway can take over a WireGuard server, once that server's port is free. */
     checkImportedServer: (body: BodyOf<"checkImportedServer">) => call("checkImportedServer", { body }),
     /** Gives the called gateway the secrets of a WireGuard server. Add the server's clients with `applyChanges`. */

@@ -44,7 +44,9 @@ export {
   DEFAULT_CLUSTER_DOMAIN,
   DEVICE_RESOLVER_ADDRESS,
   type ForwardedDomain,
+  isAlias,
   type NamedServer,
+  serverWithAlias,
 } from "./access/dns/resources.ts";
 export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";

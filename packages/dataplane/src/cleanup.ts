@@ -13,6 +13,7 @@ import {
   SYSCTLS_FILE,
 } from "./reconcile/state-files.ts";
 import { removeDnsmasqRemains } from "./resolver/dnsmasq.ts";
+import { RESOLVER_FILE } from "./resolver/resolver.ts";
 import { DEVICE_ENDPOINTS_FILE, DEVICE_KEY_FILE, PRESHARED_KEYS_FILE } from "./tempest/device-tunnel.ts";
 import { DEVICE_HANDSHAKES_FILE } from "./tempest/devices/handshake-log.ts";
 import { TunnelController } from "./tempest/tunnel-controller.ts";
@@ -48,6 +49,7 @@ export async function removeEverything(access: HostAccess): Promise<void> {
     EXIT_NETWORKS_FILE,
     LEASES_FILE,
     DEVICE_KEY_FILE,
+    RESOLVER_FILE,
     PRESHARED_KEYS_FILE,
     DEVICE_ENDPOINTS_FILE,
     DEVICE_HANDSHAKES_FILE,

@@ -1,5 +1,14 @@
+import { isIP } from "node:net";
 import { parseArgs } from "node:util";
-import { foldedWord, integerReader, listReader, type Reading, readBoolean, readNetwork } from "@arctic/core/readers";
+import {
+  foldedWord,
+  integerReader,
+  listReader,
+  type Reading,
+  readBoolean,
+  readHost,
+  readNetwork,
+} from "@arctic/core/readers";
 import type { ExitPolicy } from "./contract/plan.ts";
 import { readUplinks, type UplinkSetting } from "./contract/uplinks.ts";
 import { readLogFormat, readLogLevel } from "./linux/log.ts";
@@ -73,6 +82,18 @@ export const SETTINGS = [
     env: "ARCTIC_EXIT_SOURCES",
     fallback: "",
     help: "the only sources that exits allow: comma-separated CIDRs",
+  },
+  {
+    flag: "dns-upstreams",
+    env: "ARCTIC_DNS_UPSTREAMS",
+    fallback: "",
+    help: "DNS servers for public names, in order, comma-separated; none: the host's own",
+  },
+  {
+    flag: "dns-lans",
+    env: "ARCTIC_DNS_LANS",
+    fallback: "",
+    help: "further local LANs that the resolver serves: comma-separated CIDRs",
   },
   {
     flag: "own-traffic",
@@ -220,6 +241,8 @@ export function readConfig(argv: readonly string[], env: Readonly<Record<string,
       allow: read("exit-allow", listReader(readNetwork)),
       sources: read("exit-sources", listReader(readNetwork)),
     },
+    dnsUpstreams: read("dns-upstreams", listReader(readServerAddress)),
+    dnsLans: read("dns-lans", listReader(readNetwork)),
     routeTable: integer("route-table", 0, 252) || undefined,
     capturesOwnTraffic: read("own-traffic", readBoolean),
     reconcileEveryMs: integer("reconcile-interval", 1, 3_600) * 1_000,
@@ -308,6 +331,11 @@ function readHostAllowance(given: unknown): Reading<ExitPolicy["allowHost"][numb
   const port = integerReader(1, 65_535)(portText.join("@"));
   if (!port.ok) return { ok: false, problem: `has a port that ${port.problem}` };
   return { ok: true, value: { cidr: cidr.value, protocol, port: port.value } };
+}
+
+function readServerAddress(given: unknown): Reading<string> {
+  const host = readHost(given);
+  return host.ok && isIP(host.value) !== 0 ? host : { ok: false, problem: "is not an IP address" };
 }
 
 function linkName(text: string): string {

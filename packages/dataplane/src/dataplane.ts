@@ -272,7 +272,7 @@ export class Dataplane {
     this.#tunnels.stopTimers();
     this.#limits.stop();
     await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), this.#activity.stop(), drained]);
-    await this.resolver.stop();
+    await this.resolver.stop(!remove);
     if (remove) await this.#leases.releaseAllBut(new Set());
     this.#leases.stop();
     await this.pegasus.stop(remove);

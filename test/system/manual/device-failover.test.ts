@@ -4,7 +4,7 @@ import { missingForWorld, startChild } from "@arctic/testkit/hosts/world.ts";
 import { PUBLIC_CLIENT_ID } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { callsTo } from "../networks/sites.ts";
-import { makeSites, type Sites } from "./sites.ts";
+import { makeSites, type Sites } from "./support/sites.ts";
 
 const FIRST = "site-a";
 const SECOND = "new-host";

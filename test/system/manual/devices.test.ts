@@ -2,7 +2,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import jsQR from "jsqr";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { makeSites, type Sites } from "./sites.ts";
+import { makeSites, type Sites } from "./support/sites.ts";
 
 const ADDRESSES = {
   laptop: "10.213.0.1",

@@ -2,7 +2,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { makeSites, type Sites } from "./sites.ts";
+import { makeSites, type Sites } from "./support/sites.ts";
 
 const CLIENT = "192.168.1.10";
 const LAPTOP = "10.213.0.1";

@@ -1,19 +1,8 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
-import { expect } from "vitest";
-import { testPages } from "./pages.ts";
-import { type Sites, startScript } from "./sites.ts";
-
-const PATIENT = { timeout: 120_000, interval: 500 };
-
-async function must(sites: Sites, machine: string, line: string): Promise<string> {
-  const { code, output } = await sites.run(machine, line);
-  expect(code, `${machine} # ${line}\n${output}`).toBe(0);
-  return output;
-}
-
-const eventually = (sites: Sites, machine: string, line: string) =>
-  expect.poll(() => sites.run(machine, line), PATIENT).toMatchObject({ code: 0 });
+import { eventually, must } from "./support/commands.ts";
+import { testPages } from "./support/pages.ts";
+import { type Sites, startScript } from "./support/sites.ts";
 
 async function formCluster(sites: Sites): Promise<void> {
   await must(sites, "site-a", "mkdir safe; arctic init --name site-a --network 192.168.1.0/24");

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { testPages } from "./pages.ts";
+import { testPages } from "./support/pages.ts";
 
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {
   testPages([

@@ -2,9 +2,9 @@ import { createDeviceKeys, wireguardKeyText } from "@arctic/planner";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { AFTER_EACH_COMMAND } from "./follow-page.ts";
-import { testPages } from "./pages.ts";
-import type { Sites } from "./sites.ts";
+import { AFTER_EACH_COMMAND } from "./support/follow-page.ts";
+import { testPages } from "./support/pages.ts";
+import type { Sites } from "./support/sites.ts";
 
 const PATIENT = { timeout: 60_000, interval: 200 };
 const LOGIN =

@@ -9,10 +9,10 @@ import { missingForWorld, startChild } from "@arctic/testkit/hosts/world.ts";
 import { CLIENT } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, expect } from "vitest";
 import { type Call, callsTo } from "../networks/sites.ts";
-import type { Actions } from "./follow-page.ts";
-import { testPages } from "./pages.ts";
-import type { Sites } from "./sites.ts";
-import { StaffBrowser } from "./staff-browser.ts";
+import type { Actions } from "./support/follow-page.ts";
+import { testPages } from "./support/pages.ts";
+import type { Sites } from "./support/sites.ts";
+import { StaffBrowser } from "./support/staff-browser.ts";
 
 const PAGE = "https://vpn.example.com:8443";
 const PROXIED_PAGE = "https://b.example.com/vpn";
@@ -168,7 +168,7 @@ async function startProvider(sites: Sites): Promise<Call> {
     redirectUris: [`${PAGE}/callback`, `${PROXIED_PAGE}/callback`],
     tls: { cert: readFileSync(certificate, "utf8"), key: readFileSync(`${certificate}.key`, "utf8") },
   };
-  const program = fileURLToPath(new URL("./provider.ts", import.meta.url));
+  const program = fileURLToPath(new URL("./support/provider.ts", import.meta.url));
   return callsTo(startChild(await sites.programOn("internet", process.execPath), [program, JSON.stringify(options)]));
 }
 

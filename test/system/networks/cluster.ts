@@ -10,7 +10,8 @@ import { baseEnvironment } from "@arctic/testkit/base/programs.ts";
 import type { Ran } from "@arctic/testkit/cli/arctic.ts";
 import { type Gateway as Programs, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import type { Program } from "./model/history.ts";
-import { cidrOf, connectedLans, type Gateway, type Host, type Setup, uplinkOf } from "./model/layout.ts";
+import { cidrOf, connectedLans, type Gateway, type Host, PROVIDER_DNS, type Setup, uplinkOf } from "./model/layout.ts";
+import { startProviderDns } from "./names/public-names.ts";
 import type { Answer, Question } from "./questions.ts";
 import { AGENT_PORT, callsTo, type Sites } from "./sites.ts";
 
@@ -45,6 +46,7 @@ export async function formCluster(
   const gateways = Object.fromEntries(
     setup.hosts.map((host) => [host.name, programsOf(setup, host, agentSettings[host.name] ?? [])]),
   );
+  await startProviderDns(sites);
   const [run, cluster] = await Promise.all([startCommand(sites), startCluster<Gateway>({ world: sites, gateways })]);
   const configOf = (gateway: Gateway) => `${sites.folder}/${gateway}.json`;
   const arctic = async (line: string, gateway: Gateway = "a") => {
@@ -78,6 +80,7 @@ function programsOf(setup: Setup, host: Host, agentSettings: readonly string[]):
     ...(isMetered && { ARCTIC_METERED: "on" }),
   };
   const ofDataplane = {
+    ARCTIC_DNS_UPSTREAMS: PROVIDER_DNS,
     ...(allowHost !== "none" && { ARCTIC_EXIT_ALLOW_HOST: lans.map((lan) => cidrOf(lan[allowHost])).join() }),
     ...(hasFlowLog && { ARCTIC_FLOW_LOG: "on" }),
   };

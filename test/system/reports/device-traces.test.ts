@@ -1,7 +1,7 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { makeSites, type Sites } from "../manual/sites.ts";
+import { makeSites, type Sites } from "../manual/support/sites.ts";
 
 const PATIENT = { timeout: 60_000, interval: 300 };
 /** One server is behind the laptop's gateway, and the other server is at another site. */

@@ -2,7 +2,7 @@ import type { LinkSurvey, SurveyedLink } from "@arctic/agent/client/portable";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { makeSites, type Sites } from "../manual/sites.ts";
+import { makeSites, type Sites } from "../manual/support/sites.ts";
 
 const PATIENT = { timeout: 90_000, interval: 2_000 };
 const FILE_BYTES = 5_000_000;

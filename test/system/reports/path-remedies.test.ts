@@ -1,7 +1,7 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { makeSites, type Sites } from "../manual/sites.ts";
+import { makeSites, type Sites } from "../manual/support/sites.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };
 const CLIENT = "192.168.1.10";

@@ -2,7 +2,7 @@ import type { FlowsView, TopView } from "@arctic/agent/client/portable";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { makeSites, type Sites } from "../manual/sites.ts";
+import { makeSites, type Sites } from "../manual/support/sites.ts";
 
 const PATIENT = { timeout: 60_000, interval: 500 };
 const FILE_BYTES = 2_000_000;

@@ -29,7 +29,7 @@ export interface DataplaneCapabilities {
   readonly expiresMatches: boolean;
   /** Since 0.6. A plan may have `resolver`. */
   readonly hasResolver: boolean;
-  /** Since 0.7. A match may have `opens_host`. */
+  /** Since 0.7. A match may have `opens_host`, and the resolver has its optional fields. */
   readonly knowsHostRules?: boolean;
   /** Since 0.7. The data plane takes the port and the preshared keys of an imported server. */
   readonly canImport?: boolean;
@@ -84,6 +84,7 @@ export function maskedLossOf(repair: PathRepair | undefined): number | undefined
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;
   if (!capabilities.knowsHostRules) plan = withoutHostRules(plan);
+  if (!capabilities.knowsHostRules) plan = withBasicResolver(plan);
   if (!capabilities.hasResolver) plan = withoutResolver(plan);
   if (!capabilities.expiresMatches) plan = withoutMatchExpiry(plan);
   if (!capabilities.knowsMetered) plan = withoutMetered(plan);
@@ -101,6 +102,12 @@ export function faultsOfUnsupported({ resolver }: NetworkPlan, { hasResolver }: 
 
 function withoutResolver({ resolver: _, ...plan }: NetworkPlan): NetworkPlan {
   return plan;
+}
+
+function withBasicResolver(plan: NetworkPlan): NetworkPlan {
+  if (plan.resolver === undefined) return plan;
+  const { domain, records, forwards } = plan.resolver;
+  return { ...plan, resolver: { domain, records, forwards } };
 }
 
 function withoutHostRules(plan: NetworkPlan): NetworkPlan {

@@ -93,11 +93,16 @@ export function addressSeenFrom(self: PeerId, { address, lan }: Located): string
 const needByPolicy = new WeakMap<NamesPolicy, boolean>();
 const lastByPolicy = new WeakMap<NamesPolicy, { readonly key: string; readonly plan: PlanResolver }>();
 
-/** Returns the resolver's part of a host's plan, or undefined if the gateways run no resolvers. */
-export function planResolver(policy: NamesPolicy, self: PeerId, gateways: Gateways): PlanResolver | undefined {
+/** Returns the resolver's part of a host's plan, or undefined if the cluster needs no resolvers and this one has not started. */
+export function planResolver(
+  policy: NamesPolicy,
+  self: PeerId,
+  gateways: Gateways,
+  hasStarted = false,
+): PlanResolver | undefined {
   const isNeeded = needByPolicy.get(policy) ?? needsResolvers(policy);
   needByPolicy.set(policy, isNeeded);
-  if (!isNeeded) return undefined;
+  if (!isNeeded && !hasStarted) return undefined;
   const facts = gatewayIdsOf(policy.access).map((peer) => [gateways(peer).name, gateways(peer).links]);
   const key = JSON.stringify([self, facts]);
   const last = lastByPolicy.get(policy);
@@ -110,7 +115,12 @@ function derive({ access, domains = [], clusterDomain }: NamesPolicy, self: Peer
   const lans = access.networks.filter(({ isInternet, name, device }) => !isInternet && name !== device);
   const serversByDomain = new Map(domains.map((domain) => [domain, forwardersOf(access, domain)]));
   const reversed = Map.groupBy(lans, (lan) => reverseDomainOf(lan, serversByDomain));
+  const aliases = access.servers.flatMap((server) => {
+    const addresses = server.aliases ? located(access, server.addresses).map((one) => addressSeenFrom(self, one)) : [];
+    return addresses.length === 0 ? [] : (server.aliases ?? []).map((name) => ({ name, addresses }));
+  });
   return {
+    ...(aliases.length > 0 && { aliases }),
     domain: clusterDomain ?? DEFAULT_CLUSTER_DOMAIN,
     records: nameRecordsOf(access, gateways).map(({ name, addresses }) => ({
       name,

@@ -9,7 +9,12 @@ import type { PortRange } from "@arctic/core/match";
 const PING = [parsePorts("icmp") as PortRange];
 
 /** @param answersPing whether a rule that allows ping to a LAN includes this host's addresses there */
-export function hostMatches(access: Access, self: PeerId, answersPing: boolean): SelectedMatch[] {
+export function hostMatches(
+  access: Access,
+  all: readonly ResolvedRule[],
+  self: PeerId,
+  answersPing: boolean,
+): SelectedMatch[] {
   const own = access.gatewayAddresses.filter(({ host }) => host.peer_id === self);
   const rules = own.flatMap((address) => {
     const { network, cidr } = address;
@@ -17,7 +22,7 @@ export function hostMatches(access: Access, self: PeerId, answersPing: boolean):
     const isPinged = ({ ports, to: sides }: ResolvedRule): boolean =>
       (ports?.some(({ protocol }) => protocol === PROTOCOLS.icmp) ?? true) &&
       sides.some(({ addresses }) => addresses.some((part) => contains(part, cidr)));
-    return access.rules.flatMap((rule) => {
+    return all.flatMap((rule) => {
       if (rule.opens?.includes(address)) return { ...rule, to };
       return answersPing && !network.isInternet && isPinged(rule) ? { ...rule, to, ports: PING } : [];
     });

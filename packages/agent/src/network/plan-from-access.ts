@@ -136,7 +136,7 @@ function derive(
   if (own.length === 0) return { services: [] };
   const rules = [...rulesAsCarried(access, gateways), ...forwarding.map((rule) => access.resolve(rule))];
   const matches = matchesAt(rules, new Set(own));
-  const all = [...matches, ...hostMatches(access, self, pingsGateways)];
+  const all = [...matches, ...hostMatches(access, rules, self, pingsGateways)];
   const selections = [...new Set(all.flatMap(({ from, to }) => [from, to]))];
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);

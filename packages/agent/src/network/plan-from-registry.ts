@@ -11,9 +11,11 @@ import {
   type ServiceBody,
 } from "@arctic/core";
 import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type Policy } from "@arctic/core/access";
+import { isDnsName } from "@arctic/core/internal";
 import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
 import { withStandbyDevices } from "../failover/plan-standby.ts";
 import { planResolver } from "../names/plan-resolver.ts";
+import type { LocalMetadata } from "../store/store.ts";
 import { type HostPort, hostPortText, parseHostPort } from "../transport/address.ts";
 import { deviceEndpoints } from "./device-endpoints.ts";
 import { deviceServiceOf } from "./device-files.ts";
@@ -54,6 +56,8 @@ export interface PlanSource {
   readonly agentPort: number;
   /** Whether the data plane serves devices with the key of a failover. */
   readonly sharesDeviceKey?: boolean;
+  /** Present once this host's resolver has started. */
+  readonly resolver?: LocalMetadata["resolver"];
   /** The port of an imported WireGuard server. */
   readonly devicePort?: number | undefined;
 }
@@ -97,12 +101,30 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
     ...given("access", served && { ...served, ...given("devices", withPort) }),
-    ...given("resolver", served && source.isMember ? planResolver(source.policy, source.self, gateways) : undefined),
+    ...given("resolver", resolverOf(source, gateways, served)),
     cluster_endpoints: clusterEndpoints(source),
     ...given("device_endpoints", deviceEndpointsIn(source)),
     agent_ports: [source.agentPort],
     ...(isRelay ? { is_relay: true } : {}),
     ...(peerBody(source, source.self)?.is_metered === true ? { is_metered: true } : {}),
+  };
+}
+
+/** A site depends on a resolver that has started, so the resolver outlasts the names and the networks. */
+function resolverOf(source: PlanSource, gateways: Gateways, access: NetworkPlan["access"]): NetworkPlan["resolver"] {
+  const { resolver: state, policy, self, members } = source;
+  if (!source.isMember || (state === undefined ? access === undefined : state.is_off)) return undefined;
+  const plan = planResolver(policy, self, gateways, state !== undefined);
+  if (plan === undefined) return undefined;
+  const former = state?.lans.filter((lan) => !access?.networks.some(({ cidr }) => cidr === lan)) ?? [];
+  const endpoints = members
+    .flatMap(({ peerId, provenAddresses }) => [...provenAddresses, ...(peerBody(source, peerId)?.addresses ?? [])])
+    .flatMap((text) => parseHostPort(text)?.host.toLowerCase() ?? [])
+    .filter((host) => isDnsName(host) && plan.forwards.some(({ domain }) => host.endsWith(`.${domain}`)));
+  return {
+    ...plan,
+    ...(former.length > 0 && { former_lans: former }),
+    ...(endpoints.length > 0 && { endpoints: [...new Set(endpoints)].sort() }),
   };
 }
 

@@ -334,6 +334,7 @@ export class LocalPeer {
       isMember: node.cluster.standing === "member",
       agentPort: this.#options.apiPort,
       devicePort: this.devices.importedPort,
+      resolver: this.#metadata.resolver,
       sharesDeviceKey: this.devices.isShared,
     };
   }

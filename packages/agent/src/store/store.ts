@@ -65,6 +65,8 @@ export const localMetadataSchema = z.object({
   succession: successionClaimSchema.optional(),
   /** The root of the license to which a merge is moving this peer. */
   next_license_root: licenseRoot.optional(),
+  /** Present once this gateway's resolver has started. `lans` are the networks that it has served. */
+  resolver: z.object({ is_off: z.boolean(), lans: z.array(z.string()) }).optional(),
   /** The WireGuard server that this gateway has taken over. */
   imported_server: serverSettingsSchema.extend({ private_key: z.string() }).optional(),
   /** The server that another gateway of this gateway's failover has taken over. */

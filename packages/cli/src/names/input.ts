@@ -3,11 +3,14 @@ import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import { selectorShortener } from "@arctic/planner";
+import { listFlag } from "../access/flags.ts";
 import { unlessUnavailable } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 
 /** Returns a server's name without the cluster domain. Throws a Failure if the text is not a DNS name. */
 export function serverNameFrom(text: string, clusterDomain: string): string {
+  if (text.includes("*"))
+    throw usageFailure("a server's own name cannot be a wildcard.", `Choose a name, and add --alias '${text}'.`);
   return valueFrom("the name", withoutClusterDomain(text.trim(), clusterDomain), readDnsName);
 }
 
@@ -41,4 +44,18 @@ export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | 
   ]);
   const short = selectorShortener({ networks, devices, servers }, setting.domain);
   return { ...rule, ...(from && { from: from.map(short) }), ...(to && { to: to.map(short) }) };
+}
+
+export const aliasFlag = listFlag(
+  "NAMES",
+  "Full names or wildcards for the same addresses, such as wiki.example.org. An empty text removes them.",
+);
+
+/** Returns the field that `--alias` sets. Throws a Failure. */
+export function aliasesFrom(words: readonly string[] | undefined): { aliases?: string[] | undefined } {
+  if (words === undefined) return {};
+  const texts = words.flatMap((word) => word.split(/[,;\s]+/)).filter((text) => text !== "");
+  const parsed = serverInputSchema.shape.aliases.safeParse(texts.length > 0 ? texts : undefined);
+  if (parsed.success) return { aliases: parsed.data };
+  throw usageFailure(`--alias ${parsed.error.issues[0]?.message}.`);
 }

@@ -4,8 +4,8 @@ import type { Paint } from "../view/color.ts";
 import { table } from "../view/table.ts";
 
 /** Describes a server, for example `wiki.arctic.internal is 10.1.0.10`. */
-export function serverText({ full_name, addresses }: Server): string {
-  return `${full_name} is ${addresses.join(", ")}`;
+export function serverText({ full_name, addresses, aliases = [] }: Server): string {
+  return `${full_name}${aliases.length > 0 ? ` (also ${aliases.join(", ")})` : ""} is ${addresses.join(", ")}`;
 }
 
 /** Describes where a domain is forwarded, for example `to 10.1.0.5, with the reverse zones`. */
@@ -15,11 +15,9 @@ export function forwardingText({ to, reverse }: Pick<ForwardedDomain, "to" | "re
 
 /** Lists servers and domains first, because operators have chosen them. */
 export function namesTable(names: readonly DnsName[], domains: readonly Domain[], paint: Paint): string {
-  const rows = names.map(({ full_name, addresses, ...rest }) => ({
-    ...rest,
-    name: full_name,
-    answer: addresses.join(","),
-  }));
+  const rows = names.flatMap(({ full_name, addresses, aliases = [], ...rest }) =>
+    [full_name, ...aliases].map((name) => ({ ...rest, name, answer: addresses.join(",") })),
+  );
   const forwarded = domains.map((domain) => ({
     ...domain,
     type: "domain",

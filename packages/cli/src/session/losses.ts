@@ -1,7 +1,7 @@
 /** Tells the operator what an irreversible command costs, before the command asks for a confirmation. */
 
 import { ApiError, type Client, type Peer } from "@arctic/client";
-import { isEnded, type Losses, lossesWithout } from "@arctic/planner";
+import { isEnded, type Losses, lossesWithout, shortNames } from "@arctic/planner";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 import { namesText } from "./file-watch.ts";
@@ -61,4 +61,16 @@ function emptyIfUnknown(error: unknown): never[] {
 
 function listText(names: readonly string[]): string {
   return namesText(names.map((name) => ({ name })));
+}
+
+/** Names the clients that lose their DNS with the answering gateway's resolver. Returns false if none is known. */
+export async function warnOfDnsClients(client: Client): Promise<boolean> {
+  const { clients = [] } = (await client.getResolver().catch(() => undefined)) ?? {};
+  if (clients.length > 0)
+    say(
+      oneLine(
+        `Warning: these clients have used this gateway for DNS within a day, and need another server: ${shortNames(clients)}.`,
+      ),
+    );
+  return clients.length > 0;
 }

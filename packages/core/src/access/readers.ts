@@ -9,6 +9,26 @@ import { ALL, isName, MOST } from "./values.ts";
  * Well-known service names and their ports. Records store the ports, so a change here does not affect existing rules.
  */
 const PORTS_BY_SERVICE: ReadonlyMap<string, readonly string[]> = /* @__PURE__ */ new Map([
+  // DNS, Kerberos, time, RPC, LDAP, SMB, password changes, the global catalog, and RPC's dynamic ports.
+  [
+    "active-directory",
+    [
+      "udp/53",
+      "tcp/53",
+      "udp/88",
+      "tcp/88",
+      "udp/123",
+      "tcp/135",
+      "udp/389",
+      "tcp/389",
+      "tcp/445",
+      "udp/464",
+      "tcp/464",
+      "tcp/636",
+      "tcp/3268-3269",
+      "tcp/49152-65535",
+    ],
+  ],
   ["ping", ["icmp"]],
   ["ssh", ["tcp/22"]],
   ["telnet", ["tcp/23"]],

@@ -7,6 +7,12 @@ export const RESOLVER_FAULTS = {
       "it resolves no names, because it has no program dnsmasq: install the package dnsmasq-base (dnsmasq on Fedora and RHEL)",
     not_started: ({ error }: Facts<"error">) =>
       `it resolves no names, because dnsmasq does not start (${error}): remove the cause, and Arctic starts dnsmasq again`,
+    wrong_answer: ({ server }: Facts<"server">) =>
+      `it does not resolve the cluster's names at ${server}: check that no firewall blocks port 61053 on the host, and that AppArmor or SELinux lets dnsmasq read its files`,
+    upstreams_fail: ({ servers }: Facts<"servers">) =>
+      `it resolves no public names through ${servers}: repair those servers, or name others in ARCTIC_DNS_UPSTREAMS`,
+    zone_fails: ({ domain }: Facts<"domain">) =>
+      `it resolves no names in ${domain}: make that domain's servers answer the gateways, or choose others with arctic names forward ${domain} --to ADDRESS`,
     dataplane_outdated: () =>
       "it resolves no names, because its data plane is older than its agent: systemctl restart arctic-dataplane",
     own_traffic_off: ({ domain }: Facts<"domain">) =>
@@ -22,7 +28,7 @@ export const RESOLVER_FAULTS = {
     domain: ({ domain, server }: Facts<"domain" | "server">) =>
       `the DNS server ${server} forwards ${domain} back to Arctic, so queries go in a loop: make that server answer for the domain itself, or choose another server with arctic names forward ${domain} --to ADDRESS`,
     upstream: ({ server }: Facts<"server">) =>
-      `it resolves no public names, because its own resolver ${server} forwards them back to it: add a resolver that does not use this gateway to its /etc/resolv.conf, or make ${server} forward only Arctic's domains`,
+      `it resolves no public names, because its own resolver ${server} forwards them back to it: name a resolver that does not use this gateway in ARCTIC_DNS_UPSTREAMS, or make ${server} forward only Arctic's domains`,
   },
   answered_by_resolver: () => "the gateway's own resolver answers it, and needs no rule",
 } satisfies FaultTable;

@@ -3,6 +3,7 @@ import type * as z from "zod";
 import type { ActivityReport } from "../activity/contract.ts";
 import { CONTROL_CLIENT_TIMING } from "../base/timing/linux.ts";
 import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
+import type { ResolverReport } from "../contract/dns/resolver.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
@@ -45,6 +46,8 @@ export interface DataplaneClient {
   activity?(): Promise<ActivityReport>;
   /** Asks this host's DNS resolver for a name. Refused before 0.6. */
   lookup?(request: LookupRequest): Promise<Lookup>;
+  /** The state of the resolver, and its recent clients. */
+  resolver?(): Promise<ResolverReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;
@@ -68,6 +71,7 @@ export async function connectDataplane(path: string): Promise<DataplaneClient> {
     devices: (request) => connection.call("devices", request),
     top: (request) => connection.call("top", request),
     flows: (query) => connection.call("flows", query),
+    resolver: () => connection.call("resolver", {}),
     lookup: (request) => connection.call("lookup", request),
     activity: async () => {
       const report = await connection.call("activity");

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { activityReportSchema } from "../activity/contract.ts";
 import { createLineReader } from "../base/line-reader.ts";
 import { lookupRequestSchema, lookupSchema } from "../contract/dns/lookup.ts";
+import { resolverReportSchema } from "../contract/dns/resolver.ts";
 import { gatewayReportSchema, gatewayRequestSchema } from "../contract/gateway-report.ts";
 import {
   hostFaultSchema,
@@ -37,6 +38,7 @@ export const requestSchema = z.discriminatedUnion("method", [
   z.strictObject({ id: z.int().min(0), method: z.literal("devices"), params: deviceRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("top"), params: topRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("flows"), params: flowQuerySchema }),
+  z.strictObject({ id: z.int().min(0), method: z.literal("resolver"), params: z.strictObject({}) }),
   z.strictObject({ id: z.int().min(0), method: z.literal("lookup"), params: lookupRequestSchema }),
   z.strictObject({ id: z.int().min(0), method: z.literal("apply"), params: z.strictObject({ plan: z.unknown() }) }),
 ]);
@@ -69,6 +71,7 @@ export const resultSchemas = {
   top: topReportSchema,
   flows: flowSearchSchema,
   lookup: lookupSchema,
+  resolver: resolverReportSchema,
 } as const;
 
 /** A refusal by the data plane, as the client throws it. */

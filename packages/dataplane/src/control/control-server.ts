@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import type { ActivityReport } from "../activity/contract.ts";
 import { checkPlan } from "../contract/check-plan.ts";
 import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
+import type { ResolverReport } from "../contract/dns/resolver.ts";
 import type { GatewayReport, ProbedMachines } from "../contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../contract/inspection.ts";
 import type { PathRepair } from "../contract/loss-repair.ts";
@@ -37,7 +38,10 @@ export interface ControlHandler {
   faults(): Promise<HostFault[]>;
   gateway(twins: readonly ProbedMachines[]): GatewayReport;
   /** Absent if this host cannot run a resolver. */
-  readonly resolver?: { lookup(request: LookupRequest): Promise<Lookup | undefined> };
+  readonly resolver?: {
+    lookup(request: LookupRequest): Promise<Lookup | undefined>;
+    report?(): Promise<ResolverReport>;
+  };
   /** Absent if this host does not measure its traffic. */
   readonly traffic?: {
     top(request: TopRequest): Promise<TopReport>;
@@ -152,6 +156,11 @@ async function perform(
       return dataplane.traffic ? { id, result: await dataplane.traffic.top(request.params) } : refusal(id, NO_METER);
     case "flows":
       return dataplane.traffic ? { id, result: await dataplane.traffic.flows(request.params) } : refusal(id, NO_METER);
+    case "resolver":
+      return {
+        id,
+        result: (await dataplane.resolver?.report?.()) ?? { is_running: false, upstreams: [], clients: [] },
+      };
     case "lookup":
       return { id, result: (await dataplane.resolver?.lookup(request.params)) ?? NO_RESOLVER };
     case "apply": {

@@ -105,7 +105,7 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
   // A lost route outdates no flow. The ruleset holds the flow's packets back until the route returns.
   const lasting = reported.filter(({ code }) => code !== "no_route");
   const facts = hostFactsOf({ ...site, faults: lasting, exit_policy: config.exitPolicy });
-  const resolver = plan.resolver && resolverAddresses(routes, hostInfo);
+  const resolver = plan.resolver && resolverAddresses(routes, hostInfo, plan.resolver.former_lans, config.dnsLans);
   const shared = {
     resolver,
     tunnel: kernel.tunnel,

@@ -33,9 +33,14 @@ export async function missingCapabilities(statusPath = "/proc/self/status"): Pro
  * enter namespaces.
  */
 export function confinement(): string[] {
+  return ["--pdeathsig", "KILL", ...withoutSysAdmin()];
+}
+
+/** Like {@link confinement}, for a program that outlives the data plane. */
+export function withoutSysAdmin(): string[] {
   const mask = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
   const mayDrop = (BigInt(`0x${mask}`) & (1n << 8n)) !== 0n;
-  return ["--pdeathsig", "KILL", ...(mayDrop ? ["--bounding-set=-sys_admin"] : [])];
+  return mayDrop ? ["--bounding-set=-sys_admin"] : [];
 }
 
 /** @param release as `uname -r` prints it. */

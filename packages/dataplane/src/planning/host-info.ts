@@ -19,6 +19,10 @@ export interface HostConfig {
   /** A file that refers to the inner namespace. */
   readonly namespacePath?: string | undefined;
   readonly exitPolicy: ExitPolicy;
+  /** The resolver's servers for public names. If there are none, it uses the host's. */
+  readonly dnsUpstreams?: readonly string[];
+  /** The CIDRs of LANs that the resolver serves although they are not networks. */
+  readonly dnsLans?: readonly string[];
   /** Whether programs on this host use its services. */
   readonly capturesOwnTraffic: boolean;
   /** The group to which nftables logs SYNs. Undefined if the kernel has no NFLOG. */

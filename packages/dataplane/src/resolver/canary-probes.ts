@@ -12,8 +12,8 @@ export interface Probe {
   readonly everyMs: number;
 }
 
-/** `forwards`: the server knew the canary. `answers`: it sent any other response. */
-export type ProbeOutcome = "forwards" | "answers" | "silent";
+/** `forwards`: the server knew the canary. `fails`: it refused, or reported a failure. `answers`: any other response. */
+export type ProbeOutcome = "forwards" | "answers" | "fails" | "silent";
 
 /** A path that has just been set up may lose the first queries. */
 const MISSES_UNTIL_SILENT = 3;
@@ -51,9 +51,9 @@ export class CanaryProbes {
       state.endedAt = Number.POSITIVE_INFINITY;
       const { status, addresses } = await this.#query(probe.server, { name: probe.canary });
       state.endedAt = now();
-      state.misses = status === "no_answer" ? state.misses + 1 : 0;
+      state.misses = status === "NOERROR" || status === "NXDOMAIN" ? 0 : state.misses + 1;
       if (state.misses === 0) state.outcome = addresses.includes(CANARY_ADDRESS) ? "forwards" : "answers";
-      else if (state.misses >= MISSES_UNTIL_SILENT) state.outcome = "silent";
+      else if (state.misses >= MISSES_UNTIL_SILENT) state.outcome = status === "no_answer" ? "silent" : "fails";
     });
     await Promise.all(pending);
   }

@@ -4,6 +4,7 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
 import { profileOf } from "../base/path-profiles.ts";
 import { CHECKS_TIMING } from "../base/timing/resolver.ts";
+import type { PlanForward } from "../contract/dns/resolver.ts";
 import { type PlanResolver, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import type { HostFaultCode } from "../contract/inspection.ts";
 import { isMeteredPath, type NetworkPlan, type PlanPeer, type PlanRoute } from "../contract/plan.ts";
@@ -61,7 +62,11 @@ export function forwardingOf(plan: NetworkPlan, resolver: PlanResolver, reachesO
 
 /** Checks whether the program that has port 53 forwards the cluster's domain to the resolver. */
 export function takenPortChecks({ domain, forwards }: PlanResolver, taken: readonly LanAddress[]): Check[] {
-  const domains = [domain, ...forwards.map((forward) => forward.domain)].slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
+  const isElsewhere = ({ servers }: PlanForward) =>
+    !taken.some(({ address }) => servers.includes(formatAddress(address)));
+  const domains = [domain, ...forwards.filter(isElsewhere).map((forward) => forward.domain)]
+    .slice(0, MAX_DOMAINS_IN_ADVICE)
+    .join(" ");
   const addresses = taken.map(({ address }) => address).sort((a, b) => a.family - b.family);
   return addresses.slice(0, 1).map((own) => {
     const address = formatAddress(own);
@@ -93,3 +98,41 @@ function isIn(cidrText: string, addressText: string): boolean {
   const address = parseAddress(addressText);
   return cidr !== undefined && address !== undefined && isInCidr(cidr, address);
 }
+
+/**
+ * Asks the resolver as a client does, for one name in every zone and for a public name.
+ * @param server the address at which clients ask
+ * @param upstreams empty if this site has never resolved a public name, as without a connection to the internet
+ */
+export function clientChecks(
+  { served, checks }: Forwarding,
+  server: string,
+  upstreams: readonly string[],
+  everyMs: number,
+): Check[] {
+  const check = (canary: string, expected: ProbeOutcome, found: Fault<HostFaultCode>, pauseMs: number): Check => ({
+    server,
+    canary,
+    everyMs: pauseMs,
+    faultOf: (outcome = expected) => (outcome === expected ? undefined : found),
+  });
+  const ofZones = served.forwards.flatMap(({ domain }) => {
+    const pauses = checks.filter(({ canary }) => canary === canaryIn(domain)).map((one) => one.everyMs);
+    const found = fault("resolver_failed", { cause: "zone_fails", domain });
+    return pauses.length === 0 ? [] : check(`_arctic-check.${domain}`, "answers", found, Math.max(...pauses));
+  });
+  const ofPublic = fault("resolver_failed", { cause: "upstreams_fail", servers: upstreams.join(", ") });
+  return [
+    check(
+      canaryIn(served.domain),
+      "forwards",
+      fault("resolver_failed", { cause: "wrong_answer", server }),
+      CHECKS_TIMING.localProbeEveryMs,
+    ),
+    ...(upstreams.length === 0 ? [] : [check(PUBLIC_NAME, "answers", ofPublic, everyMs)]),
+    ...ofZones,
+  ];
+}
+
+/** A name that does not exist, and so is never cached. */
+const PUBLIC_NAME = "_arctic-check.example.org";

@@ -3,9 +3,14 @@
  * addresses that need no quoting.
  *
  * One dnsmasq answers the clients. Its option `--alias` would translate the answers of all servers, so each set of
- * aliases has a further dnsmasq behind the first: a translator.
+ * aliases has a further dnsmasq behind the first: a translator. Another dnsmasq holds the records that must override
+ * only their own names, because a hosts file also answers reverse lookups, and has no wildcards.
  */
-import { type Cidr, parseCidr } from "../addresses/cidr.ts";
+
+import { createHash } from "node:crypto";
+import type { IpAddress } from "@arctic/core/cidr";
+import { isInCidr } from "@arctic/core/cidr";
+import { type Cidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
 import { type PlanForward, type PlanResolver, RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/dns/resolver.ts";
 
 /** The files that dnsmasq reads again on SIGHUP. */
@@ -39,6 +44,9 @@ const COMMON_OPTIONS = [
   "--group=",
   "--no-hosts",
   "--no-resolv",
+  "--strict-order",
+  // A directory lets resolvers remember a missing name for an hour, even after its computer has registered it.
+  "--no-negcache",
   `--dns-forward-max=${MAX_PENDING_QUERIES}`,
   // Larger answers take TCP instead of fragments. This is the default only since 2.89.
   "--edns-packet-max=1232",
@@ -50,61 +58,138 @@ export const RECENT_OPTIONS: readonly string[] = ["--max-tcp-connections=200"];
 /** Options for earlier versions, which may choose any free source port. Arctic's own ports bypass the tunnel. */
 export const EARLIER_OPTIONS: readonly string[] = ["--min-port=32768", "--max-port=51800"];
 
-/** The options of the dnsmasq that answers the clients. */
-export const FRONT_OPTIONS: readonly string[] = [...COMMON_OPTIONS, `--port=${RESOLVER_PORT}`, "--cache-size=5000"];
+/** The loopback address at which the data plane fails every query. */
+export const FAILING_ADDRESS = "127.61.0.0";
 
-/** The options of a translator that listens at a loopback address. */
-export function translatorOptions(address: string, aliases: PlanForward["aliases"]): string[] {
-  return [
-    ...COMMON_OPTIONS,
-    `--port=${TRANSLATOR_PORT}`,
-    `--listen-address=${address}`,
-    "--bind-interfaces",
-    "--cache-size=0",
-    ...aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`),
-  ];
-}
-
-/** Returns a text that is equal for domains that can share a translator, or undefined if the domain needs none. */
-export function translatorKeyOf({ servers, aliases }: PlanForward): string | undefined {
-  return servers.length === 0 || aliases.length === 0 ? undefined : JSON.stringify(aliases);
-}
-
-export function translatorFiles(forwards: readonly PlanForward[]): DnsmasqFiles {
-  return { hosts: "", servers: textOf(forwards.flatMap(({ domain, servers }) => serverLines(domain, servers))) };
-}
-
-export interface FrontInput {
+export interface ResolverSettings {
+  /** Its forwarded domains list only the servers that work. */
   readonly plan: PlanResolver;
-  /** The servers for all other names. */
+  /** The servers for all other names, in order. */
   readonly upstreams: readonly string[];
+  /** The servers for the peers' names in a domain without a working server. */
+  readonly outside: readonly string[];
   /** A canary outside every domain of the plan. */
   readonly publicCanary: string;
-  /** The translators' addresses, by {@link translatorKeyOf}. */
-  readonly translators: ReadonlyMap<string, string>;
 }
 
-export function frontFiles({ plan, upstreams, publicCanary, translators }: FrontInput): DnsmasqFiles {
-  const { domain, records, forwards } = plan;
-  const canaries = [canaryIn(domain), ...forwards.map((forward) => canaryIn(forward.domain)), publicCanary];
-  const hosts = [
-    ...records.flatMap(({ name, addresses }) => addresses.map((address) => `${address} ${name}.${domain}`)),
-    ...canaries.map((name) => `${CANARY_ADDRESS} ${name}`),
-  ];
-  const forwarded = forwards.flatMap((forward) => {
-    const translator = translators.get(translatorKeyOf(forward) ?? "");
-    const servers = translator === undefined ? forward.servers : [`${translator}#${TRANSLATOR_PORT}`];
-    const zones = forward.reverse.flatMap((text) => parseCidr(text) ?? []).flatMap(reverseZonesOf);
-    return [...serverLines(forward.domain, servers), ...zones.flatMap((zone) => serverLines(zone, forward.servers))];
+/** One dnsmasq. Its name changes with its options. */
+export interface DnsmasqSetup {
+  readonly name: string;
+  readonly options: readonly string[];
+  readonly files: DnsmasqFiles;
+}
+
+type NameRecord = PlanResolver["records"][number];
+
+/**
+ * Returns the processes to run. The one that answers the clients comes last.
+ * @param hasPatterns false before 2.86. Such a dnsmasq asks its servers in reverse order, and cannot tell a name from its subdomains.
+ */
+export function dnsmasqSetups(
+  { plan, upstreams, outside, publicCanary }: ResolverSettings,
+  hasPatterns: boolean,
+): DnsmasqSetup[] {
+  const { domain, forwards, aliases = [], endpoints = [] } = plan;
+  const ordered = (servers: readonly string[]) => (hasPatterns ? servers : servers.toReversed());
+  const linesFor = (zone: string, servers: readonly string[]): string[] =>
+    ordered(servers.length > 0 ? servers : [`${FAILING_ADDRESS}#${TRANSLATOR_PORT}`]).map(
+      (one) => `server=/${zone}/${one}`,
+    );
+
+  const translated = Map.groupBy(
+    forwards.filter((one) => one.aliases.length > 0 && one.servers.length > 0),
+    (one) => aliasOptions(one).join(" "),
+  );
+  const translators = [...translated].map(([options, own]) => ({
+    own,
+    ...backend(
+      options.split(" "),
+      [],
+      own.flatMap((one) => linesFor(one.domain, one.servers)),
+    ),
+  }));
+  const serversOf = (forward: PlanForward) =>
+    translators.find(({ own }) => own.includes(forward))?.servers ?? forward.servers;
+  const zoneOf = (name: string) =>
+    forwards.filter((one) => isWithin(name, one.domain)).sort((a, b) => b.domain.length - a.domain.length)[0];
+
+  const isOwnDomain = domain.startsWith("arctic.");
+  const reversed = forwards.flatMap(({ reverse }) => reverse.flatMap((text) => parseCidr(text) ?? []));
+  const isReversed = (text: string) => reversed.some((cidr) => isInCidr(cidr, parseAddress(text) as IpAddress));
+  const records = [...plan.records.map((one) => ({ ...one, name: `${one.name}.${domain}` })), ...aliases];
+  const {
+    exact = [],
+    plain = [],
+    wild = [],
+  } = Object.groupBy(records, ({ name, addresses }) => {
+    if (name.startsWith("*.")) return "wild";
+    return addresses.some(isReversed) || (hasPatterns && !(isOwnDomain && isWithin(name, domain))) ? "exact" : "plain";
   });
-  const servers = [...serverLines(domain, []), ...forwarded, ...upstreams.map((address) => `server=${address}`)];
-  return { hosts: textOf(hosts), servers: textOf(servers) };
+  // Without `--local`, a query for another type would be told that the name does not exist.
+  const wildOptions = wild.flatMap(({ name, addresses }) => [
+    `--local=/${name.slice(2)}/`,
+    ...addresses.map((one) => `--address=/${name.slice(2)}/${one}`),
+  ]);
+  const overrides = backend(["--local=/#/", ...wildOptions], hostLines(exact), []);
+  const subdomainLines = (name: string): string[] => {
+    const isOurs = (isOwnDomain && isWithin(name, domain)) || wild.some((one) => isWithin(name, one.name.slice(2)));
+    const zone = zoneOf(name);
+    return isOurs || !hasPatterns ? [] : linesFor(`*.${name}`, zone ? serversOf(zone) : ["#"]);
+  };
+
+  const canaries = [canaryIn(domain), ...forwards.map((one) => canaryIn(one.domain)), publicCanary];
+  const hosts = [...hostLines(plain), ...canaries.map((name) => `${CANARY_ADDRESS} ${name}`)];
+  const servers = [
+    ...(isOwnDomain ? [`server=/${domain}/`] : []),
+    ...exact.flatMap(({ name }) => [...linesFor(name, overrides.servers), ...subdomainLines(name)]),
+    ...wild.flatMap(({ name }) => linesFor(hasPatterns ? name : name.slice(2), overrides.servers)),
+    ...forwards.flatMap((one) => [
+      ...linesFor(one.domain, serversOf(one)),
+      ...one.reverse
+        .flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr))
+        .flatMap((zone) => linesFor(zone, one.servers)),
+    ]),
+    ...endpoints.filter((name) => zoneOf(name)?.servers.length === 0).flatMap((name) => linesFor(name, outside)),
+    ...ordered(upstreams).map((address) => `server=${address}`),
+  ];
+  const options = [...COMMON_OPTIONS, `--port=${RESOLVER_PORT}`, "--cache-size=5000"];
+  return [
+    ...translators,
+    ...(exact.length + wild.length > 0 ? [overrides] : []),
+    { name: "front", options, files: { hosts: textOf(hosts), servers: textOf(servers) } },
+  ];
 }
 
-/** Without servers, dnsmasq answers for the domain from its own records and never forwards it. */
-function serverLines(domain: string, servers: readonly string[]): string[] {
-  return (servers.length === 0 ? [""] : servers).map((server) => `server=/${domain}/${server}`);
+/** A dnsmasq at a loopback address. The address follows from its options, so that it stays the same after a restart. */
+function backend(
+  own: readonly string[],
+  hosts: readonly string[],
+  servers: readonly string[],
+): DnsmasqSetup & { servers: string[] } {
+  const number = 1 + (createHash("sha256").update(own.join()).digest().readUInt32BE() % 0xfe00);
+  const address = `127.61.${number >> 8}.${number & 0xff}`;
+  return {
+    name: `backend-${number}`,
+    options: [
+      ...COMMON_OPTIONS,
+      `--port=${TRANSLATOR_PORT}`,
+      `--listen-address=${address}`,
+      "--bind-interfaces",
+      "--cache-size=0",
+      ...own,
+    ],
+    files: { hosts: textOf(hosts), servers: textOf(servers) },
+    servers: [`${address}#${TRANSLATOR_PORT}`],
+  };
 }
+
+const aliasOptions = ({ aliases }: PlanForward): string[] =>
+  aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`);
+
+const hostLines = (records: readonly NameRecord[]): string[] =>
+  records.flatMap(({ name, addresses }) => addresses.map((address) => `${address} ${name}`));
+
+const isWithin = (name: string, domain: string): boolean => `.${name}`.endsWith(`.${domain}`);
 
 /**
  * Returns the reverse zones that together cover exactly this network. dnsmasq's `rev-server` accepts every prefix

@@ -1,35 +1,54 @@
 /** The gateway's DNS resolver: keeps dnsmasq in step with the plan and the host, and reports the resolver's faults. */
 
 import { randomBytes } from "node:crypto";
+import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
+import { formatAddress } from "@arctic/core/cidr";
 import { fault } from "@arctic/core/faults";
+import * as z from "zod";
 import type { IpAddress } from "../addresses/cidr.ts";
+import { profileOf } from "../base/path-profiles.ts";
 import { RESOLVER_TIMING } from "../base/timing/resolver.ts";
 import type { Lookup, LookupRequest } from "../contract/dns/lookup.ts";
-import { DNS_PORT, RESOLVER_PORT } from "../contract/dns/resolver.ts";
+import type { ResolverReport } from "../contract/dns/resolver.ts";
+import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import { type HostFault, hostFaultOf } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import type { ResolverAddresses } from "../gateway/routing/resolver-addresses.ts";
+import type { LanAddress, ResolverAddresses } from "../gateway/routing/resolver-addresses.ts";
 import { type Log, messageOf } from "../linux/log.ts";
 import { readUdpListeners } from "../linux/reading/udp-listeners.ts";
 import type { Runner } from "../linux/runner.ts";
+import type { StateDir } from "../linux/state-dir.ts";
+import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
 import { CanaryProbes } from "./canary-probes.ts";
-import { type Check, type Forwarding, forwardingOf, takenPortChecks, upstreamProbes } from "./checks.ts";
+import { type Check, clientChecks, type Forwarding, forwardingOf, takenPortChecks, upstreamProbes } from "./checks.ts";
+import { canaryIn } from "./configuration.ts";
 import { removeDnsmasqRemains } from "./dnsmasq.ts";
-import { DnsmasqGroup, type ResolverSettings } from "./dnsmasq-group.ts";
+import { DnsmasqGroup } from "./dnsmasq-group.ts";
 import { query } from "./query.ts";
-import { readHostResolvers, upstreamsAmong } from "./upstreams.ts";
+import { readHostResolvers } from "./upstreams.ts";
+
+export const RESOLVER_FILE = "resolver.json";
+
+const memorySchema = z.object({
+  /** This name differs between gateways, because a gateway may use another gateway as its upstream. */
+  canary: z.string().regex(/^[\w.-]+$/),
+  /** The last list of upstreams in which a server has answered. */
+  upstreams: z.array(z.string().refine((text) => isIP(text) !== 0)),
+});
+type Memory = z.infer<typeof memorySchema>;
 
 export interface ResolverOptions {
   readonly runner: Runner;
   readonly log: Log;
   readonly host: HostConfig;
+  readonly state: StateDir;
 }
 
 /** The state of the kernel that the resolver depends on. */
 export interface ResolverKernel {
-  readonly hostInfo: Pick<HostInfo, "dnsListeners">;
+  readonly hostInfo: Pick<HostInfo, "dnsListeners" | "routes">;
   readonly desired: { readonly resolver: ResolverAddresses | undefined };
 }
 
@@ -37,6 +56,11 @@ interface Wanted {
   readonly plan: NetworkPlan;
   readonly forwarding: Forwarding;
   readonly checks: readonly Check[];
+  /** The host's addresses whose port 53 leads to this resolver, and those where another program has it. */
+  readonly served: readonly string[];
+  readonly taken: readonly string[];
+  /** The next hops of the host's default routes. */
+  readonly routers: readonly string[];
   /** The sockets on port 53 that the host's table knows. */
   readonly listeners: readonly IpAddress[] | undefined;
 }
@@ -45,11 +69,13 @@ export class Resolver {
   readonly #options: ResolverOptions;
   readonly #onPortChange: () => void;
   readonly #probes = new CanaryProbes(query);
-  /** This name differs between gateways, because a gateway may use another gateway as its upstream. */
-  readonly #publicCanary = `_arctic-${randomBytes(4).toString("hex")}.example`;
+  #memory: Memory | undefined;
+  #clientChecks: readonly Check[] = [];
+  /** A former data plane may have left processes, too. */
+  #mayHaveProcesses = true;
   #wanted: Wanted | undefined;
   #running: { readonly group: DnsmasqGroup; readonly timer: NodeJS.Timeout } | undefined;
-  #settings: ResolverSettings | undefined;
+  #upstreams: readonly string[] = [];
   /** The first of the host's resolvers, if all of them forward back to this resolver. */
   #loopingUpstream: string | undefined;
   #lastUpdate = Promise.resolve();
@@ -63,18 +89,31 @@ export class Resolver {
   /** Call it when the kernel has the plan, because only the host's table keeps strangers away from dnsmasq. */
   async follow(plan: NetworkPlan, { hostInfo, desired }: ResolverKernel): Promise<void> {
     if (plan.resolver === undefined) return;
+    this.#mayHaveProcesses = true;
     const { capturesOwnTraffic, hasInnerNamespace } = this.#options.host;
     const forwarding =
       this.#wanted?.plan === plan
         ? this.#wanted.forwarding
         : forwardingOf(plan, plan.resolver, capturesOwnTraffic && hasInnerNamespace);
     const checks = [...forwarding.checks, ...takenPortChecks(forwarding.served, desired.resolver?.taken ?? [])];
-    this.#wanted = { plan, forwarding, checks, listeners: hostInfo.dnsListeners };
+    const textsOf = (own: readonly LanAddress[] = []) => own.map(({ address }) => formatAddress(address));
+    const defaults = hostInfo.routes.filter(({ network }) => network.prefix === 0 && network.family === 4);
+    const routers = defaults.flatMap(({ gateways = {} }) => Object.values(gateways));
+    this.#wanted = {
+      plan,
+      forwarding,
+      checks,
+      routers,
+      served: textsOf(desired.resolver?.served),
+      taken: textsOf(desired.resolver?.taken),
+      listeners: hostInfo.dnsListeners,
+    };
     await this.#update();
   }
 
-  /** Call it before the kernel gets a plan without a resolver. */
-  async stop(): Promise<void> {
+  /** Call it before the kernel gets a plan without a resolver. With `leavesRunning`, dnsmasq keeps answering. */
+  async stop(leavesRunning = false): Promise<void> {
+    if (leavesRunning) this.#mayHaveProcesses = false;
     this.#wanted = undefined;
     await this.#update();
   }
@@ -85,11 +124,38 @@ export class Resolver {
     const failure = this.#running?.group.fault;
     if (failure !== undefined) return [hostFaultOf(failure)];
     const server = this.#loopingUpstream;
-    return [
+    const faultsOf = (some: readonly Check[]) =>
+      some.flatMap((check) => check.faultOf(this.#probes.outcomeOf(check)) ?? []);
+    const causes = [
       ...forwarding.faults,
-      ...checks.flatMap((check) => check.faultOf(this.#probes.outcomeOf(check)) ?? []),
+      ...faultsOf(checks),
       ...(server === undefined ? [] : [fault("dns_loop", { cause: "upstream", server })]),
-    ].map((found) => hostFaultOf(found));
+    ];
+    // If the resolver itself does not answer, the later checks fail for the same reason.
+    return [...causes, ...faultsOf(this.#clientChecks).slice(0, 1)].map((found) => hostFaultOf(found));
+  }
+
+  async report(): Promise<ResolverReport> {
+    const isRunning = this.#running !== undefined && this.#running.group.fault === undefined;
+    const lists = FAMILIES.map(async (family) => {
+      const { stdout } = await this.#options.runner.run([
+        "nft",
+        "-j",
+        "list",
+        "set",
+        "inet",
+        "arctic",
+        `${CLIENT_SET}${family}`,
+      ]);
+      const clients: string[] = [];
+      JSON.parse(stdout || "{}", (key, value) => (key === "val" ? clients.push(value) : value));
+      return clients;
+    });
+    return {
+      is_running: isRunning,
+      upstreams: isRunning ? [...this.#upstreams] : [],
+      clients: (await Promise.all(lists)).flat().sort(),
+    };
   }
 
   /** Asks the resolver as a client at this site would. Returns undefined if the plan has no resolver. */
@@ -105,35 +171,84 @@ export class Resolver {
     return this.#lastUpdate;
   }
 
-  async #serve({ plan, forwarding, checks }: Wanted): Promise<void> {
-    if (this.#running === undefined) {
-      await removeDnsmasqRemains();
-      const group = new DnsmasqGroup(this.#options.runner, this.#options.log);
-      this.#running = { group, timer: setInterval(() => this.#poll(), RESOLVER_TIMING.pollEveryMs).unref() };
-    }
-    const canary = this.#publicCanary;
-    const loops = (server: string): boolean => this.#probes.outcomeOf({ server, canary }) === "forwards";
-    const resolvers = readHostResolvers();
-    const upstreams = upstreamsAmong(resolvers, loops);
-    this.#loopingUpstream = upstreams.length === 0 ? resolvers.listed[0] : undefined;
-    if (this.#settings?.plan !== forwarding.served || !isDeepStrictEqual(this.#settings.upstreams, upstreams))
-      this.#settings = { plan: forwarding.served, upstreams, publicCanary: canary };
+  async #serve(wanted: Wanted): Promise<void> {
+    const { plan, forwarding, checks, served, taken, routers } = wanted;
+    const { runner, log, host } = this.#options;
+    this.#running ??= {
+      group: new DnsmasqGroup(runner, log),
+      timer: setInterval(() => this.#poll(), RESOLVER_TIMING.pollEveryMs).unref(),
+    };
     const { group } = this.#running;
-    await group.serve(this.#settings);
-    const candidates = resolvers.listed.every(loops)
-      ? [...resolvers.listed, ...resolvers.behindStub]
-      : resolvers.listed;
-    const probes = [...checks, ...upstreamProbes(candidates, canary, plan.is_metered === true)];
+    const { candidates, memory } = await this.#chooseUpstreams(wanted);
+    const upstreams = this.#upstreams;
+    const outcomeIn = (domain: string, server: string) => this.#probes.outcomeOf({ server, canary: canaryIn(domain) });
+    // A server behind a metered path is probed so seldom that its return would go unnoticed.
+    const isRarelyProbed = (server: string) =>
+      checks.some((one) => one.server === server && one.everyMs > profileOf({ isMetered: false }).dnsProbeEveryMs);
+    const forwards = forwarding.served.forwards.map((one) => {
+      const usable = one.servers.filter(
+        (server) => !served.includes(server) && outcomeIn(one.domain, server) !== "forwards",
+      );
+      const alive = usable.filter((server) => outcomeIn(one.domain, server) !== "silent");
+      return { ...one, servers: alive.length > 0 ? alive : usable.filter(isRarelyProbed) };
+    });
+    // A DNS server on this host would forward a peer's name back. The uplink's router sees that query in any case.
+    const remote = upstreams.filter((server) => !taken.includes(server) && !/^(127\.|::1$)/.test(server));
+    await group.serve({
+      plan: { ...forwarding.served, forwards },
+      upstreams,
+      outside: remote.length > 0 ? remote : routers,
+      publicCanary: memory.canary,
+    });
+
+    // The faults of a zone's servers explain a zone without a server that responds.
+    const responding = forwards.filter(({ domain, servers }) =>
+      servers.some((one) => (outcomeIn(domain, one) ?? "silent") !== "silent"),
+    );
+    const expectsPublic = memory.upstreams.length > 0 || Boolean(host.dnsUpstreams?.length);
+    const isMetered = plan.is_metered === true;
+    this.#clientChecks = clientChecks(
+      { ...forwarding, served: { ...forwarding.served, forwards: responding } },
+      served[0] ?? `127.0.0.1:${RESOLVER_PORT}`,
+      expectsPublic ? upstreams : [],
+      profileOf({ isMetered }).dnsProbeEveryMs,
+    );
+    const probes = [...checks, ...this.#clientChecks, ...upstreamProbes(candidates, memory.canary, isMetered)];
     void this.#probes.run(group.fault === undefined ? probes : [], () => performance.now());
   }
 
+  /** Uses the listed servers that are not this resolver, or else the last list that worked. Silent servers come last. */
+  async #chooseUpstreams({ served }: Wanted): Promise<{ candidates: string[]; memory: Memory }> {
+    const { host, state } = this.#options;
+    this.#memory ??= (await state.recall(RESOLVER_FILE, memorySchema)) ?? {
+      canary: `_arctic-${randomBytes(4).toString("hex")}.example`,
+      upstreams: [],
+    };
+    const { canary, upstreams: remembered } = this.#memory;
+    const outcomeOf = (server: string) => this.#probes.outcomeOf({ server, canary });
+    const isOther = (server: string) => !served.includes(server) && server !== RESOLVER_ADDRESS;
+    const listed = host.dnsUpstreams?.length ? host.dnsUpstreams : readHostResolvers();
+    // Without a name server, the C library asks the host itself.
+    const lists = [listed, remembered, listed.length === 0 ? ["127.0.0.1"] : []].map((list) => list.filter(isOther));
+    const usable = lists.map((list) => list.filter((server) => outcomeOf(server) !== "forwards"));
+    const chosen = usable.find(({ length }) => length > 0) ?? [];
+    this.#loopingUpstream = chosen.length === 0 ? (listed[0] ?? "127.0.0.1") : undefined;
+    this.#upstreams = chosen.toSorted((a, b) => Number(outcomeOf(a) === "silent") - Number(outcomeOf(b) === "silent"));
+    if (chosen.some((server) => outcomeOf(server) === "answers") && !isDeepStrictEqual(chosen, remembered)) {
+      this.#memory = { canary, upstreams: chosen };
+      await state.save(RESOLVER_FILE, JSON.stringify(this.#memory));
+    }
+    return { candidates: lists.slice(0, usable.indexOf(chosen) + 1 || undefined).flat(), memory: this.#memory };
+  }
+
   async #stopProcesses(): Promise<void> {
-    const running = this.#running;
+    clearInterval(this.#running?.timer);
+    this.#running?.group.release();
     this.#running = undefined;
-    this.#settings = undefined;
-    clearInterval(running?.timer);
     await this.#probes.run([], () => performance.now());
-    await running?.group.stop();
+    if (!this.#mayHaveProcesses) return;
+    this.#mayHaveProcesses = false;
+    await removeDnsmasqRemains();
   }
 
   #poll(): void {

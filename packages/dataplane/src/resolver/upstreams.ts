@@ -5,30 +5,15 @@
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 
-export interface HostResolvers {
-  readonly listed: readonly string[];
-  /** If systemd-resolved's stub is listed: the servers that the stub asks. */
-  readonly behindStub: readonly string[];
-}
+const RESOLVED_STUBS = ["127.0.0.53", "127.0.0.54"];
 
-const RESOLVED_STUB = "127.0.0.53";
-
-export function readHostResolvers(): HostResolvers {
-  const listed = nameserversIn("/etc/resolv.conf");
-  return {
-    // Without a name server, the C library asks the host itself.
-    listed: listed.length === 0 ? ["127.0.0.1"] : listed,
-    behindStub: listed.includes(RESOLVED_STUB) ? nameserversIn("/run/systemd/resolve/resolv.conf") : [],
-  };
-}
-
-/**
- * Returns the servers to ask, without those that forward to this resolver. systemd-resolved does that for public names
- * too if its global server is Arctic. The servers behind it then take its place.
- */
-export function upstreamsAmong({ listed, behindStub }: HostResolvers, loops: (server: string) => boolean): string[] {
-  const usable = listed.filter((server) => !loops(server));
-  return usable.length > 0 ? usable : behindStub.filter((server) => !loops(server));
+/** Returns them in order. systemd-resolved's stub also answers from /etc/hosts, so its own servers take its place. */
+export function readHostResolvers(): string[] {
+  const listed = nameserversIn("/etc/resolv.conf").flatMap((server) => {
+    const behind = RESOLVED_STUBS.includes(server) ? nameserversIn("/run/systemd/resolve/resolv.conf") : [];
+    return behind.length > 0 ? behind : server;
+  });
+  return [...new Set(listed)];
 }
 
 function nameserversIn(path: string): string[] {

@@ -7,9 +7,9 @@ import {
   type Network,
   networksOfDevice,
 } from "@arctic/core/access";
-import { formatAddress, parseAddress } from "@arctic/core/cidr";
+import { parseAddress } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
-import { addressesByGateway, flawOfDomain, forwardersOf } from "../names/forwarding.ts";
+import { flawOfDomain } from "../names/forwarding.ts";
 import { type Draft, type Edit, itemsAfter, type Mistake, untouched } from "./draft.ts";
 
 const MAX_LISTED = 5;
@@ -99,7 +99,12 @@ function serverCheck(draft: Draft, access: Access): Check<NamedServer> {
   // An expired device, and a network that is not in force, keep their names.
   const devices = itemsAfter(present.devices, draft.devices).flatMap(networksOfDevice);
   const taken = new Set([...itemsAfter(present.networks, draft.networks), ...devices].flatMap(selectorsOf));
-  const loopOf = loopCheck(draft, access);
+  const holdersByAlias = usersByName(
+    itemsAfter(present.servers, draft.servers),
+    "server",
+    ({ aliases = [] }) => aliases,
+  );
+  const zones = itemsAfter(present.domains, draft.domains).map(({ name }) => name);
   return ({ before, after }) => {
     if (after === undefined) {
       const name = before?.name ?? "";
@@ -114,39 +119,25 @@ function serverCheck(draft: Draft, access: Access): Check<NamedServer> {
       return `the name ${name} ends in the cluster domain, which Arctic appends: leave out ${clusterDomain}`;
     const flaw = taken.has(name) ? ({ cause: "name_taken" } as const) : access.flawOfServer(after);
     if (flaw !== undefined) return `the server ${name}: ${faultText(fault("server_unusable", flaw))}`;
-    const forwarded = domainsByServer.has(name) ? domains.find(({ to }) => to.includes(name)) : undefined;
-    return forwarded && loopOf({ ...forwarded, to: [name] });
+    const zone = after.aliases?.find((alias) => zones.includes(alias));
+    if (zone !== undefined)
+      return `${zone} is a forwarded domain, whose own servers answer for that name: choose another alias`;
+    const shared = after.aliases?.find((alias) => (holdersByAlias.get(alias)?.length ?? 0) > 1);
+    return (
+      shared &&
+      `${listText(holdersByAlias.get(shared) ?? [])} would share the alias ${shared}: give one server all the addresses`
+    );
   };
 }
 
 function domainCheck(draft: Draft, access: Access): Check<ForwardedDomain> {
   const clusterDomain = clusterDomainAfter(draft);
-  const loopOf = loopCheck(draft, access);
   return ({ after }) => {
     if (after === undefined) return undefined;
     if (isWithin(after.name, clusterDomain))
       return `the gateways answer for ${clusterDomain} themselves, so ${after.name} cannot be forwarded: forward another domain, or first change the cluster domain with arctic names domain`;
     const flaw = flawOfDomain(access, after);
-    return flaw === undefined ? loopOf(after) : `the domain ${after.name}: ${faultText(flaw)}`;
-  };
-}
-
-/** Returns a function that refuses a domain whose queries would return to a gateway's resolver. */
-function loopCheck({ gateways }: Draft, access: Access): (domain: ForwardedDomain) => string | undefined {
-  let nameByAddress: ReadonlyMap<string, string> | undefined;
-  return (domain) => {
-    if (gateways === undefined) return undefined;
-    nameByAddress ??= new Map(
-      [...addressesByGateway(access, gateways)].flatMap(([peer, own]) =>
-        own.map(({ address }): [string, string] => [formatAddress(address), gateways(peer).name]),
-      ),
-    );
-    const addresses = forwardersOf(access, domain).map(({ address }) => formatAddress(address));
-    const own = addresses.find((address) => nameByAddress?.has(address));
-    return (
-      own &&
-      `the domain ${domain.name} would be forwarded in a loop, because ${own} is an address of the gateway ${nameByAddress.get(own)}: name the DNS server that holds the domain`
-    );
+    return flaw && `the domain ${after.name}: ${faultText(flaw)}`;
   };
 }
 

@@ -73,6 +73,7 @@ export function forwardingRules(access: Access, domains: readonly ForwardedDomai
     from,
     to: forwardersOf(access, domain).map(hostSelectorOf),
     ports: DNS_PORTS,
+    opens_gateways: true,
   }));
 }
 

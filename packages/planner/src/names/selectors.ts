@@ -1,11 +1,12 @@
 /** Lets a rule name a server, a device or a gateway as DNS does. Pure. */
 
-import { gatewaySelector } from "@arctic/core/access";
+import { gatewaySelector, serverWithAlias } from "@arctic/core/access";
 import { isDnsName, isEnrolledName, nameLike, withoutClusterDomain } from "@arctic/core/internal";
 
 interface Named {
   readonly name: string;
   readonly groups?: readonly string[];
+  readonly aliases?: readonly string[] | undefined;
 }
 
 type Lists = Partial<Record<"networks" | "devices" | "servers", readonly Named[] | undefined>>;
@@ -24,6 +25,8 @@ export function selectorShortener(
   return (selector) => {
     // A network, a group or a device may have the domain in its own name.
     if (ofMany.has(selector) || ofHosts.has(selector)) return selector;
+    const aliased = selector.includes(".") ? serverWithAlias(servers, selector) : undefined;
+    if (aliased !== undefined) return aliased.name;
     const short = withoutClusterDomain(selector, clusterDomain);
     const meant = ofHosts.has(short) || isEnrolledName(short) ? short : gatewaySelector(short);
     const isTaken = ofMany.has(meant) || (meant !== short && ofHosts.has(meant));

@@ -68,6 +68,8 @@ export const OWN_NUMBER = { a: 1, b: 3, b2: 4, c: 1 } as const;
 export const UPLINK_NUMBER = { a: 11, b: 13, b2: 14, c: 12 } as const;
 /** Every firewall blocks the port `barred`. The public address of b forwards the port `other` to pc-b. */
 export const PORT = { main: 7000, other: 7001, barred: 9002 } as const;
+/** The provider's resolver, which is the upstream of every gateway. */
+export const PROVIDER_DNS = "10.70.0.1";
 export const WEB = { 4: "198.51.100.10", 6: "2001:db8:ff::10" } as const;
 export const PUBLIC_LAN = { 4: "192.0.2.", 6: "2001:db8:3::" } as const;
 export const PUBLIC_ADDRESS = "203.0.113.13";

@@ -16,6 +16,7 @@ import { Problem, problemFromError } from "../http/problem.ts";
 import { mergeHandlers } from "../merge/handlers.ts";
 import { monitoringHandlers } from "../monitoring/handlers.ts";
 import { overviewHandlers } from "../monitoring/overview.ts";
+import { resolverHandlers } from "../monitoring/resolver.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
@@ -77,6 +78,7 @@ const HANDLERS: Handlers = {
   ...deviceDefaultsHandlers,
   ...deviceStateHandlers,
   ...failoverHandlers,
+  ...resolverHandlers,
   ...successionHandlers,
   ...importedServerHandlers,
   ...nameHandlers,

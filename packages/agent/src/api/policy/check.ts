@@ -238,6 +238,7 @@ function hopAt(peer: LocalPeer, id: PeerId, nameOf: (address: IpAddress) => stri
   const plan = planFromRegistry({
     ...own,
     self: id,
+    resolver: id === own.self ? own.resolver : undefined,
     policy,
     peerView,
     reportOf,

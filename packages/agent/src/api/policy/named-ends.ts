@@ -1,5 +1,12 @@
 /** Finds the addresses behind the names that `access check` and `trace` are asked about. It reads only the cluster's records. */
-import { DEVICE_RESOLVER_ADDRESS, gatewayNamedBy, PROTOCOLS, parsePorts, type Traffic } from "@arctic/core/access";
+import {
+  DEVICE_RESOLVER_ADDRESS,
+  gatewayNamedBy,
+  PROTOCOLS,
+  parsePorts,
+  serverWithAlias,
+  type Traffic,
+} from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
@@ -28,8 +35,9 @@ export function namedEndsOf(peer: LocalPeer, text: string): NamedEnds | undefine
   const { access, clusterDomain } = peer.policy;
   const devices = knownDevicesOf(peer);
   const label = devices.some(({ name }) => name === text) ? text : withoutClusterDomain(text, clusterDomain);
-  const name = `${label}.${clusterDomain}`;
-  const server = access.servers.find((one) => one.name === label);
+  const aliased = serverWithAlias(access.servers, text);
+  const name = aliased ? text : `${label}.${clusterDomain}`;
+  const server = aliased ?? access.servers.find((one) => one.name === label);
   if (server !== undefined) {
     const ends = located(access, server.addresses).map(({ address }) => endAt(peer, formatAddress(address)));
     const flaw = access.flawOfServer(server);

@@ -93,6 +93,7 @@ export function serverFrom(policy: Policy, server: NamedServer & Authored): Serv
     ...server,
     full_name: `${server.name}.${policy.clusterDomain}`,
     addresses: [...server.addresses],
+    aliases: server.aliases && [...server.aliases],
     etag: etagFor(policy, server),
     ...withProblem(faultsOfServer(policy, server)),
   };
@@ -115,9 +116,9 @@ function withProblem(faults: Fault[]): Pick<Server, "faults" | "problem"> {
 /** Includes the servers that are not in force, with their problems. */
 function namesOf(policy: Policy, gateways: Gateways): DnsName[] {
   const servers = policy.servers.map((server) => {
-    const { name, addresses, description } = server;
+    const { name, addresses, aliases, description } = server;
     const { problem } = withProblem(faultsOfServer(policy, server));
-    return { name, type: "server", addresses: [...addresses], description, problem };
+    return { name, type: "server", addresses: [...addresses], aliases: aliases && [...aliases], description, problem };
   });
   const personByDevice = new Map(policy.allDevices.map(({ name, person }) => [name, person?.name]));
   const others = nameRecordsOf(policy.access, gateways)

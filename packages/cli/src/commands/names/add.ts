@@ -5,7 +5,7 @@ import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { addressesFrom, serverNameFrom } from "../../names/input.ts";
+import { addressesFrom, aliasesFrom, aliasFlag, serverNameFrom } from "../../names/input.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { serverText } from "../../names/view.ts";
 
@@ -24,11 +24,15 @@ export default class NamesAdd extends PolicyCommand {
       description: "Its IPv4 or IPv6 addresses, inside networks.",
     }),
   };
-  static override flags = { description: descriptionFlag, ...dryRunFlags };
+  static override flags = { alias: aliasFlag, description: descriptionFlag, ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NamesAdd);
-    const input = { addresses: addressesFrom(args.address), ...descriptionFrom(flags.description) };
+    const input = {
+      addresses: addressesFrom(args.address),
+      ...aliasesFrom(flags.alias),
+      ...descriptionFrom(flags.description),
+    };
     const { client } = await this.connect(flags);
     const state = await readNamesState(client);
     const name = serverNameFrom(args.name, state.clusterDomain.domain);

@@ -5,7 +5,7 @@ import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
-import { addressesFrom, serverNameFrom } from "../../names/input.ts";
+import { addressesFrom, aliasesFrom, aliasFlag, serverNameFrom } from "../../names/input.ts";
 import { readNamesState, reportResolvers } from "../../names/state.ts";
 import { serverText } from "../../names/view.ts";
 
@@ -20,6 +20,7 @@ export default class NamesUpdate extends PolicyCommand {
     address: Args.string({ multiple: true, ignoreStdin: true, description: "Its new addresses." }),
   };
   static override flags = {
+    alias: aliasFlag,
     description: descriptionFlag,
     ...dryRunFlags,
   };
@@ -28,6 +29,7 @@ export default class NamesUpdate extends PolicyCommand {
     const { args, flags } = await this.parse(NamesUpdate);
     const fields = {
       ...(args.address?.length ? { addresses: addressesFrom(args.address) } : {}),
+      ...aliasesFrom(flags.alias),
       ...descriptionFrom(flags.description),
     };
     if (Object.keys(fields).length === 0)

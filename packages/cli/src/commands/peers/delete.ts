@@ -6,7 +6,7 @@ import { oldPeersDeleteFlags } from "../../compat/deprecated.ts";
 import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { warnOfLostFiles } from "../../session/losses.ts";
+import { warnOfDnsClients, warnOfLostFiles } from "../../session/losses.ts";
 import { pickPeer, withName } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
@@ -50,6 +50,8 @@ export default class PeersDelete extends ClusterCommand {
         say(`Warning: the network ${network.name} loses ${network.peer_ids.length > 1 ? "a" : "its only"} gateway.`);
     await warnIfKeyIsShared(client, peer.id, peer.name);
     await warnOfLostFiles(client, peer.id);
+    // A stolen host must not delay its revocation, so a script does not wait for its answer.
+    if (!flags.yes && peer.state === "connected") await warnOfDnsClients(client.viaPeer(peer.id));
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     const revoked = await session.client.deletePeer(peer.id, flags.reason);
     savePeers(session, await session.client.allPeers());

@@ -1,7 +1,7 @@
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { boundTo } from "../../session/clients.ts";
-import { warnOfLostFiles } from "../../session/losses.ts";
+import { warnOfDnsClients, warnOfLostFiles } from "../../session/losses.ts";
 
 export default class PeersRemoveSelf extends ClusterCommand {
   static override summary = "Remove the answering peer from the cluster, permanently.";
@@ -16,6 +16,7 @@ export default class PeersRemoveSelf extends ClusterCommand {
     const [peer] = await client.allPeers({ is_local: "true" });
     const name = peer === undefined ? "the answering peer" : `${peer.name} (${peer.id})`;
     if (peer !== undefined) await warnOfLostFiles(client, peer.id);
+    await warnOfDnsClients(client);
     await confirm(`Remove ${name} from the cluster? This is permanent.`, flags);
     await (peer === undefined ? client : boundTo(peer.id, session)).removeSelf();
     this.print(flags, { left: peer?.id }, () => `${name} left the cluster.`);

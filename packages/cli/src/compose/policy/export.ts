@@ -145,10 +145,10 @@ function exportedNames(
   };
   const isInNetwork = (address: string) => access.flawOfAddress(address) === undefined;
   const inForce = new Set(access.servers.map(({ name }) => name));
-  const names = servers.flatMap(({ name, addresses: all, description }) => {
+  const names = servers.flatMap(({ name, addresses: all, aliases, description }) => {
     if (!inForce.has(name)) leaveOut(`the server ${name}, because a network, a group or a device has its name`);
     const addresses = inForce.has(name) ? usable(`the server ${name}`, all, isInNetwork) : [];
-    return addresses.length === 0 ? [] : { name, addresses, description };
+    return addresses.length === 0 ? [] : { name, addresses, aliases, description };
   });
   const exported = new Set(names.map(({ name }) => name));
   const forwarded = domains.flatMap(({ name, to: all, reverse, description }) => {

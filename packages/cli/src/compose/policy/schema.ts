@@ -124,14 +124,14 @@ export const dnsName = readBy(readDnsName, z.string());
 const addresses = listOr(serverInputSchema.shape.addresses).optional();
 
 export const serverSchema = serverInputSchema
-  .extend({ name: dnsName, address: addresses, addresses })
+  .extend({ name: dnsName, address: addresses, addresses, aliases: listOr(serverInputSchema.shape.aliases).optional() })
   .refine(
     ({ address, addresses }) => (address === undefined) !== (addresses === undefined),
     "needs either address or addresses",
   )
-  .transform(({ name, address = [], addresses = address, description }) => ({
+  .transform(({ name, address = [], addresses = address, aliases, description }) => ({
     name,
-    ...valueOfServer({ addresses, description }),
+    ...valueOfServer({ addresses, aliases, description }),
   }));
 
 export const domainSchema = domainInputSchema

@@ -3,6 +3,7 @@
 import { parseAddress } from "@arctic/core/cidr";
 import { DNS_LIMITS, fieldsOf, POLICY_FIELDS, readDnsName, readForwarder } from "@arctic/core/internal";
 import { type Reading, readHost } from "@arctic/core/readers";
+import { isAlias } from "yaml";
 import * as z from "zod";
 import { nextCursor, pageQuery, peerId, readBy, yesOrNo } from "../common/fields.ts";
 import type { Operation } from "../common/operation.ts";
@@ -21,9 +22,20 @@ function listUpTo(most: number, item: z.ZodType<string>): z.ZodArray<z.ZodType<s
   return z.array(item).min(1, "is empty: list an address").max(most, `has more than ${most} items`);
 }
 
+function readAlias(given: unknown): Reading<string> {
+  const value = String(given).trim().toLowerCase().replace(/\.$/, "");
+  if (isAlias(value)) return { ok: true, value };
+  return {
+    ok: false,
+    problem: "is not a full name of up to 63 characters, such as wiki.example.org or *.apps.example.org",
+  };
+}
+
 export const serverInputSchema = z.strictObject({
   /** Addresses inside networks. In a mapped network, they are the mapped addresses. */
   addresses: listUpTo(DNS_LIMITS.addresses, readBy(readAddress, z.string())),
+  /** Full names and wildcards that the resolvers answer with these addresses. A gateway before 0.7 ignores them. */
+  aliases: listUpTo(DNS_LIMITS.addresses, readBy(readAlias, z.string())).optional(),
   description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.server>);
 export type ServerInput = z.infer<typeof serverInputSchema>;
@@ -38,6 +50,7 @@ const serverSchema = z.object({
   /** The name with the cluster domain. */
   full_name: z.string(),
   addresses: z.array(z.string()),
+  aliases: z.array(z.string()).optional(),
   description: z.string().optional(),
   ...changed,
 } satisfies SchemasFor<typeof POLICY_FIELDS.server> & z.ZodRawShape);
@@ -76,6 +89,8 @@ const nameSchema = z.object({
   type: z.string(),
   /** In a mapped network, these are the mapped addresses. */
   addresses: z.array(z.string()),
+  /** A server's further full names and wildcards. */
+  aliases: z.array(z.string()).optional(),
   description: z.string().optional(),
   /** The name of the person who has enrolled the device. */
   person: z.string().optional(),
@@ -90,7 +105,30 @@ const get = { ...read, params, license: "exempt" } as const;
 const put = { ...write, params, method: "PUT", condition: "IfMatch" } as const;
 const remove = { ...put, ...withoutReply, method: "DELETE", license: "exempt" } as const;
 
+const resolver = {
+  path: "/v1/resolver",
+  isAboutItself: true,
+  license: "exempt",
+  reply: z.object({
+    /** True if an operator has turned the resolver off. */
+    is_off: z.boolean(),
+    is_running: z.boolean(),
+    upstreams: z.array(z.string()),
+    /** The devices and addresses that have asked within the last day. */
+    clients: z.array(z.string()),
+  }),
+} as const;
+
 export const nameOperations = {
+  getResolver: { ...read, ...resolver, summary: "This gateway's DNS resolver, and its recent clients" },
+  putResolver: {
+    ...write,
+    ...resolver,
+    ...withoutReply,
+    method: "PUT",
+    summary: "Turns this gateway's resolver on or off",
+    body: z.strictObject({ is_off: z.boolean() }),
+  },
   listNames: {
     ...list,
     path: "/v1/names",

@@ -9,6 +9,8 @@ export interface NamedServer {
   readonly name: string;
   /** IPv4 or IPv6 addresses inside networks. In a mapped network, they are the mapped addresses, as in rules. */
   readonly addresses: readonly string[];
+  /** Full names and wildcards for the same addresses, such as `wiki.example.org` and `*.apps.example.org`. */
+  readonly aliases?: readonly string[] | undefined;
   /** Free text for people. It has no effect on traffic. */
   readonly description?: string | undefined;
 }
@@ -44,12 +46,29 @@ export function isDnsName(name: string): boolean {
   return name.length <= DNS_LIMITS.name && labels.every(isLabel) && /[a-z]/.test(labels.at(-1) ?? "");
 }
 
+/** True for a DNS name of at least two labels, which may follow `*.`. */
+export function isAlias(name: string): boolean {
+  const base = name.replace(/^\*\./, "");
+  return isDnsName(base) && base.includes(".");
+}
+
+/** Returns the server that answers for a full name: by an exact alias, or else by the longest wildcard. */
+export function serverWithAlias<T extends Pick<NamedServer, "aliases">>(
+  servers: readonly T[],
+  name: string,
+): T | undefined {
+  const labels = name.split(".");
+  const candidates = labels.map((_, at) => (at === 0 ? name : ["*", ...labels.slice(at)].join(".")));
+  return candidates.map((one) => servers.find(({ aliases }) => aliases?.includes(one))).find(Boolean);
+}
+
 const isAddress = (given: string): boolean => parseAddress(given) !== undefined;
 const description = descriptive(optional(text(1, DNS_LIMITS.description)));
 
 /** The fields that an operator sets on a named server. */
 export const SERVER_FIELDS: FieldTable<Omit<NamedServer, "name">> = {
   addresses: restricting(listOf(matching(isAddress, "not a canonical address"), DNS_LIMITS.addresses, 1)),
+  aliases: descriptive(optional(listOf(matching(isAlias, "not a full name or a wildcard"), DNS_LIMITS.addresses, 1))),
   description,
 };
 

@@ -12,6 +12,8 @@ export const CHECKS_TIMING = {
 export const DNSMASQ_GROUP_TIMING = {
   /** The pause after a failed start. */
   retryAfterMs: 3_000,
+  /** A killed process frees its port within this time. */
+  exitMs: 100,
   /** The first dnsmasq may still send queries to a translator until it has read its new files. */
   retireAfterMs: 2_000,
 };

@@ -3,14 +3,21 @@ import * as z from "zod";
 
 /** A name that is safe in the resolver's configuration. */
 const dnsName = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/);
+const fullName = z.string().regex(/^(\*\.)?[a-z0-9][a-z0-9.-]{0,252}$/);
 const address = z.union([z.ipv4(), z.ipv6()]);
 
 /** All addresses are as clients at this site use them. */
 export const planResolverSchema = z.strictObject({
-  /** The cluster's domain. The resolver never forwards a query for it. */
+  /** The cluster's domain. Unknown names in it go upstream, unless its first label is `arctic`. */
   domain: dnsName,
   /** The servers, devices and gateways, without the domain. If names share an address, the first one is its PTR record. */
   records: z.array(z.strictObject({ name: dnsName, addresses: z.array(address) })),
+  /** Full names and wildcards, which override only themselves. */
+  aliases: z.array(z.strictObject({ name: fullName, addresses: z.array(address) })).optional(),
+  /** The peers' host names in forwarded domains. They go upstream while their domain's servers are dead. */
+  endpoints: z.array(fullName).optional(),
+  /** The LANs that the resolver has served, and that are no longer networks. */
+  former_lans: z.array(z.union([z.cidrv4(), z.cidrv6()])).optional(),
   forwards: z.array(
     z.strictObject({
       domain: dnsName,
@@ -26,6 +33,18 @@ export const planResolverSchema = z.strictObject({
 
 export type PlanResolver = z.infer<typeof planResolverSchema>;
 export type PlanForward = PlanResolver["forwards"][number];
+
+export const resolverReportSchema = z.object({
+  is_running: z.boolean(),
+  /** In the order of use. */
+  upstreams: z.array(z.string()),
+  /** The addresses that have asked within the last day. */
+  clients: z.array(z.string()),
+});
+export type ResolverReport = z.infer<typeof resolverReportSchema>;
+
+/** The host's sets of the resolver's clients, without the number of the family. */
+export const CLIENT_SET = "dns_clients";
 
 export const DNS_PORT = 53;
 

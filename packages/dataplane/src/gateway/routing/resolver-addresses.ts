@@ -1,5 +1,7 @@
 /** Decides at which of the host's addresses the resolver answers on port 53. Pure. */
-import { type Cidr, type IpAddress, isInCidr } from "../../addresses/cidr.ts";
+
+import { formatCidr } from "@arctic/core/cidr";
+import { type Cidr, type IpAddress, isInCidr, parseCidr } from "../../addresses/cidr.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import type { HostInfo } from "../../planning/host-info.ts";
 import { addressesOn, isForeignLink } from "../../planning/host-links.ts";
@@ -21,14 +23,30 @@ export interface ResolverAddresses {
   readonly target: IpAddress | undefined;
   /** The interfaces from which no query is served. */
   readonly uplinks: ReadonlySet<string>;
+  /** The clients that are served, apart from devices. */
+  readonly lans: readonly Cidr[];
 }
 
-export function resolverAddresses(table: RouteTable, host: HostInfo): ResolverAddresses {
+/** A former LAN may be on the host's only interface, as its network was. A further LAN never opens an uplink. */
+export function resolverAddresses(
+  table: RouteTable,
+  host: HostInfo,
+  formerLans: readonly string[] = [],
+  furtherLans: readonly string[] = [],
+): ResolverAddresses {
+  const former = formerLans.flatMap((text) => parseCidr(text) ?? []).map((real) => ({ real, seen: real }));
+  const networks = [...table.networks, ...former];
+  const uplinks = outwardLinks({ networks }, host);
+  const devices = new Set(table.devices.map(formatCidr));
+  const lans = [
+    ...networks.map(({ real }) => real).filter((lan) => !devices.has(formatCidr(lan))),
+    ...furtherLans.flatMap((text) => parseCidr(text) ?? []),
+  ];
   const all = host.links
     .filter((link) => isForeignLink(link) && link.isUp)
     .flatMap((link) => addressesOn(link).map((address) => ({ address, link: link.name })));
   const inLans = all.flatMap((own): LanAddress[] => {
-    const network = table.networks.find(({ real }) => isInCidr(real, own.address))?.real;
+    const network = uplinks.has(own.link) ? undefined : lans.find((lan) => isInCidr(lan, own.address));
     return network === undefined ? [] : [{ ...own, network }];
   });
   const isTaken = ({ address }: LanAddress): boolean =>
@@ -37,7 +55,8 @@ export function resolverAddresses(table: RouteTable, host: HostInfo): ResolverAd
     served: inLans.filter((own) => !isTaken(own)),
     taken: inLans.filter(isTaken),
     target: [...inLans, ...all].find(({ address }) => address.family === 4)?.address,
-    uplinks: outwardLinks(table, host),
+    uplinks,
+    lans,
   };
 }
 

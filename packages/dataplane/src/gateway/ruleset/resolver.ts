@@ -3,9 +3,9 @@
  * and these steps decide which clients reach it.
  */
 import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
-import { DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../../contract/dns/resolver.ts";
+import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../../contract/dns/resolver.ts";
 import type { TableParts } from "../../nftables/nft.ts";
-import { FAMILY } from "../../nftables/nft-objects.ts";
+import { expiring, FAMILIES, FAMILY, intervalSet, setOf } from "../../nftables/nft-objects.ts";
 import { isPlainName } from "../../planning/host-links.ts";
 import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
 import { DEVICE_NAME, linkSet, OUR_LINKS } from "./expressions.ts";
@@ -31,14 +31,16 @@ export const RESOLVER_GUARD: TableParts = {
 };
 
 /** Builds the steps that redirect port 53. Pure. */
-export function resolverParts({ served, target, uplinks }: ResolverAddresses, hasDevices: boolean): TableParts {
-  const redirections = [
-    ...served.map(({ address }) => redirection(formatAddress(address), address)),
-    ...(target === undefined ? [] : [redirection(RESOLVER_ADDRESS, target)]),
+export function resolverParts({ served, target, uplinks, lans }: ResolverAddresses, hasDevices: boolean): TableParts {
+  const ends = [
+    ...served.map(({ address }) => ({ dialled: formatAddress(address), address })),
+    ...(target === undefined ? [] : [{ dialled: RESOLVER_ADDRESS, address: target }]),
   ];
   const refusedLinks = [...uplinks].filter(isPlainName);
   const ofDevices = [
-    ...(target === undefined ? [] : [`iifname ${DEVICE_NAME} ${redirection(RESOLVER_ADDRESS, target)}`]),
+    ...(target === undefined
+      ? []
+      : forClients(RESOLVER_ADDRESS, target).map((rule) => `iifname ${DEVICE_NAME} ${rule}`)),
     // The rules decide about a device's packets to the host's other addresses.
     `iifname ${DEVICE_NAME} return`,
     "ip saddr @devices4 return",
@@ -49,13 +51,29 @@ export function resolverParts({ served, target, uplinks }: ResolverAddresses, ha
       ...(refusedLinks.length === 0 ? [] : [`iifname ${linkSet(refusedLinks)} return`]),
       ...(hasDevices ? ofDevices : []),
       // The source decides, because a LAN's interface may also be the uplink.
-      "ip saddr != @own4 return",
-      "ip6 saddr != @own6 return",
-      ...redirections,
+      "ip saddr != @dns_lans4 return",
+      "ip6 saddr != @dns_lans6 return",
+      ...ends.flatMap(({ dialled, address }) => forClients(dialled, address)),
     ]),
-    step("resolver_own_queries", redirections),
+    step(
+      "resolver_own_queries",
+      ends.map(({ dialled, address }) => redirection(dialled, address)),
+    ),
   ];
-  return { sets: [], chains: [...chains, ...RESOLVER_GUARD.chains] };
+  const sets = FAMILIES.flatMap((family) => [
+    intervalSet("dns_lans", family, lans),
+    setOf(`${CLIENT_SET}${family}`, `${FAMILY[family].type}; ${expiring("1d")}`, []),
+  ]);
+  return { sets, chains: [...chains, ...RESOLVER_GUARD.chains] };
+}
+
+/** Notes the client in a rule of its own, so that a full set does not stop the redirection. */
+function forClients(dialled: string, target: IpAddress): string[] {
+  const { ip } = FAMILY[target.family];
+  return [
+    `${ip} daddr ${dialled} udp dport ${DNS_PORT} update @${CLIENT_SET}${target.family} { ${ip} saddr }`,
+    redirection(dialled, target),
+  ];
 }
 
 function redirection(dialled: string, target: IpAddress): string {

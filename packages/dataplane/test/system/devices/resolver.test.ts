@@ -19,6 +19,12 @@ const NAMES: PlanResolver = {
   records: [
     { name: "wiki", addresses: ["10.71.3.20", "fd71:3::20"] },
     { name: "docs", addresses: ["10.71.3.20"] },
+    { name: "dc", addresses: ["10.71.3.10"] },
+    { name: "far", addresses: ["10.72.0.9"] },
+  ],
+  aliases: [
+    { name: "wiki.public.test", addresses: ["10.71.3.20"] },
+    { name: "*.apps.public.test", addresses: ["10.71.3.21"] },
   ],
   forwards: [CORP],
 };
@@ -109,7 +115,12 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
 
   test.each([
     [`${WIKI} AAAA`, "fd71:3::20"],
-    ["-x 10.71.3.20", `${WIKI}.`],
+    ["-x 10.72.0.9", "far.arctic.internal."],
+    ["wiki.public.test", "10.71.3.20"],
+    ["sub.wiki.public.test", "192.0.2.80"],
+    ["a.b.apps.public.test", "10.71.3.21"],
+    ["a.apps.public.test AAAA", "NOERROR"],
+    ["apps.public.test", "192.0.2.80"],
     [`${WIKI} MX`, "NOERROR"],
     ["docs.arctic.internal AAAA", "NOERROR"],
     ["no.arctic.internal", "NXDOMAIN"],
@@ -165,7 +176,7 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     await expectAnswer("server", GATEWAY, "same.test", "10.9.0.7");
     await apply();
     await expectAnswer("server", GATEWAY, "files.corp.example", "10.9.0.7");
-    await expect.poll(resolverPids, { interval: 300 }).toHaveLength(1);
+    await expect.poll(resolverPids, { interval: 300 }).toHaveLength(2);
   });
 
   test("loses no query while 5,000 names and the forwarded domains change", async () => {
@@ -182,7 +193,7 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     }
     load.process.stdin?.end();
     expect(await load.waitFor(/answered.*\n/)).toMatch(/answered [1-9]\d* lost 0/);
-    await expectAnswer("server", GATEWAY, "www.d4.test", "NXDOMAIN");
+    await expectAnswer("server", GATEWAY, "www.d4.test", "SERVFAIL");
     await expectAnswer("server", GATEWAY, "www.d3.test", "192.0.2.80");
   });
 
@@ -198,6 +209,9 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     const answers = await Promise.all(names.map((name) => dig("server", GATEWAY, `${name} +time=5`)));
     expect(answers).toEqual(["192.0.2.80", "10.71.3.20", "10.71.3.10"]);
     await expectFaults("forwarder_down");
+    await expectAnswer("server", GATEWAY, "www.dead.test", "SERVFAIL");
+    await apply({ forwards: [{ ...CORP, servers: ["10.71.3.11", "10.71.3.10"] }] });
+    await expectAnswer("server", GATEWAY, "dc.corp.example", "10.71.3.10");
     await apply();
     await expectFaults();
   });
@@ -217,10 +231,11 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     await expectAnswer("server", GATEWAY, "www.public.test", "192.0.2.80");
   });
 
-  test("follows resolv.conf, and reports loops", async () => {
+  test("reports a loop, and keeps the last upstreams if resolv.conf names only the gateway", async () => {
     await apply({ forwards: [{ ...CORP, servers: [GATEWAY] }] });
     writeFileSync(site.resolvConf, `nameserver ${GATEWAY}\n`);
-    await expectFaults("dns_loop", "dns_loop");
+    await expectFaults("dns_loop");
+    await expectAnswer("server", GATEWAY, "during.public.test", "192.0.2.80");
     await apply();
     writeFileSync(site.resolvConf, `nameserver ${GATEWAY}\nnameserver 203.0.113.1\n`);
     await expectFaults();
@@ -247,20 +262,27 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     await site.shell("gateway", "nft delete table inet site");
   });
 
-  test("recovers from kill -9 of dnsmasq and of the data plane, even with an open TCP connection", async () => {
+  test("recovers from kill -9 of dnsmasq, even with an open TCP connection", async () => {
     const script = `import socket, sys; kept = socket.create_connection(("${GATEWAY}", 53)); sys.stdin.read()`;
-    const killers = [
-      (pid: number) => process.kill(pid, "SIGKILL"),
-      () => site.dataplane.end("SIGKILL").then(site.restart),
-    ];
-    for (const kill of killers) {
-      const [pid = Number.NaN] = await resolverPids();
-      site.world.start("server", "python3", "-c", script);
-      await expect.poll(resolverPids).toHaveLength(2);
-      await kill(pid);
-      await expectAnswer("server", GATEWAY, `${WIKI} +tcp`, "10.71.3.20");
-      await expect.poll(resolverPids).toHaveLength(1);
-    }
+    await expect.poll(resolverPids).toHaveLength(2);
+    const pids = await resolverPids();
+    site.world.start("server", "python3", "-c", script);
+    await expect.poll(resolverPids).toHaveLength(3);
+    for (const pid of pids) process.kill(pid, "SIGKILL");
+    await expectAnswer("server", GATEWAY, `${WIKI} +tcp`, "10.71.3.20");
+    await expect.poll(resolverPids).toHaveLength(2);
+  });
+
+  test("loses no query while the data plane is dead, and follows the next one", async () => {
+    const pids = await resolverPids();
+    const load = site.world.start("server", "python3", QUERIES, GATEWAY, "public.test", "steady");
+    await load.waitFor(/asking/);
+    await site.dataplane.end("SIGKILL").then(site.restart);
+    await apply({ records: [{ name: "later", addresses: ["10.71.3.22"] }] });
+    await expectAnswer("server", GATEWAY, "later.arctic.internal", "10.71.3.22");
+    load.process.stdin?.end();
+    expect(await load.waitFor(/answered.*\n/)).toMatch(/answered [1-9]\d* lost 0/);
+    expect(await resolverPids()).toEqual(pids);
   });
 
   test("reports why dnsmasq does not start, and starts it once the cause is gone", async () => {

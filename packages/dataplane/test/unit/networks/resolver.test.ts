@@ -12,8 +12,7 @@ import { routeTableOf } from "../../../src/contract/route-table.ts";
 import { resolverAddresses } from "../../../src/gateway/routing/resolver-addresses.ts";
 import { CanaryProbes } from "../../../src/resolver/canary-probes.ts";
 import { forwardingOf } from "../../../src/resolver/checks.ts";
-import { frontFiles } from "../../../src/resolver/configuration.ts";
-import { upstreamsAmong } from "../../../src/resolver/upstreams.ts";
+import { dnsmasqSetups } from "../../../src/resolver/configuration.ts";
 import { hostInfoFor } from "../support/example.ts";
 import { GATEWAYS } from "./gateways.ts";
 
@@ -42,8 +41,8 @@ test.each([
   ["fd00:a::/31", ["a.0.0.0.0.0.d.f.ip6.arpa", "b.0.0.0.0.0.d.f.ip6.arpa"]],
 ])("the reverse zones of %s cover exactly that network", (cidr, zones) => {
   const resolver = { ...NAMES, forwards: [{ ...FORWARD, reverse: [cidr] }] };
-  const { servers } = frontFiles({ plan: resolver, upstreams: [], publicCanary: "x.example", translators: new Map() });
-  expect(servers.match(/[^/]+\.arpa/g)).toEqual(zones);
+  const setups = dnsmasqSetups({ plan: resolver, upstreams: [], outside: [], publicCanary: "x.example" }, true);
+  expect(setups.at(-1)?.files.servers.match(/[^/]+\.arpa/g)).toEqual(zones);
 });
 
 test.each([
@@ -85,12 +84,6 @@ test("a host whose own traffic is not carried sends no query to another site", (
   const { served, checks, faults } = forwardingOf(plan, NAMES, false);
   expect([served.forwards[0]?.servers, checks]).toEqual([[], []]);
   expect(faults).toEqual([{ code: "resolver_failed", facts: { cause: "own_traffic_off", domain: "corp.example" } }]);
-});
-
-test("the servers behind systemd-resolved replace its stub only if the stub forwards back", () => {
-  const resolvers = { listed: ["127.0.0.53"], behindStub: ["192.0.2.1"] };
-  expect(upstreamsAmong(resolvers, () => false)).toEqual(["127.0.0.53"]);
-  expect(upstreamsAmong(resolvers, (server) => server === "127.0.0.53")).toEqual(["192.0.2.1"]);
 });
 
 test("a server is silent after three missed probes, and is then asked more often", async () => {
