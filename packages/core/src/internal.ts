@@ -22,7 +22,7 @@ export {
   type PeopleBody,
   personIdOf,
 } from "./access/sign-in/records.ts";
-export { partsOf } from "./access/sites/sites.ts";
+export { partsOf } from "./access/sites.ts";
 export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";

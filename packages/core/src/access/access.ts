@@ -10,9 +10,9 @@ import type { NamedServer } from "./dns/resources.ts";
 import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy, gatewaySelector } from "./names.ts";
-import { hostOf, SiteIndex } from "./sites/site-index.ts";
-import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites/sites.ts";
-import { conflictOf, conflictText, gatewayAddressesIn, hostsIn, siteOf } from "./sites/sites.ts";
+import { hostOf, SiteIndex } from "./site-index.ts";
+import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites.ts";
+import { conflictOf, conflictText, gatewayAddressesIn, hostsIn, siteOf } from "./sites.ts";
 import { ALL, type Network, type Rule } from "./values.ts";
 
 /** A rule whose names are resolved. */

@@ -6,8 +6,8 @@ import type { ResolvedRule } from "./access.ts";
 import { type Access, isCarried } from "./access.ts";
 import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
 import { gatewaySelector } from "./names.ts";
-import type { Selection, Site } from "./sites/sites.ts";
-import { partsOf } from "./sites/sites.ts";
+import type { Selection, Site } from "./sites.ts";
+import { partsOf } from "./sites.ts";
 
 /** The access that a change opens and closes, one line for each pair of networks. */
 export interface AccessDifference {

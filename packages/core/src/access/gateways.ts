@@ -7,7 +7,7 @@ import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
 import type { Access, ResolvedRule } from "./access.ts";
 import { overlaps } from "./match.ts";
-import type { Selection, Site } from "./sites/sites.ts";
+import type { Selection, Site } from "./sites.ts";
 import type { Network } from "./values.ts";
 
 /** The facts about a gateway that every peer knows. */

@@ -4,7 +4,7 @@ import { groupBy } from "../base/collections.ts";
 import { type Cidr, parseCidr } from "../encoding/cidr.ts";
 import type { ResolvedRule } from "./access.ts";
 import { joinPorts, type Match } from "./match.ts";
-import type { Selection, Site } from "./sites/sites.ts";
+import type { Selection, Site } from "./sites.ts";
 
 /** The traffic that rules allow from one selector to another. */
 export interface SelectedMatch {

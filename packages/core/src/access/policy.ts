@@ -8,9 +8,8 @@ import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
 import type { PeerId } from "../identity/id.ts";
 import { type ClientId, type ClusterId, founderOf } from "../identity/id.ts";
-import { policySubjectOf } from "../kinds/policy.ts";
-import type { LiveRecord, SignedRecord } from "../registry/record.ts";
-import type { Client, Clients } from "../trust/clients.ts";
+import type { LiveRecord } from "../registry/record.ts";
+import type { Clients } from "../trust/clients.ts";
 import type { Access } from "./access.ts";
 import { accessFrom } from "./access.ts";
 import {
@@ -58,7 +57,8 @@ import {
   type Rule,
   ruleShape,
 } from "./values.ts";
-import { type Basis, basisOf, type Edit, isDeletion } from "./versions/basis.ts";
+import type { Basis, Edit } from "./versions/basis.ts";
+import { byPrecedence, editsFrom } from "./versions/edits.ts";
 import { noProxyValue, policyBody } from "./versions/sign-policy.ts";
 import {
   APPROVALS_REQUIRED,
@@ -354,24 +354,6 @@ export class Policy {
   }
 }
 
-/** Returns the policy records that count, in the same order. */
-export function editsFrom(records: readonly LiveRecord[], clients: Clients): Edit[] {
-  return records.flatMap((record) => {
-    const author = authorOf(record, clients)?.clientId;
-    return author === undefined
-      ? []
-      : [{ subject: policySubjectOf(record.id), record, author, basis: basisOf(record) }];
-  });
-}
-
-/** The client that signed a policy record, if the record counts. */
-export function authorOf(record: Pick<SignedRecord, "id" | "owner" | "version">, clients: Clients): Client | undefined {
-  return clients.deciderOf(
-    record,
-    policySubjectOf(record.id).startsWith("approval:") ? "services.write" : "access.write",
-  );
-}
-
 /** The settings that a device's record has beside its value. */
 function overridesIn(edit: Edit | undefined): DeviceSettings {
   return edit?.subject.startsWith("device:") ? deviceSettingsFrom(edit.record.body.file) : {};
@@ -390,12 +372,4 @@ function byName(a: { readonly name: string }, b: { readonly name: string }): num
 
 function publicKeyIn(value: object | undefined): string | undefined {
   return (value as Partial<Device> | undefined)?.public_key;
-}
-
-/**
- * Sorts records so that the winner comes last. A higher version wins, then a deletion, then the higher owner and id.
- */
-function byPrecedence(a: LiveRecord, b: LiveRecord): number {
-  const byText = `${a.owner}|${a.id}` < `${b.owner}|${b.id}` ? -1 : 1;
-  return a.version - b.version || Number(isDeletion(a)) - Number(isDeletion(b)) || byText;
 }

@@ -2,8 +2,8 @@
  * Renders the configuration of dnsmasq(8), for its versions since 2.80. Pure. The plan's schema admits only names and
  * addresses that need no quoting.
  *
- * One dnsmasq answers the clients. Its option `--alias` would translate the answers of all servers, so each set of
- * aliases has a further dnsmasq behind the first: a translator. Another dnsmasq holds the records that must override
+ * One dnsmasq answers the clients. The options `--alias` and `--strict-order` would apply to all its servers, so each
+ * set of them has a further dnsmasq behind the first. Another dnsmasq holds the records that must override
  * only their own names, because a hosts file also answers reverse lookups, and has no wildcards.
  */
 
@@ -44,7 +44,6 @@ const COMMON_OPTIONS = [
   "--group=",
   "--no-hosts",
   "--no-resolv",
-  "--strict-order",
   // A directory lets resolvers remember a missing name for an hour, even after its computer has registered it.
   "--no-negcache",
   `--dns-forward-max=${MAX_PENDING_QUERIES}`,
@@ -60,6 +59,12 @@ export const EARLIER_OPTIONS: readonly string[] = ["--min-port=32768", "--max-po
 
 /** The loopback address at which the data plane fails every query. */
 export const FAILING_ADDRESS = "127.61.0.0";
+
+/**
+ * The loopback address at which the data plane truncates every answer. It ends each ordered list of servers, because
+ * dnsmasq drops a failure from the last server of such a list. The client then asks over TCP, and gets that failure.
+ */
+export const TRUNCATING_ADDRESS = "127.61.255.0";
 
 export interface ResolverSettings {
   /** Its forwarded domains list only the servers that work. */
@@ -79,6 +84,13 @@ export interface DnsmasqSetup {
   readonly files: DnsmasqFiles;
 }
 
+/** Where the queries for a zone go. Without a zone, these are the servers for all other names. */
+interface Delegation {
+  readonly zone?: string;
+  readonly servers: readonly string[];
+  readonly options?: readonly string[];
+}
+
 type NameRecord = PlanResolver["records"][number];
 
 /**
@@ -90,26 +102,6 @@ export function dnsmasqSetups(
   hasPatterns: boolean,
 ): DnsmasqSetup[] {
   const { domain, forwards, aliases = [], endpoints = [] } = plan;
-  const ordered = (servers: readonly string[]) => (hasPatterns ? servers : servers.toReversed());
-  const linesFor = (zone: string, servers: readonly string[]): string[] =>
-    ordered(servers.length > 0 ? servers : [`${FAILING_ADDRESS}#${TRANSLATOR_PORT}`]).map(
-      (one) => `server=/${zone}/${one}`,
-    );
-
-  const translated = Map.groupBy(
-    forwards.filter((one) => one.aliases.length > 0 && one.servers.length > 0),
-    (one) => aliasOptions(one).join(" "),
-  );
-  const translators = [...translated].map(([options, own]) => ({
-    own,
-    ...backend(
-      options.split(" "),
-      [],
-      own.flatMap((one) => linesFor(one.domain, one.servers)),
-    ),
-  }));
-  const serversOf = (forward: PlanForward) =>
-    translators.find(({ own }) => own.includes(forward))?.servers ?? forward.servers;
   const zoneOf = (name: string) =>
     forwards.filter((one) => isWithin(name, one.domain)).sort((a, b) => b.domain.length - a.domain.length)[0];
 
@@ -131,33 +123,56 @@ export function dnsmasqSetups(
     ...addresses.map((one) => `--address=/${name.slice(2)}/${one}`),
   ]);
   const overrides = backend(["--local=/#/", ...wildOptions], hostLines(exact), []);
-  const subdomainLines = (name: string): string[] => {
+  const subdomainsOf = (name: string): Delegation[] => {
     const isOurs = (isOwnDomain && isWithin(name, domain)) || wild.some((one) => isWithin(name, one.name.slice(2)));
-    const zone = zoneOf(name);
-    return isOurs || !hasPatterns ? [] : linesFor(`*.${name}`, zone ? serversOf(zone) : ["#"]);
+    if (isOurs || !hasPatterns) return [];
+    const forward = zoneOf(name);
+    return [{ ...(forward ? delegationOf(forward) : { servers: ["#"] }), zone: `*.${name}` }];
   };
 
   const canaries = [canaryIn(domain), ...forwards.map((one) => canaryIn(one.domain)), publicCanary];
   const hosts = [...hostLines(plain), ...canaries.map((name) => `${CANARY_ADDRESS} ${name}`)];
-  const servers = [
-    ...(isOwnDomain ? [`server=/${domain}/`] : []),
-    ...exact.flatMap(({ name }) => [...linesFor(name, overrides.servers), ...subdomainLines(name)]),
-    ...wild.flatMap(({ name }) => linesFor(hasPatterns ? name : name.slice(2), overrides.servers)),
-    ...forwards.flatMap((one) => [
-      ...linesFor(one.domain, serversOf(one)),
-      ...one.reverse
-        .flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr))
-        .flatMap((zone) => linesFor(zone, one.servers)),
-    ]),
-    ...endpoints.filter((name) => zoneOf(name)?.servers.length === 0).flatMap((name) => linesFor(name, outside)),
-    ...ordered(upstreams).map((address) => `server=${address}`),
+  const delegations: Delegation[] = [
+    ...exact.flatMap(({ name }) => [{ zone: name, servers: overrides.servers }, ...subdomainsOf(name)]),
+    ...wild.map(({ name }) => ({ zone: hasPatterns ? name : name.slice(2), servers: overrides.servers })),
+    ...forwards.map(delegationOf),
+    ...forwards.flatMap(({ reverse, servers }) =>
+      reverse.flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr)).map((zone) => ({ zone, servers })),
+    ),
+    ...endpoints.filter((name) => zoneOf(name)?.servers.length === 0).map((zone) => ({ zone, servers: outside })),
+    { servers: upstreams },
   ];
+  const { backends, lines } = distribute(delegations, hasPatterns);
+  const servers = [...(isOwnDomain ? [`server=/${domain}/`] : []), ...lines];
   const options = [...COMMON_OPTIONS, `--port=${RESOLVER_PORT}`, "--cache-size=5000"];
   return [
-    ...translators,
+    ...backends,
     ...(exact.length + wild.length > 0 ? [overrides] : []),
     { name: "front", options, files: { hosts: textOf(hosts), servers: textOf(servers) } },
   ];
+}
+
+/** Returns a dnsmasq for each set of options that the delegations need, and the lines for the dnsmasq in front of them. */
+function distribute(
+  delegations: readonly Delegation[],
+  keepsOrder: boolean,
+): { backends: DnsmasqSetup[]; lines: string[] } {
+  const linesOf = ({ zone, servers }: Delegation): string[] => {
+    const last = servers.length === 0 ? FAILING_ADDRESS : TRUNCATING_ADDRESS;
+    const all = servers.length === 1 ? servers : [...servers, `${last}#${TRANSLATOR_PORT}`];
+    return (keepsOrder ? all : all.toReversed()).map((one) => `server=${zone === undefined ? "" : `/${zone}/`}${one}`);
+  };
+  const byOptions = Map.groupBy(delegations, ({ servers, options = [] }) =>
+    [...options, ...(servers.length > 1 ? ["--strict-order"] : [])].join(" "),
+  );
+  const backends: DnsmasqSetup[] = [];
+  const lines = [...byOptions].flatMap(([options, own]) => {
+    if (options === "") return own.flatMap(linesOf);
+    const { servers, ...setup } = backend(options.split(" "), [], own.flatMap(linesOf));
+    backends.push(setup);
+    return own.flatMap((one) => linesOf({ ...one, servers }));
+  });
+  return { backends, lines };
 }
 
 /** A dnsmasq at a loopback address. The address follows from its options, so that it stays the same after a restart. */
@@ -183,8 +198,11 @@ function backend(
   };
 }
 
-const aliasOptions = ({ aliases }: PlanForward): string[] =>
-  aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`);
+const delegationOf = ({ domain, servers, aliases }: PlanForward): Delegation => ({
+  zone: domain,
+  servers,
+  options: aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`),
+});
 
 const hostLines = (records: readonly NameRecord[]): string[] =>
   records.flatMap(({ name, addresses }) => addresses.map((address) => `${address} ${name}`));

@@ -8,7 +8,7 @@ import type { Log } from "../linux/log.ts";
 import { messageOf } from "../linux/log.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { ResolverSettings } from "./configuration.ts";
-import { dnsmasqSetups, FAILING_ADDRESS } from "./configuration.ts";
+import { dnsmasqSetups, FAILING_ADDRESS, TRUNCATING_ADDRESS } from "./configuration.ts";
 import type { DnsmasqProgram } from "./dnsmasq.ts";
 import { Dnsmasq, findDnsmasq, removeDnsmasqRemains } from "./dnsmasq.ts";
 
@@ -16,7 +16,10 @@ import { Dnsmasq, findDnsmasq, removeDnsmasqRemains } from "./dnsmasq.ts";
 export class DnsmasqGroup {
   readonly #runner: Runner;
   readonly #log: Log;
-  readonly #failing = startFailingServer();
+  readonly #responders = [
+    startResponder(FAILING_ADDRESS, SERVFAIL_FLAGS),
+    startResponder(TRUNCATING_ADDRESS, TRUNCATED_FLAGS),
+  ];
   readonly #byName = new Map<string, Dnsmasq>();
   #program: DnsmasqProgram | undefined;
   /** When to end the processes that are no longer needed, including those of a former data plane. */
@@ -63,7 +66,7 @@ export class DnsmasqGroup {
 
   /** Leaves the processes running without supervision. */
   release(): void {
-    this.#failing.close();
+    for (const socket of this.#responders) socket.close();
     for (const dnsmasq of this.#byName.values()) dnsmasq.release();
   }
 
@@ -90,17 +93,21 @@ export class DnsmasqGroup {
 const HEADER_BYTES = 12;
 /** A response with recursion, and the code SERVFAIL (RFC 1035 section 4.1.1). */
 const SERVFAIL_FLAGS = 0x8182;
+const TRUNCATED_FLAGS = 0x8380;
 
-/** dnsmasq itself could only deny that a dead zone's names exist, and a mail server would then bounce its mail. */
-function startFailingServer(): Socket {
+/**
+ * Answers every query with these flags and no record. dnsmasq itself could only deny that a dead zone's names exist, and
+ * a mail server would then bounce its mail.
+ */
+function startResponder(ownAddress: string, flags: number): Socket {
   const socket = createSocket("udp4", (message, { port, address }) => {
     if (message.length < HEADER_BYTES) return;
-    message.writeUInt16BE(SERVFAIL_FLAGS, 2);
+    message.writeUInt16BE(flags, 2);
     socket.send(message, port, address);
   });
   // Without this server, the queries time out.
   return socket
     .on("error", () => {})
-    .bind(TRANSLATOR_PORT, FAILING_ADDRESS)
+    .bind(TRANSLATOR_PORT, ownAddress)
     .unref();
 }

@@ -25,7 +25,7 @@ import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { liveServices } from "../resources/service-records.ts";
-import { isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./device-ends.ts";
+import { isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./devices/device-ends.ts";
 import {
   familiesDiffer,
   isSameFamily,

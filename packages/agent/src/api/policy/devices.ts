@@ -25,7 +25,7 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { gatewaysWithoutKey } from "../resources/failover-state.ts";
 import { askDataplane } from "../resources/report.ts";
 import { deviceFilesOf } from "./device-files.ts";
-import { listedDevices, ownerFrom } from "./device-states.ts";
+import { listedDevices, ownerFrom } from "./devices/device-states.ts";
 
 export const deviceHandlers: Pick<
   Handlers,

@@ -17,7 +17,7 @@ import { type HostClass, hostClassesOf } from "../../overview/host-classes.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { bodyOf, liveServices } from "../resources/service-records.ts";
-import { type End, endAt } from "./device-ends.ts";
+import { type End, endAt } from "./devices/device-ends.ts";
 
 export interface NamedEnds {
   /** With the cluster's domain. */

@@ -1,4 +1,4 @@
-import { authorOf, editsFrom } from "../../access/policy.ts";
+import { authorOf, editsFrom } from "../../access/versions/edits.ts";
 import { Removals } from "../../access/versions/removals.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { capabilitiesOf } from "../../compat/capabilities.ts";

@@ -209,11 +209,35 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     const answers = await Promise.all(names.map((name) => dig("server", GATEWAY, `${name} +time=5`)));
     expect(answers).toEqual(["192.0.2.80", "10.71.3.20", "10.71.3.10"]);
     await expectFaults("forwarder_down");
-    await expectAnswer("server", GATEWAY, "www.dead.test", "SERVFAIL");
+    await expectAnswer("server", GATEWAY, "www.dead.test +noedns", "SERVFAIL");
     await apply({ forwards: [{ ...CORP, servers: ["10.71.3.11", "10.71.3.10"] }] });
     await expectAnswer("server", GATEWAY, "dc.corp.example", "10.71.3.10");
     await apply();
     await expectFaults();
+  });
+
+  test("asks a zone's servers in order, and passes their failure on", async () => {
+    await site.shell("gateway", "ip address add 10.71.3.12/32 dev lo");
+    const own = ["--bind-interfaces", "--listen-address=10.71.3.12"];
+    const spare = await startDnsmasq("gateway", ...own, "--address=/corp.example/192.0.2.12");
+    for (const servers of [["10.71.3.10"], ["10.71.3.10", "10.71.3.12"]]) {
+      // Both servers refuse this domain. Like the C library, these queries have no EDNS options.
+      const domain = `refused${servers.length}.test`;
+      await apply({
+        forwards: [
+          { ...CORP, servers },
+          { ...CORP, domain, servers, reverse: [] },
+        ],
+      });
+      await expectAnswer("laptop", FIXED, `www.${domain} +noedns`, "REFUSED");
+      for (const label of "abcde") expect(await dig("laptop", FIXED, `${label}.corp.example +time=5`)).toBe("NXDOMAIN");
+    }
+    await site.shell("server", "nft add rule ip t c udp dport 53 drop");
+    await expectAnswer("laptop", FIXED, "f.corp.example +tries=2 +time=3", "192.0.2.12");
+    await site.shell("server", "nft delete table ip t");
+    await apply();
+    await spare.end("SIGTERM");
+    await site.shell("gateway", "ip address delete 10.71.3.12/32 dev lo");
   });
 
   test("leaves port 53 to a program that starts later, and reports it until that program forwards", async () => {

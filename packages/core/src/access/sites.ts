@@ -1,14 +1,14 @@
 /** Networks in force, their conflicts, and the parts of them that rules select. */
 
-import type { Cidr } from "../../encoding/cidr.ts";
-import { isInCidr, parseAnyAddress, parseCidr } from "../../encoding/cidr.ts";
-import type { FactsOf } from "../../faults/fault.ts";
-import { fault, faultText } from "../../faults/fault.ts";
-import { contains, overlaps } from "../match.ts";
-import type { GatewayHost } from "../names.ts";
-import type { Network } from "../values.ts";
-import { ALL } from "../values.ts";
+import type { Cidr } from "../encoding/cidr.ts";
+import { isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
+import type { FactsOf } from "../faults/fault.ts";
+import { fault, faultText } from "../faults/fault.ts";
+import { contains, overlaps } from "./match.ts";
+import type { GatewayHost } from "./names.ts";
 import { hostOf } from "./site-index.ts";
+import type { Network } from "./values.ts";
+import { ALL } from "./values.ts";
 
 /** A network in force. */
 export interface Site extends Network {

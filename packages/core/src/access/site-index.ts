@@ -2,9 +2,9 @@
  * Indexes networks by name and address, so that finding conflicts among hundreds of networks does not compare all
  * pairs.
  */
-import { type Cidr, type IpAddress, isInCidr } from "../../encoding/cidr.ts";
-import { overlaps } from "../match.ts";
-import type { Network } from "../values.ts";
+import { type Cidr, type IpAddress, isInCidr } from "../encoding/cidr.ts";
+import { overlaps } from "./match.ts";
+import type { Network } from "./values.ts";
 
 interface Indexed extends Network {
   readonly addresses: Cidr;
