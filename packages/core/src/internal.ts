@@ -8,7 +8,7 @@ export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export { nameLike } from "./access/readers.ts";
-export { DELEGATION_LIMITS, delegatedGroups, groupsForClaims } from "./access/sign-in/delegation.ts";
+export { claimValues, DELEGATION_LIMITS, delegatedGroups, groupsForClaims } from "./access/sign-in/delegation.ts";
 export { enrolmentsFrom, peopleIn } from "./access/sign-in/enrolments.ts";
 export {
   COMMON_LEASE_ID,

@@ -1,5 +1,5 @@
 /** A real OpenID Connect provider (`oidc-provider`), whose accounts, keys and availability a test controls. */
-import { generateKeyPairSync, type KeyObject, randomUUID, sign } from "node:crypto";
+import { createHmac, generateKeyPairSync, type KeyObject, randomUUID, sign } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
@@ -28,6 +28,13 @@ type Claims = Record<string, unknown>;
 export interface Behaviour {
   /** While true, the provider answers every request with 503. */
   isDown: boolean;
+  /** Replaces the status and the body of each `invalid_grant`. */
+  refusal?: { readonly status: number; readonly body: object | string } | undefined;
+  /** If true, the token endpoint refuses a secret in the body. */
+  needsBasic: boolean;
+  refusesUserinfo: boolean;
+  /** If set, it signs the ID tokens, with HS256. */
+  macKey: string | undefined;
   issuesRefreshTokens: boolean;
   /** If false, only the userinfo endpoint has the groups. */
   hasGroupsInIdToken: boolean;
@@ -70,6 +77,10 @@ export async function startIdentityProvider(options: ProviderOptions): Promise<I
   const accounts = new Map<string, Account>();
   const behaviour: Behaviour = {
     isDown: false,
+    refusal: undefined,
+    needsBasic: false,
+    refusesUserinfo: false,
+    macKey: undefined,
     issuesRefreshTokens: true,
     hasGroupsInIdToken: true,
     editIdToken: undefined,
@@ -86,7 +97,11 @@ export async function startIdentityProvider(options: ProviderOptions): Promise<I
     const provider = new Provider(issuer, { ...shared, jwks });
     current = provider;
     provider.use(async (context, next) => {
+      const lacksBasic = context.path === "/token" && behaviour.needsBasic && !context.get("authorization");
+      if (lacksBasic || (context.path === "/me" && behaviour.refusesUserinfo))
+        return void Object.assign(context, { status: 401, body: { error: "invalid_client" } });
       await next();
+      if ((context.body as Claims | undefined)?.error === "invalid_grant") Object.assign(context, behaviour.refusal);
       if (context.path !== "/token" || context.status !== 200) return;
       const body = context.body as Record<string, string>;
       const { code, grant_type } = context.oidc.params;
@@ -148,6 +163,7 @@ function configurationOf(
       { ...client, client_id: PUBLIC_CLIENT_ID, token_endpoint_auth_method: "none" },
     ],
     claims: { openid: ["sub"], email: ["email"], profile: ["name"], groups: ["groups"] },
+    enabledJWA: { idTokenSigningAlgValues: ["RS256", "HS256"] },
     conformIdTokenClaims: false,
     cookies: { keys: [randomUUID()] },
     // The built-in pages load fonts from the internet.
@@ -216,10 +232,12 @@ async function refreshTokenFor(provider: Provider, accountId: string): Promise<s
   return new provider.RefreshToken({ accountId, client, grantId, scope, gty: "authorization_code" }).save();
 }
 
-function editedToken(token: string, key: KeyObject, { editIdToken, signsWithForeignKey }: Behaviour): string {
-  if (editIdToken === undefined && !signsWithForeignKey) return token;
-  const [header, payload = ""] = token.split(".");
+function editedToken(token: string, key: KeyObject, { editIdToken, signsWithForeignKey, macKey }: Behaviour): string {
+  if (editIdToken === undefined && !signsWithForeignKey && macKey === undefined) return token;
+  const [usual, payload = ""] = token.split(".");
+  const header = macKey === undefined ? usual : Buffer.from('{"alg":"HS256"}').toString("base64url");
   const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as Claims;
   const signed = `${header}.${Buffer.from(JSON.stringify(editIdToken?.(claims) ?? claims)).toString("base64url")}`;
+  if (macKey !== undefined) return `${signed}.${createHmac("sha256", macKey).update(signed).digest("base64url")}`;
   return `${signed}.${sign("sha256", Buffer.from(signed), signsWithForeignKey ? newKey() : key).toString("base64url")}`;
 }

@@ -35,13 +35,28 @@ export const termsFlags = {
     helpValue: "GROUP[=VALUE]",
     summary: "A group for everybody who signs in, or for those whose groups claim has the value. Replaces all groups.",
   }),
+  "add-group": Flags.string({
+    multiple: true,
+    multipleNonGreedy: true,
+    exclusive: ["group"],
+    helpValue: "GROUP[=VALUE]",
+    summary: "Like --group, but keeps the other groups and their claims.",
+  }),
+  "remove-group": Flags.string({
+    multiple: true,
+    multipleNonGreedy: true,
+    exclusive: ["group"],
+    helpValue: "GROUP[=VALUE]",
+    summary: "Remove a group, or one of its values.",
+  }),
   "groups-claim": Flags.string({
     helpValue: "CLAIM",
     summary: `The claim with a person's groups, or a path such as realm_access.roles. Default: ${DEFAULT_CLAIM}.`,
   }),
   scopes: Flags.string({
     helpValue: "SCOPES",
-    summary: "Separated by commas. Default: openid, profile, email, and offline_access if the provider lists it.",
+    summary:
+      "Separated by commas. Default: openid, profile, email, and offline_access and groups if the provider lists them.",
   }),
   "devices-per-person": integerFlag({
     helpValue: "COUNT",
@@ -124,7 +139,7 @@ function withGateway(flags: TermsFlags, all: Delegation["gateways"], peers: read
 
 function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation["groups"] {
   const claim = flags["groups-claim"] ?? before.find((one) => one.claim !== undefined)?.claim ?? DEFAULT_CLAIM;
-  const given = flags.group?.flatMap((text): Delegation["groups"] => {
+  const given = (flags.group ?? flags["add-group"])?.flatMap((text): Delegation["groups"] => {
     // A value may contain commas and equals signs, as an LDAP name does.
     const at = text.indexOf("=");
     const names = (at < 0 ? text : text.slice(0, at)).split(",");
@@ -133,7 +148,11 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
       parsed(`--group ${text}:`, shape.groups.element, { group, ...(at >= 0 && { claim, value }) }),
     );
   });
-  const groups = given ?? before;
+  const kept = (flags["remove-group"] ?? []).reduce(withoutGroup, before);
+  if (given !== undefined && flags.group === undefined)
+    return [...kept, ...given.filter((one) => !kept.some((other) => isSameMapping(one, other)))];
+  const groups = given ?? kept;
+  if (groups.length === 0) throw usageFailure("that is the last group.", "Add another, or run arctic sign-in delete.");
   if (flags["groups-claim"] === undefined) return groups;
   if (groups.every(({ value }) => value === undefined))
     throw usageFailure(
@@ -141,6 +160,18 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
       "Write --group GROUP=VALUE.",
     );
   return groups.map((one) => (one.value === undefined ? one : { ...one, claim }));
+}
+
+function withoutGroup(all: Delegation["groups"], text: string): Delegation["groups"] {
+  const kept = all.filter(({ group, value }) => text !== group && text !== `${group}=${value}`);
+  if (kept.length < all.length) return kept;
+  throw usageFailure(`--remove-group ${text} is not in the delegation.`, "See arctic sign-in show.");
+}
+
+type Mapping = Delegation["groups"][number];
+
+function isSameMapping(a: Mapping, b: Mapping): boolean {
+  return a.group === b.group && a.claim === b.claim && a.value === b.value;
 }
 
 function secondsFrom(text: string): number {
@@ -152,8 +183,9 @@ function secondsFrom(text: string): number {
 }
 
 /** Returns the scopes to request from a provider that lists these. */
-export function defaultScopes(supported: readonly string[] | undefined): string[] {
-  return [...DELEGATION_DEFAULTS.scopes, ...(supported?.includes("offline_access") ? ["offline_access"] : [])];
+export function defaultScopes(supported: readonly string[] | undefined, { groups }: DelegationInput): string[] {
+  const wanted = [...(groups.some(({ claim }) => claim === DEFAULT_CLAIM) ? ["groups"] : []), "offline_access"];
+  return [...DELEGATION_DEFAULTS.scopes, ...wanted.filter((scope) => supported?.includes(scope))];
 }
 
 /** Returns the enrolled devices that the new terms would lock out. */

@@ -31,6 +31,14 @@ export const SIGN_IN_FAULTS = {
     PROVIDER_FAILED,
     (_, why) => `sign-ins or renewals fail, and leases last only until their end, because ${why}`,
   ),
+  sign_in_lock_out: {
+    many_refused: ({ count }: Facts<"count">) =>
+      `${count} people have lost their leases within a day, because the provider refuses them or reports no delegated group: see sign_in.lease_ended in its log. Block those who have left; the others get their leases back once the provider accepts them`,
+    no_tokens: ({ count }: Facts<"count">) =>
+      `it cannot renew ${count} of its leases, for lack of refresh tokens: allow the scope offline_access at the provider, or set the client secret again after a restore. Then ask those people to sign in`,
+    certificate_ends: ({ date }: Facts<"date">) =>
+      `the certificate of its sign-in page is not valid after ${date}: renew the file in sign_in_certificate`,
+  },
   sign_in_failed: {
     port_in_use: ({ port }: Facts<"port">) =>
       `its sign-in page is closed, because port ${port} is in use: stop the program that listens on it, or set sign_in_port`,

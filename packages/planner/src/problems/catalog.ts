@@ -107,6 +107,7 @@ const ROWS = {
   flow_log_failed: warning(ofHost),
   webhook_failed: warning(ofWebhook),
   sign_in_failed: failing(ofHost),
+  sign_in_lock_out: warning(ofHost),
   sign_in_provider_failed: warning(ofHost),
   port_filtered: note(ofHost),
   uplink_open: note(ofHost),

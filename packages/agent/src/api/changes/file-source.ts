@@ -3,7 +3,7 @@
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
-import type { DeviceGateway, FileSource } from "../../devices/fresh-file.ts";
+import { type DeviceGateway, type FileSource, isPrivateHost } from "../../devices/fresh-file.ts";
 import { memoized } from "../../devices/memoized.ts";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import { hasNames, hasResolverInFile } from "../../names/plan-resolver.ts";
@@ -55,8 +55,15 @@ function gatewayOf(peer: LocalPeer, policy: PolicyView, id: PeerId): DeviceGatew
     name: body.name,
     publicKey: newKey ?? service.public_key,
     port: service.port,
-    hosts,
+    hosts: withPageHost(hosts, policy.delegation?.gateways.find(({ peer_id }) => peer_id === id)?.url),
     uplinkAddresses,
     hasFailover,
   };
+}
+
+/** A gateway behind a router announces only private addresses, but the address of its sign-in page leads to it. */
+function withPageHost(announced: readonly string[], pageUrl = ""): string[] {
+  const host = URL.parse(pageUrl)?.hostname.replace(/^\[|\]$/g, "");
+  const isBetter = host !== undefined && !isPrivateHost(host) && announced.every(isPrivateHost);
+  return [...announced, ...(isBetter ? [host] : [])];
 }

@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer as createHttpServer, type RequestListener, type Server } from "node:http";
@@ -6,6 +7,7 @@ import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createSecureContext } from "node:tls";
 import { PAGE_REFUSALS } from "@arctic/client/internal";
+import type { Millis } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { TlsIdentity } from "@arctic/dataplane";
 import { type CountedConnection, connectionToEvict, sourceOf } from "../../api/http/connection-limit.ts";
@@ -19,6 +21,7 @@ export type ListenerSettings = Pick<
 >;
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+const LONGEST_NOTICE_MS = 14 * 86_400_000;
 const HTTP_LIMITS = {
   headersTimeout: 10_000,
   requestTimeout: 15_000,
@@ -65,8 +68,8 @@ export class Listener {
   }
 
   /** Loads the certificate if it has changed, and opens the port if it is closed. Does not reject. */
-  async refresh(): Promise<void> {
-    this.#loadCertificate();
+  async refresh(now: Millis): Promise<void> {
+    this.#loadCertificate(now);
     if (this.#server.listening || this.#isClosed) return;
     const { signInPort: port = DEFAULT_SIGN_IN_PORT, signInHost: host } = this.#settings;
     try {
@@ -89,7 +92,7 @@ export class Listener {
   }
 
   /** If the files are unusable, the previous certificate stays. */
-  #loadCertificate(): void {
+  #loadCertificate(now: Millis): void {
     const { signInCertificatePath: certificatePath, signInKeyPath: keyPath = certificatePath } = this.#settings;
     if (!(this.#server instanceof HttpsServer) || keyPath === undefined) return;
     try {
@@ -101,7 +104,7 @@ export class Listener {
         this.#loaded = files.cert + files.key;
         this.#log.info("sign_in.certificate_loaded", { path: certificatePath });
       }
-      this.#certificateFault = undefined;
+      this.#certificateFault = expiryFault(new X509Certificate(files.cert), now);
     } catch (error) {
       this.#certificateFault = fault("sign_in_failed", { cause: "certificate_unusable", error: codeOf(error) });
     }
@@ -116,6 +119,14 @@ export class Listener {
     this.#open.delete(evicted);
     evicted.socket.destroy();
   }
+}
+
+/** Programs renew a certificate with a third of its life left, so they have failed for some time before this warns. */
+function expiryFault({ validFromDate, validToDate }: X509Certificate, now: Millis): Fault | undefined {
+  const endsAt = validToDate.getTime();
+  const noticeMs = Math.min(LONGEST_NOTICE_MS, (endsAt - validFromDate.getTime()) / 6);
+  if (now < endsAt - Math.max(0, noticeMs)) return undefined;
+  return fault("sign_in_lock_out", { cause: "certificate_ends", date: validToDate.toISOString().slice(0, 10) });
 }
 
 function codeOf(error: unknown): string {

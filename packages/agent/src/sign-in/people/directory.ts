@@ -1,11 +1,13 @@
 import type { JsonObject, LiveRecord } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
+import type { Fault } from "@arctic/core/faults";
 import { COMMON_LEASE_ID, ENROLMENTS } from "@arctic/core/internal";
 import type { Log } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
 import { Refusal } from "../refusal.ts";
-import { planLeases, type Renewal } from "./leases.ts";
+import { isRefused, isRenewed, planLeases, RETRY_REFUSED_MS, type Renewal } from "./leases.ts";
+import { lockOutFaults } from "./lock-outs.ts";
 import { type Entry, layOut, type Roster, rosterFrom } from "./roster.ts";
 import type { SecretStore } from "./secret-store.ts";
 
@@ -45,13 +47,18 @@ export class Directory {
 
   /** The people with a refresh token who need a lease: they are not blocked, and have a device or are about to add one. */
   renewable(): [id: string, renewal: Renewal][] {
-    const { peer, store, hasSession } = this.#parts;
-    const blocked = new Set(peer.policy.blocks.map(({ name }) => name));
+    const { store, hasSession } = this.#parts;
+    const blocked = this.#blocked();
     const { entryById } = this.roster;
     const needsLease = (id: string): boolean => (entryById.get(id)?.devices.length ?? 0) > 0 || hasSession(id);
     return [...store.renewals].filter(
       ([id, { refreshToken }]) => refreshToken !== undefined && !blocked.has(id) && needsLease(id),
     );
+  }
+
+  get faults(): Fault[] {
+    const { peer, store } = this.#parts;
+    return lockOutFaults(this.roster, store.renewals, this.#blocked(), peer.clock.now());
   }
 
   renewalOf(id: string): Renewal | undefined {
@@ -68,9 +75,13 @@ export class Directory {
   admit(identity: Identity, refreshToken: string | undefined): void {
     const { id, name = id, groups } = identity;
     this.checkNotBlocked(id);
-    this.confirm(id, identity, refreshToken ?? this.renewalOf(id)?.refreshToken);
+    const earlier = this.renewalOf(id);
+    this.confirm(id, identity, refreshToken ?? (isRenewed(earlier) ? earlier.refreshToken : undefined));
     if (groups.length === 0)
-      throw new Refusal("no_group", `no claim of ${name} (${id}) matches a group of the delegation`);
+      throw new Refusal(
+        "no_group",
+        `no claim of ${name} (${id}) matches a group of the delegation. The provider sent ${identity.received}`,
+      );
     this.publish(this.roster.entryById.has(id) ? undefined : { id, name, groups, until: undefined, devices: [] });
   }
 
@@ -80,7 +91,8 @@ export class Directory {
     const entry = this.roster.entryById.get(id);
     if (entry !== undefined && identity !== undefined) this.#regroup(entry, identity);
     const now = peer.clock.now();
-    if (identity?.groups.length === 0) this.endLease(id, "the person is in no delegated group");
+    if (identity?.groups.length === 0)
+      this.endLease(id, `the person is in no delegated group. The provider sent ${identity.received}`, refreshToken);
     else store.extend(id, { refreshToken, renewedAt: now, endsAt: now + delegation().lease_seconds * 1000 });
   }
 
@@ -89,13 +101,22 @@ export class Directory {
     if (renewal !== undefined) this.#parts.store.put(id, { ...renewal, refreshToken });
   }
 
-  endLease(id: string, reason: string): void {
+  /** Keeps the token for a while, so that the lease returns if the provider accepts it again. */
+  endLease(id: string, reason: string, refreshToken: string | undefined): void {
     const { peer, store, log } = this.#parts;
     const entry = this.roster.entryById.get(id);
     if (entry === undefined) return;
     const now = peer.clock.now();
+    const earlier = this.renewalOf(id);
+    if (earlier !== undefined && isRefused(earlier)) {
+      store.extend(id, {
+        ...earlier,
+        refreshToken: now - earlier.endsAt < RETRY_REFUSED_MS ? refreshToken : undefined,
+      });
+      return;
+    }
     log.info("sign_in.lease_ended", { person: id, name: entry.name, reason });
-    store.put(id, { refreshToken: undefined, renewedAt: now, endsAt: now });
+    store.put(id, { refreshToken, renewedAt: now, endsAt: now });
     this.publish();
   }
 
@@ -127,6 +148,10 @@ export class Directory {
     const remaining = this.roster.entryById;
     for (const id of [...store.renewals.keys()]) if (!remaining.has(id)) store.delete(id);
     store.flush();
+  }
+
+  #blocked(): Set<string> {
+    return new Set(this.#parts.peer.policy.blocks.map(({ name }) => name));
   }
 
   #regroup(entry: Entry, { name = entry.name, groups }: Identity): void {

@@ -30,6 +30,19 @@ const STEPS_PER_LEASE = 8;
 /** A person whose last renewal is older than this many intervals no longer holds the common lease back. */
 const OVERDUE_INTERVALS = 1.5;
 
+/** A refusal may be a mistake or a failure at the provider, so the gateway keeps the token and asks again for this long. */
+export const RETRY_REFUSED_MS = 7 * 86_400_000;
+
+/** Whether the provider's last answer has ended the lease. */
+export function isRefused({ renewedAt, endsAt }: Renewal): boolean {
+  return endsAt <= renewedAt;
+}
+
+/** Whether the gateway expects to extend this lease. */
+export function isRenewed(renewal: Renewal | undefined): renewal is Renewal & { refreshToken: string } {
+  return renewal?.refreshToken !== undefined && !isRefused(renewal);
+}
+
 export function renewalIntervalMs(leaseSeconds: number): number {
   return Math.min(LONGEST_INTERVAL_MS, (leaseSeconds * 1000) / 4);
 }
@@ -56,7 +69,7 @@ export function planLeases(
     renewal === undefined
       ? until
       : Math.floor(Math.min(renewal.endsAt / 1000, renewal.renewedAt / 1000 + leaseSeconds));
-  const hasToken = ({ renewal }: LeaseHolder): boolean => renewal?.refreshToken !== undefined;
+  const hasToken = ({ renewal }: LeaseHolder): boolean => isRenewed(renewal);
   const isCurrent = (one: LeaseHolder): boolean => hasToken(one) && (one.renewal?.renewedAt ?? 0) >= overdueAt;
   const mayShare = (one: LeaseHolder): boolean => isCurrent(one) || (hasToken(one) && one.until === undefined);
 

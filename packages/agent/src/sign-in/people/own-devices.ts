@@ -10,6 +10,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { Refusal } from "../refusal.ts";
 import type { Directory } from "./directory.ts";
+import { isRenewed } from "./leases.ts";
 import { checkNewKey, isInRange, newAddress } from "./new-device.ts";
 import type { Entry, OwnDevice } from "./roster.ts";
 
@@ -35,7 +36,7 @@ export class OwnDevices {
 
   describe(): Omit<PageSession, "csrf_token"> {
     const { id, name, groups, peer_id, lease_ends_at, has_lease } = this.#person;
-    const is_renewed = this.#directory.renewalOf(id)?.refreshToken !== undefined;
+    const is_renewed = isRenewed(this.#directory.renewalOf(id));
     const files = this.#entry.devices.length > 0 ? this.#files() : undefined;
     return {
       person: { id, name },

@@ -1,10 +1,11 @@
+import type { Millis } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
 import type { Clock } from "../../host/clock.ts";
 import type { Log } from "../../host/log.ts";
 import { ProviderFailure } from "../provider/failure.ts";
 import { asFailure, type Provider } from "../provider/provider.ts";
 import type { Directory } from "./directory.ts";
-import { isDue, renewalIntervalMs } from "./leases.ts";
+import { isDue, isRenewed, type Renewal, renewalIntervalMs } from "./leases.ts";
 
 export interface RenewerParts {
   readonly directory: Directory;
@@ -28,6 +29,8 @@ export class Renewer {
   readonly #parts: RenewerParts;
   /** The people whose last renewal has failed, with the token that they had afterwards. */
   readonly #failedById = new Map<string, { failure: ProviderFailure; atMs: number; token: string | undefined }>();
+  /** When the provider last answered about each person. A refused person is asked about no more often than the others. */
+  readonly #answeredAtById = new Map<string, Millis>();
   #probedAtMs: number | undefined;
   #isStopping = false;
   #isStopped = false;
@@ -76,10 +79,13 @@ export class Renewer {
     const renewable = new Map(directory.renewable());
     for (const [id, { token }] of this.#failedById)
       if (renewable.get(id)?.refreshToken !== token) this.#failedById.delete(id);
+    for (const id of this.#answeredAtById.keys()) if (!renewable.has(id)) this.#answeredAtById.delete(id);
     const now = clock.now();
+    const lastAnswer = (id: string, renewal: Renewal): Renewal =>
+      isRenewed(renewal) ? renewal : { ...renewal, renewedAt: this.#answeredAtById.get(id) ?? renewal.renewedAt };
     const triedAtMs = (id: string): number => this.#failedById.get(id)?.atMs ?? Number.MIN_SAFE_INTEGER;
     const queue = [...renewable]
-      .filter(([id, renewal]) => isDue(id, renewal, lease_seconds, now) && triedAtMs(id) <= retryFromMs)
+      .filter(([id, renewal]) => isDue(id, lastAnswer(id, renewal), lease_seconds, now) && triedAtMs(id) <= retryFromMs)
       .map(([id]) => id)
       .sort((a, b) => triedAtMs(b) - triedAtMs(a));
     const endsAtMs = clock.elapsedMs() + ROUND_MS;
@@ -93,12 +99,28 @@ export class Renewer {
       }
     };
     const results = await Promise.allSettled(Array.from({ length: Math.min(CONCURRENT_REQUESTS, queue.length) }, work));
+    await this.#compareWithColleague(startedAtMs);
     if (!this.#isStopped) directory.publish();
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  async #renew(id: string): Promise<void> {
-    const { directory, provider, delegation } = this.#parts;
+  /** A refusal that blames the client is about the person after all, if the provider renews somebody else meanwhile. */
+  async #compareWithColleague(sinceMs: number): Promise<void> {
+    const { directory } = this.#parts;
+    const doubtful = [...this.#failedById].filter(
+      ([, { failure, atMs }]) => failure.facts.cause === "client_refused" && atMs >= sinceMs,
+    );
+    if (doubtful.length === 0 || this.#isStopping) return;
+    const [colleague] =
+      directory.renewable().find(([id, renewal]) => isRenewed(renewal) && !this.#failedById.has(id)) ?? [];
+    if (colleague === undefined) return;
+    await this.#renew(colleague);
+    if (this.#isStopping || this.#failedById.has(colleague)) return;
+    await Promise.all(doubtful.map(([id]) => this.#renew(id, true)));
+  }
+
+  async #renew(id: string, isClientAccepted = false): Promise<void> {
+    const { directory, provider, delegation, clock } = this.#parts;
     let token = directory.renewalOf(id)?.refreshToken;
     if (token === undefined) return;
     // A sign-in may replace the token while the provider answers. The answer is then outdated.
@@ -110,20 +132,23 @@ export class Renewer {
     };
     const answer = await provider.renew(delegation(), token, keep).catch(asFailure);
     if (!isCurrent()) return;
-    if (answer instanceof ProviderFailure) return this.#failed(id, answer, token);
-    if (answer !== undefined && answer.id !== id)
+    if (answer instanceof ProviderFailure) {
+      const { cause } = answer.facts;
+      const isAboutPerson =
+        cause === "client_refused"
+          ? isClientAccepted || !isRenewed(directory.renewalOf(id))
+          : cause === "grant_refused" || cause === "request_refused";
+      if (!isAboutPerson) return this.#failed(id, answer, token);
+    } else if (answer !== undefined && answer.id !== id)
       return this.#failed(id, new ProviderFailure({ cause: "reply_invalid", error: "another subject" }), token);
     this.#failedById.delete(id);
-    directory.confirm(id, answer, token);
+    this.#answeredAtById.set(id, clock.now());
+    if (answer instanceof ProviderFailure) directory.endLease(id, answer.message, token);
+    else directory.confirm(id, answer, token);
   }
 
   #failed(id: string, failure: ProviderFailure, token: string): void {
-    const { directory, clock, log } = this.#parts;
-    if (failure.facts.cause === "grant_refused") {
-      this.#failedById.delete(id);
-      directory.endLease(id, failure.message);
-      return;
-    }
+    const { clock, log } = this.#parts;
     // In an outage, one line stands for all people.
     const isNew = ![...this.#failedById.values()].some((one) => one.failure.facts.cause === failure.facts.cause);
     log[isNew ? "warn" : "debug"]("sign_in.renewal_failed", { person: id, reason: failure.message });

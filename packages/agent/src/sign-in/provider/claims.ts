@@ -1,7 +1,7 @@
 /** What a gateway asks of a provider, and what it concludes from the claims that it gets. Pure. */
 import type { Millis } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
-import { groupsForClaims, personIdOf } from "@arctic/core/internal";
+import { claimValues, groupsForClaims, personIdOf } from "@arctic/core/internal";
 import { ProviderFailure } from "./failure.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;
@@ -13,10 +13,13 @@ export interface Identity {
   readonly name: string | undefined;
   /** The delegated groups. */
   readonly groups: readonly string[];
+  /** For the log: the values of the claims that decide about groups, and the names of all claims. */
+  readonly received: string;
 }
 
 const CLOCK_TOLERANCE_S = 300;
 const MAX_NAME_LENGTH = 100;
+const MAX_RECEIVED_LENGTH = 2_000;
 
 /** Returns the scope, and the parameters without which the provider would issue no refresh token. */
 export function authorizationParameters({
@@ -49,8 +52,7 @@ export function checkTimes({ exp, iat, nbf }: Claims, now: Millis): void {
 
 /** Returns the claims that the delegation maps to groups, and that are not among these claims. */
 export function missingClaims({ groups }: Pick<Delegation, "groups">, claims: Claims): string[] {
-  const isPresent = (name: string): boolean =>
-    Object.hasOwn(claims, name) || Object.hasOwn(claims, name.split(".")[0] ?? "");
+  const isPresent = (name: string): boolean => Object.keys(claims).some((own) => `${name}.`.startsWith(`${own}.`));
   return groups.flatMap(({ claim }) => (claim === undefined || isPresent(claim) ? [] : claim));
 }
 
@@ -65,10 +67,21 @@ export function checkOverage(delegation: Pick<Delegation, "groups">, claims: Cla
 }
 
 export function identityFrom(delegation: Pick<Delegation, "issuer" | "groups">, claims: Claims): Identity {
-  const name = [claims.email, claims.preferred_username, claims.name]
+  const name = [claims.email, claims.preferred_username, claims.name, claims.upn]
     .map((one) => (typeof one === "string" ? displayed(one) : ""))
     .find((one) => one !== "");
-  return { id: personIdOf(delegation.issuer, String(claims.sub)), name, groups: groupsForClaims(delegation, claims) };
+  const mapped = [...new Set(delegation.groups.flatMap(({ claim }) => claim ?? []))];
+  const values = mapped.map((claim) => `${claim}=${JSON.stringify(claimValues(claims, claim))}`);
+  const received = `${values.join(" ")} among the claims ${JSON.stringify(Object.keys(claims))}`.slice(
+    0,
+    MAX_RECEIVED_LENGTH,
+  );
+  return {
+    id: personIdOf(delegation.issuer, String(claims.sub)),
+    name,
+    groups: groupsForClaims(delegation, claims),
+    received,
+  };
 }
 
 /** People may choose their own names, and operators' terminals display them. Removes control characters and half surrogates. */

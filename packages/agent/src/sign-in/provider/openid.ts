@@ -6,7 +6,6 @@ import type { Delegation } from "@arctic/core/access";
 import type {
   ClientAuth,
   Configuration,
-  ResponseBodyError,
   ServerMetadata,
   TokenEndpointResponse,
   TokenEndpointResponseHelpers,
@@ -76,7 +75,10 @@ async function fetchMetadata(issuer: string): Promise<ServerMetadata> {
 /** A client of a discovered provider. Its methods reject with ProviderFailure. */
 export class OpenIdClient {
   readonly #library: Library;
-  readonly #configuration: Configuration;
+  /** One for each way to send the secret. */
+  readonly #configurations: readonly Configuration[];
+  /** The one that the provider has last accepted. */
+  #configuration: Configuration;
   readonly #keys: ReturnType<Library["createRemoteJWKSet"]>;
   readonly #hasUserinfo: boolean;
   readonly #secret: string | undefined;
@@ -103,18 +105,17 @@ export class OpenIdClient {
     const { supportsPKCE: _, ...server } = metadata as ServerMetadata & { supportsPKCE?: unknown };
     // `checkTimes` checks a token's dates instead, with the agent's clock and a cause of its own.
     const client = { [openid.clockTolerance]: Number.MAX_SAFE_INTEGER };
-    this.#configuration = new openid.Configuration(
-      server,
-      clientId,
-      client,
-      authenticationFor(openid, metadata, secret),
-    );
-    this.#configuration[openid.customFetch] = (address, outgoing) => {
-      const token = outgoing.body instanceof URLSearchParams ? outgoing.body.get("refresh_token") : null;
-      return requestProvider(address, outgoing, token === null ? undefined : this.#listenerByToken.get(token));
-    };
-    this.#configuration.timeout = TIMEOUT_S;
-    if (metadata.issuer.startsWith("http:")) openid.allowInsecureRequests(this.#configuration);
+    this.#configurations = authenticationsFor(openid, metadata, secret).map((authentication) => {
+      const configuration = new openid.Configuration(server, clientId, client, authentication);
+      configuration[openid.customFetch] = (address, outgoing) => {
+        const token = outgoing.body instanceof URLSearchParams ? outgoing.body.get("refresh_token") : null;
+        return requestProvider(address, outgoing, token === null ? undefined : this.#listenerByToken.get(token));
+      };
+      configuration.timeout = TIMEOUT_S;
+      if (metadata.issuer.startsWith("http:")) openid.allowInsecureRequests(configuration);
+      return configuration;
+    });
+    this.#configuration = this.#configurations[0] as Configuration;
     // Tokens come only from the provider, so an unknown key may cause a new request at once.
     this.#keys = openid.createRemoteJWKSet(new URL(metadata.jwks_uri ?? ""), {
       [openid.keysFetch]: requestProvider,
@@ -139,10 +140,12 @@ export class OpenIdClient {
   /** Redeems the code in a callback's query. */
   redeem(delegation: Delegation, attempt: Attempt, query: URLSearchParams): Promise<SignedIn> {
     return this.#translated(query.get("code"), async () => {
-      const tokens = await this.#library.authorizationCodeGrant(
-        this.#configuration,
-        new URL(`${attempt.redirectUri}?${query}`),
-        { expectedState: attempt.state, expectedNonce: attempt.nonce, pkceCodeVerifier: attempt.verifier },
+      const tokens = await this.#authenticated((configuration) =>
+        this.#library.authorizationCodeGrant(configuration, new URL(`${attempt.redirectUri}?${query}`), {
+          expectedState: attempt.state,
+          expectedNonce: attempt.nonce,
+          pkceCodeVerifier: attempt.verifier,
+        }),
       );
       const identity = identityFrom(delegation, await this.#claimsOf(delegation, tokens));
       return { identity, refreshToken: tokens.refresh_token };
@@ -175,18 +178,41 @@ export class OpenIdClient {
       next = refreshTokenIn(body) ?? refreshToken;
     });
     try {
-      return await this.#library.refreshTokenGrant(this.#configuration, refreshToken);
+      return await this.#authenticated((configuration) => this.#library.refreshTokenGrant(configuration, refreshToken));
     } finally {
       this.#listenerByToken.delete(refreshToken);
       if (next !== refreshToken) onRotated(next);
     }
   }
 
+  /** A provider may list both ways to send the secret, but allow a client only one. It spends no grant of a refused client. */
+  async #authenticated(grant: (configuration: Configuration) => Promise<Tokens>): Promise<Tokens> {
+    const usual = this.#configuration;
+    try {
+      return await grant(usual);
+    } catch (error) {
+      const other = this.#configurations.find((one) => one !== usual);
+      if (other === undefined || refusalFacts(this.#library, error)?.cause !== "client_refused") throw error;
+      const tokens = await grant(other);
+      this.#configuration = other;
+      return tokens;
+    }
+  }
+
+  /** A MAC needs a client with a secret, and that client as the only audience (OpenID Connect Core sections 3.1.3.7 and 10.1). */
+  async #verify(idToken: string, { aud }: Claims): Promise<void> {
+    await this.#library.compactVerify(idToken, async (header, token) => {
+      if (!header.alg.startsWith("HS")) return this.#keys(header, token);
+      if (this.#secret && [aud].flat().length === 1) return new TextEncoder().encode(this.#secret);
+      throw new Error(`${header.alg} needs a client secret and a single audience`);
+    });
+  }
+
   /** Returns the claims of the ID token. The userinfo endpoint supplies the claims that the token lacks. */
   async #claimsOf(delegation: Delegation, tokens: Tokens): Promise<Claims> {
     const signed = tokens.claims();
     if (signed !== undefined) {
-      await this.#library.compactVerify(tokens.id_token ?? "", this.#keys);
+      await this.#verify(tokens.id_token ?? "", signed);
       checkTimes(signed, this.#clock.now());
       checkOverage(delegation, signed);
     }
@@ -196,7 +222,13 @@ export class OpenIdClient {
       identityFrom(delegation, signed).name !== undefined;
     if (isComplete || !this.#hasUserinfo) return signed ?? {};
     const subject = signed?.sub ?? this.#library.skipSubjectCheck;
-    return { ...(await this.#library.fetchUserInfo(this.#configuration, tokens.access_token, subject)), ...signed };
+    try {
+      return { ...(await this.#library.fetchUserInfo(this.#configuration, tokens.access_token, subject)), ...signed };
+    } catch (error) {
+      // AD FS refuses its own access tokens there.
+      if (signed !== undefined && refusalFacts(this.#library, error) !== undefined) return signed;
+      throw error;
+    }
   }
 
   /** @param grant the code or the token that `action` sends */
@@ -207,9 +239,9 @@ export class OpenIdClient {
       const known = failureIn(error);
       if (known !== undefined) throw known;
       const hidden = (text: string): string => withoutSecrets(text, [grant, this.#secret]);
-      if (error instanceof this.#library.ResponseBodyError)
-        throw new ProviderFailure(refusalFacts(error), hidden(String(error.error_description ?? "")));
-      const { cause } = error as Error;
+      const { cause, error_description = "" } = error as Error & { error_description?: unknown };
+      const refusal = refusalFacts(this.#library, error);
+      if (refusal !== undefined) throw new ProviderFailure(refusal, hidden(String(error_description)));
       const reason =
         cause instanceof Response ? `HTTP ${cause.status}` : messageOf(cause instanceof Error ? cause : error);
       throw new ProviderFailure({ cause: "reply_invalid", error: hidden(reason) });
@@ -218,11 +250,12 @@ export class OpenIdClient {
 }
 
 /** Prefers the secret in the body, because providers disagree on how to decode it from a header. */
-function authenticationFor(openid: Library, metadata: ServerMetadata, secret: string | undefined): ClientAuth {
-  if (secret === undefined) return openid.None();
-  return metadata.token_endpoint_auth_methods_supported?.includes("client_secret_post")
-    ? openid.ClientSecretPost(secret)
-    : openid.ClientSecretBasic(secret);
+function authenticationsFor(openid: Library, metadata: ServerMetadata, secret: string | undefined): ClientAuth[] {
+  if (secret === undefined) return [openid.None()];
+  const methods = metadata.token_endpoint_auth_methods_supported;
+  if (!methods?.includes("client_secret_post")) return [openid.ClientSecretBasic(secret)];
+  const others = methods.includes("client_secret_basic") ? [openid.ClientSecretBasic(secret)] : [];
+  return [openid.ClientSecretPost(secret), ...others];
 }
 
 /** RFC 6749 section 5.1. */
@@ -237,9 +270,15 @@ function refreshTokenIn(body: Buffer): string | undefined {
   }
 }
 
-/** RFC 6749 section 5.2. */
-function refusalFacts({ error: given }: ResponseBodyError): ProviderFailure["facts"] {
-  const error = errorCodeFrom(given);
+/** RFC 6749 section 5.2. Some providers send only the status. Returns undefined for any other error. */
+function refusalFacts(openid: Library, thrown: unknown): ProviderFailure["facts"] | undefined {
+  if (!(thrown instanceof openid.ResponseBodyError)) {
+    const { cause } = thrown as Error;
+    if (!(cause instanceof Response) || ![400, 401, 403].includes(cause.status)) return undefined;
+    return { cause: cause.status === 400 ? "request_refused" : "client_refused", error: `HTTP ${cause.status}` };
+  }
+  const error = errorCodeFrom(thrown.error);
+  if (error === "server_error" || error === "temporarily_unavailable") return { cause: "unreachable", error };
   if (error === "invalid_grant") return { cause: "grant_refused" };
   return {
     cause: error === "invalid_client" || error === "unauthorized_client" ? "client_refused" : "request_refused",

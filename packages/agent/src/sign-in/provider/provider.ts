@@ -10,7 +10,7 @@ const REDISCOVER_MS = 3_600_000;
 /** Requests within this time share a failed discovery, so that visitors cannot flood the provider through the gateway. */
 const FAILURE_KEPT_MS = 1_000;
 /** The failures that affect everybody. A visitor can provoke the others with a made-up callback. */
-const GENERAL_CAUSES = ["unreachable", "certificate_untrusted", "insecure", "client_refused", "clock_skew"];
+const GENERAL_CAUSES = ["unreachable", "certificate_untrusted", "insecure", "clock_skew"];
 /** A successful discovery says nothing about these failures. */
 const TOKEN_CAUSES = ["client_refused", "clock_skew"];
 
@@ -57,14 +57,14 @@ export class Provider {
   }
 
   redeem(delegation: Delegation, attempt: Attempt, query: URLSearchParams): Promise<SignedIn> {
-    return this.#watched((client) => client.redeem(delegation, attempt, query));
+    return this.#watched((client) => client.redeem(delegation, attempt, query), [...GENERAL_CAUSES, "client_refused"]);
   }
 
   renew(delegation: Delegation, token: string, onRotated: (next: string) => void): Promise<Identity | undefined> {
-    return this.#watched((client) => client.renew(delegation, token, onRotated));
+    return this.#watched((client) => client.renew(delegation, token, onRotated), GENERAL_CAUSES);
   }
 
-  async #watched<T>(request: (client: OpenIdClient) => Promise<T>): Promise<T> {
+  async #watched<T>(request: (client: OpenIdClient) => Promise<T>, generalCauses: readonly string[]): Promise<T> {
     const client = await this.#discovered();
     try {
       const result = await request(client);
@@ -72,7 +72,7 @@ export class Provider {
       return result;
     } catch (error) {
       const failure = asFailure(error);
-      if (GENERAL_CAUSES.includes(failure.facts.cause)) this.failure = failure;
+      if (generalCauses.includes(failure.facts.cause)) this.failure = failure;
       throw failure;
     }
   }

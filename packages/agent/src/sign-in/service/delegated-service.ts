@@ -65,7 +65,7 @@ export class DelegatedService {
   get faults(): Fault[] {
     const { failure } = this.#renewer;
     const ofProvider = failure === undefined ? [] : [fault("sign_in_provider_failed", failure.facts)];
-    return [...this.#listener.faults, ...[this.#storageFault ?? []].flat(), ...ofProvider];
+    return [...this.#listener.faults, ...[this.#storageFault ?? []].flat(), ...ofProvider, ...this.#directory.faults];
   }
 
   get state(): Pick<SignInState, "port" | "provider"> {
@@ -109,7 +109,7 @@ export class DelegatedService {
 
   async #runRound(): Promise<void> {
     try {
-      await this.#listener.refresh();
+      await this.#listener.refresh(this.#peer.clock.now());
       if (this.#isOpen) await this.#renewer.round();
       this.#storageFault = undefined;
     } catch (error) {

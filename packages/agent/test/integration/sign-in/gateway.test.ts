@@ -152,7 +152,7 @@ describe("a sign-in", () => {
     const file = await alice.addDevice("laptop");
     expect(file).toMatchObject({
       address: expect.stringMatching(/^10\.99\.0\./),
-      tunnel: { reaches: [{ to: "office" }] },
+      tunnel: { endpoint: "vpn.example.com:51841", reaches: [{ to: "office" }] },
     });
     expect(await alice.me()).toMatchObject({
       person: { id: idOf("alice"), name: "alice@example.com" },
@@ -317,6 +317,22 @@ describe("leases", () => {
     await pageIsOpen();
   });
 
+  it.each([
+    { status: 400, body: "" },
+    { status: 401, body: { error: "unauthorized_client" } },
+  ])("return without a sign-in, and end after the refusal %j", async (refusal) => {
+    const hasLease = async (login: string) => (await leaseOf(login))?.is_active;
+    const ends = () => gateway.agent.logLines.filter((line) => /lease_ended.*bob/.test(line)).length;
+    for (const login of ["bob", "carol"]) provider.accounts.set(login, { groups: ["corp-staff"] });
+    await until("both have leases again", async () => (await hasLease("bob")) && hasLease("carol"));
+    const before = ends();
+    provider.behaviour.refusal = refusal;
+    provider.accounts.delete("bob");
+    await until("the gateway has ended bob's lease", async () => ends() > before && !(await hasLease("bob")));
+    expect(await hasLease("alice")).toBe(true);
+    expect((await gateway.client.getSignInGateway()).faults).toEqual([]);
+  });
+
   it("outlast an outage with a warning, and are then renewed", async () => {
     await delegate({ lease_seconds: 3_600 });
     expect(await alice.signIn("alice")).toBeUndefined();
@@ -348,6 +364,7 @@ describe("leases", () => {
       lease: { is_active: true, is_renewed: false },
       devices: [{ label: "laptop" }],
     });
+    expect((await gateway.client.getSignInGateway()).faults).toMatchObject([{ facts: { cause: "no_tokens" } }]);
   });
 });
 

@@ -43,6 +43,12 @@ it.each<[string, Partial<Behaviour>, string]>([
   ["has no subject", withClaims({ sub: undefined }), "reply_invalid"],
   ["has a malformed date", withClaims({ exp: "tomorrow" }), "reply_invalid"],
   ["has a foreign key", { signsWithForeignKey: true }, "reply_invalid"],
+  ["has a MAC with another secret", { macKey: "another-secret-of-the-same-client" }, "reply_invalid"],
+  [
+    "has a MAC and two audiences",
+    { macKey: CLIENT.secret, ...withClaims({ aud: [CLIENT.client_id, "wiki"], azp: CLIENT.client_id }) },
+    "reply_invalid",
+  ],
   ["has expired", withClaims({ exp: 1 }), "clock_skew"],
   ["omits the groups", withClaims({ groups: undefined, _claim_names: { groups: "src1" } }), "groups_omitted"],
 ])("concurrent renewals work again after an ID token that %s", async (_, behaviour, cause) => {
@@ -56,4 +62,18 @@ it.each<[string, Partial<Behaviour>, string]>([
     { name: "alice@example.com", groups: ["staff"] },
     { name: "bob@example.com", groups: ["staff"] },
   ]);
+});
+
+it.each<[string, Partial<Behaviour>]>([
+  ["allows only HTTP Basic", { needsBasic: true }],
+  ["signs with the client's secret", { macKey: CLIENT.secret }],
+  ["sends roles as an object", withClaims({ groups: { "corp-staff": { 1: "example.com" } } })],
+  ["refuses requests for the userinfo", { refusesUserinfo: true, ...withClaims({ email: undefined }) }],
+])("renewals work with a provider that %s", async (_, behaviour) => {
+  const people = [await signedIn("alice"), await signedIn("bob")];
+  Object.assign(server.behaviour, behaviour);
+  const answers = await Promise.all(people.map((renew) => renew())).finally(() =>
+    Object.assign(server.behaviour, usual),
+  );
+  expect(answers).toMatchObject([{ groups: ["staff"] }, { groups: ["staff"] }]);
 });

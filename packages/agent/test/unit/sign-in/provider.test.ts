@@ -29,3 +29,16 @@ it("allows plain HTTP only on loopback", () => {
   const refused = ["http://example.com", "http://127.0.0.1.example.com", "http://192.0.2.1"];
   expect([...allowed, ...refused].filter((url) => isProtected(new URL(url)))).toEqual(allowed);
 });
+
+it.each([
+  [
+    "resource_access.vpn.example.com.roles",
+    { resource_access: { "vpn.example.com": { roles: ["Staff"] } } },
+    ["staff"],
+  ],
+  ["https://example.com/app.roles", { "https://example.com/app": { roles: "Staff" } }, ["staff"]],
+  ["roles", { roles: { Staff: false } }, []],
+])("reads the claim %s of %j", (claim, claims, groups) => {
+  const delegation = { issuer: "https://example.com", groups: [{ group: "staff", claim, value: "Staff" }] };
+  expect(identityFrom(delegation, { sub: "1", ...claims }).groups).toEqual(groups);
+});

@@ -24,6 +24,7 @@ export default class SignInSetup extends PolicyCommand {
   static override examples = [
     "arctic sign-in setup --issuer https://id.example.com/realms/corp --client-id arctic --peer hq --page-url https://vpn.example.com --group staff --group finance=Finance",
     "arctic sign-in setup --peer lyon --page-url https://vpn-lyon.example.com",
+    "arctic sign-in setup --add-group sales=Sales",
     "arctic sign-in setup --client-secret-file new-secret.txt",
   ];
   static override flags = {
@@ -54,7 +55,7 @@ export default class SignInSetup extends PolicyCommand {
     const isSameClient = before?.issuer === asked.issuer && before.client_id === asked.client_id;
     const fresh = gateways.filter(({ id }) => !isSameClient || !before.gateways.some(({ peer_id }) => peer_id === id));
     const supported = await checkIssuer(client, fresh, asked);
-    const terms = { ...asked, scopes: asked.scopes ?? defaultScopes(supported) };
+    const terms = { ...asked, scopes: asked.scopes ?? defaultScopes(supported, asked) };
     const question = before && (await questionAboutLosses(client, before, terms));
     if (!(await this.mayChange(client, [{ type: "delegation", value: terms }], flags, { question }))) return;
 

@@ -88,7 +88,7 @@ test("the delegation takes the device range, and rules may name its empty groups
   expect(setUp).toContain("Register this redirect address at the provider:\n  https://vpn.example/callback");
   expect(setUp).toContain("arctic access allow --from staff");
   expect((await office.client.getSignIn()).delegation).toMatchObject({
-    scopes: ["openid", "profile", "email", "offline_access"],
+    scopes: ["openid", "profile", "email", "groups", "offline_access"],
     groups: terms().groups,
     range: "10.213.0.0/16",
     gateways: [{ url: "https://vpn.example" }],
@@ -173,6 +173,14 @@ test("the history names people, and a rollback shows whom it would lock out", as
   expect(plan.effects.locked_out).toContainEqual({ device: PHONE, person: "Ben" });
   const setUp = await office.founder.json("sign-in setup --group finance=Finance --dry-run");
   expect(setUp.locked_out).toEqual([{ device: PHONE, person: "Ben" }]);
+});
+
+test("a group is added and removed without touching the others", async () => {
+  const before = (await office.client.getSignIn()).delegation?.groups ?? [];
+  const added = await office.founder.json("sign-in setup --groups-claim email --add-group books=anna@example.com");
+  expect(added.groups).toEqual([...before, { group: "books", claim: "email", value: "anna@example.com" }]);
+  expect(await said("sign-in setup --remove-group book", 2)).toContain("is not in the delegation");
+  expect((await office.founder.json("sign-in setup --remove-group books")).groups).toEqual(before);
 });
 
 test("an enrolled device stays suspended through a renewal of its lease", async () => {

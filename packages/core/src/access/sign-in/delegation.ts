@@ -17,7 +17,7 @@ export interface GroupMapping {
   readonly group: string;
   /** The name of a claim, or a path with dots such as `realm_access.roles`. */
   readonly claim?: string | undefined;
-  /** The claim must be this text, or a list that contains it. */
+  /** The claim must be this text, a list that contains it, or an object with this key. */
   readonly value?: string | undefined;
 }
 
@@ -89,18 +89,24 @@ export function delegatedGroups(delegation: Pick<Delegation, "groups"> | undefin
 /** Returns the groups for a person with these claims. */
 export function groupsForClaims({ groups }: Pick<Delegation, "groups">, claims: object): string[] {
   const applies = ({ claim, value }: GroupMapping): boolean =>
-    claim === undefined || [claimAt(claims, claim)].flat().some((one) => isScalar(one) && String(one) === value);
+    claim === undefined || claimValues(claims, claim).some((one) => one === value);
   return [...new Set(groups.filter(applies).map(({ group }) => group))];
 }
 
-function isScalar(value: unknown): boolean {
-  return ["string", "number", "boolean"].includes(typeof value);
+/** Returns a claim's values as texts. An object stands for its keys, except those whose value is false or empty. */
+export function claimValues(claims: object, name: string): string[] {
+  const claim = claimAt(claims, name);
+  if (typeof claim === "object" && claim !== null && !Array.isArray(claim))
+    return Object.entries(claim).flatMap(([key, value]) => (value && value.length !== 0 ? key : []));
+  return [claim].flat().flatMap((one) => (["string", "number", "boolean"].includes(typeof one) ? String(one) : []));
 }
 
-/** A claim's own name may contain dots, as a URL does. That name takes precedence over a path. */
-function claimAt(claims: unknown, name: string): unknown {
+/** Each name in a path may contain dots, as a URL does. The longest name takes precedence. */
+function claimAt(claims: unknown, path: string): unknown {
   if (typeof claims !== "object" || claims === null) return undefined;
-  if (Object.hasOwn(claims, name)) return (claims as Record<string, unknown>)[name];
-  const [first = "", ...rest] = name.split(".");
-  return rest.length === 0 ? undefined : claimAt(claimAt(claims, first), rest.join("."));
+  return Object.entries(claims)
+    .filter(([name]) => `${path}.`.startsWith(`${name}.`))
+    .sort(([a], [b]) => b.length - a.length)
+    .map(([name, value]) => (name === path ? value : claimAt(value, path.slice(name.length + 1))))
+    .find((value) => value !== undefined);
 }
