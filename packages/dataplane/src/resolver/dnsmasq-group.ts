@@ -1,25 +1,21 @@
 /** Runs the dnsmasq that answers the clients, and those behind it. */
-import { createSocket, type Socket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DNSMASQ_GROUP_TIMING } from "../base/timing/resolver.ts";
-import { TRANSLATOR_PORT } from "../contract/dns/resolver.ts";
 import type { Log } from "../linux/log.ts";
 import { messageOf } from "../linux/log.ts";
 import type { Runner } from "../linux/runner.ts";
 import type { ResolverSettings } from "./configuration.ts";
-import { dnsmasqSetups, FAILING_ADDRESS, TRUNCATING_ADDRESS } from "./configuration.ts";
+import { dnsmasqSetups } from "./configuration.ts";
 import type { DnsmasqProgram } from "./dnsmasq.ts";
 import { Dnsmasq, findDnsmasq, removeDnsmasqRemains } from "./dnsmasq.ts";
+import { startResponders } from "./responders.ts";
 
 /** Call one method at a time. */
 export class DnsmasqGroup {
   readonly #runner: Runner;
   readonly #log: Log;
-  readonly #responders = [
-    startResponder(FAILING_ADDRESS, SERVFAIL_FLAGS),
-    startResponder(TRUNCATING_ADDRESS, TRUNCATED_FLAGS),
-  ];
+  readonly #responders = startResponders();
   readonly #byName = new Map<string, Dnsmasq>();
   #program: DnsmasqProgram | undefined;
   /** When to end the processes that are no longer needed, including those of a former data plane. */
@@ -88,26 +84,4 @@ export class DnsmasqGroup {
     this.#sweepAt = performance.now() + DNSMASQ_GROUP_TIMING.retireAfterMs;
     return undefined;
   }
-}
-
-const HEADER_BYTES = 12;
-/** A response with recursion, and the code SERVFAIL (RFC 1035 section 4.1.1). */
-const SERVFAIL_FLAGS = 0x8182;
-const TRUNCATED_FLAGS = 0x8380;
-
-/**
- * Answers every query with these flags and no record. dnsmasq itself could only deny that a dead zone's names exist, and
- * a mail server would then bounce its mail.
- */
-function startResponder(ownAddress: string, flags: number): Socket {
-  const socket = createSocket("udp4", (message, { port, address }) => {
-    if (message.length < HEADER_BYTES) return;
-    message.writeUInt16BE(flags, 2);
-    socket.send(message, port, address);
-  });
-  // Without this server, the queries time out.
-  return socket
-    .on("error", () => {})
-    .bind(TRANSLATOR_PORT, ownAddress)
-    .unref();
 }

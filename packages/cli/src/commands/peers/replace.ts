@@ -188,7 +188,7 @@ async function newHost({ client, cluster }: Session, oldId: string): Promise<Pee
   const { peer_id, expires_at } = invited;
   const again = `arctic peers replace ${oldId} --with ${peer_id}`;
   say(
-    `${joinInstructions(invited)}\nWaiting for the host. You can also stop here, and run this once it has joined: ${again}\nIf the new host cannot reach this one, stop, and run arctic peers replace on the new host instead.`,
+    `${joinInstructions(invited)}\nWaiting for the host. You can also stop here, and run this once it has joined: ${again}\nIf the new host cannot reach this one, stop, and run this on the new host instead: arctic peers replace PEER`,
   );
   while (Date.now() < Date.parse(expires_at)) {
     const peers = await client.allPeers().catch((error: unknown) => {
