@@ -22,7 +22,17 @@ function after(line: string): string[] | "files" {
 test("topics, then verbs", () => {
   expect(after("pe")).toEqual(["peers", "people"]);
   expect(after("")).toContain("compose");
-  expect(after("peers ")).toEqual(["add", "delete", "get", "invite", "list", "remove-self", "replace", "update"]);
+  expect(after("peers ")).toEqual([
+    "add",
+    "delete",
+    "dial",
+    "get",
+    "invite",
+    "list",
+    "remove-self",
+    "replace",
+    "update",
+  ]);
   expect(after("peers frob ")).toEqual([]);
 });
 

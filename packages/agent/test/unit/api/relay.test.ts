@@ -65,6 +65,7 @@ describe("a relayed call", () => {
     const peer = {
       node: { peers },
       isFollower: () => false,
+      otherAgents: () => [],
       call: async (_: PeerId, body: string) => bodies.push(body),
     };
     await expect(relay(peer as unknown as LocalPeer, FROM, request)).rejects.toMatchObject({

@@ -17,7 +17,7 @@ const answerOf = (operation: Operation, scopes: Scope[] | undefined) => {
 };
 
 describe("the access table", () => {
-  it("is open without a token for health, discovery, identity, bootstrap, the upgrade and tickets alone", () => {
+  it("is open without a token for health, discovery, identity, bootstrap, the upgrade, a succession and tickets alone", () => {
     const open = names.filter((name) => answerOf(OPERATIONS[name], undefined) === "allowed");
     expect(open).toEqual([
       "getLive",
@@ -30,6 +30,8 @@ describe("the access table", () => {
       "upgradeCluster",
       "redeemTicket",
       "redeemSharedTicket",
+      "getSuccession",
+      "handOver",
       "redeemLogin",
     ]);
   });

@@ -76,8 +76,8 @@ test.each([
   ["names delete wiki --yes", 1, "first change or delete the rule web"],
   ["names delete dc1 --yes", 1, "first change or delete the domain corp.example"],
   ["names delete anna --yes", 1, "there is no named server"],
-  ["names update dc1 10.1.0.1", 1, "in a loop"],
-  ["names forward x.example --to 10.1.0.1", 1, "in a loop"],
+  ["names update dc1 --alias corp.example", 1, "is a forwarded domain"],
+  ["names update dc1 --alias a.*.example.org", 2, "--alias"],
   ["names forward x.example --to nobody", 1, "is not a named server"],
   ["names forward x.example", 2, "needs a DNS server"],
   ["names forward *.example --to dc1", 2, "wildcard"],
@@ -107,6 +107,15 @@ test("a deleted device leaves its server as a problem, and no other device inher
     "inherit the server laptop",
   );
   await said("names delete laptop.arctic.internal --yes");
+});
+
+test("aliases are listed, exported, checked and rolled back", async () => {
+  await said("names update wiki --alias Wiki.Example.org.,*.apps.example.org");
+  expect(await said("names list")).toMatch(/wiki\.example\.org +server.*\n\*\.apps\.example\.org +server/);
+  expect(await said("compose export")).toContain("*.apps.example.org");
+  expect(await said("names update dc1 --alias wiki.example.org", 1)).toContain("would share the alias");
+  await said("rollback --yes");
+  expect((await office.client.getServer("wiki")).aliases).toBeUndefined();
 });
 
 test("a rollback restores the cluster domain and a deleted domain", async () => {

@@ -1,9 +1,9 @@
 /** Named servers, forwarded domains and the cluster domain. */
 
+import { isAlias } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
 import { DNS_LIMITS, fieldsOf, POLICY_FIELDS, readDnsName, readForwarder } from "@arctic/core/internal";
 import { type Reading, readHost } from "@arctic/core/readers";
-import { isAlias } from "yaml";
 import * as z from "zod";
 import { nextCursor, pageQuery, peerId, readBy, yesOrNo } from "../common/fields.ts";
 import type { Operation } from "../common/operation.ts";

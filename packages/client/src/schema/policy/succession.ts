@@ -19,13 +19,13 @@ export const successionClaimSchema = z.strictObject({
 export type SuccessionClaim = z.infer<typeof successionClaimSchema>;
 
 const handOverSchema = z.looseObject({
+  members: z.int(),
   from: peerId,
   to: peerId,
   /** The peer that the member expected at `address`. */
   missing: peerId,
   address,
   cluster_id: clusterId,
-  members: z.int(),
   license: document,
   license_root: licenseRoot,
   records,
