@@ -114,6 +114,6 @@ test.each(["hq", "staff", "partners", "all"])(
       `access update work --to ${to}`,
       `compose apply ${file}`,
     ])
-      expect((await office.founder.run(line)).stderr, line).toContain(`refers to ${to}, which is neither`);
+      expect((await office.founder.run(line)).stderr, line).toContain(`refers to ${name}.gateway, but no gateway`);
   },
 );
