@@ -40,6 +40,8 @@ const SETUP: Setup = {
 };
 const DNSMASQ = ["dnsmasq", "--keep-in-foreground", "--log-facility=-", "--pid-file", "-C", "/dev/null", "-R", "-h"];
 const ZONE = ["--address=/corp.example/10.71.3.10", "--local-ttl=3600"];
+/** A cached answer may not get slower than in the last release. */
+const RELEASED_RATIO = { new: 1.59, same: 1.34 } as const;
 const CACHED = "www.corp.example";
 /** The baseline's server and client are two machines without Arctic, on a bridge like that of a LAN. */
 const PLAIN = { server: "guest-b", client: "guest-a", address: "10.99.0.1" } as const;
@@ -121,7 +123,7 @@ async function cachedAnswerRow(socket: "new" | "same"): Promise<Row> {
     alone.push(await timeAt(PLAIN.client, PLAIN.address));
   }
   const name = `a cached answer to ${socket === "new" ? "a new socket" : "the same socket"}`;
-  return row(name, "µs", median(arctic), "dnsmasq alone", median(alone), { atMost: 1.6 });
+  return row(name, "µs", median(arctic), "dnsmasq alone", median(alone), { atMost: RELEASED_RATIO[socket] });
 }
 
 /** Adds one name in each round, while a client asks the far site's server for new names. */
