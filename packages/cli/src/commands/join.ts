@@ -1,20 +1,23 @@
+import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@arctic/client";
 import type { SharedTicket } from "@arctic/client/internal";
 import { invitedIdentity, type Ticket } from "@arctic/client/portable";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import { hostPortReader } from "@arctic/core/readers";
+import { Flags } from "@oclif/core";
 import * as Args from "@oclif/core/args";
-import { checkSite } from "../access/changes.ts";
+import { checkSite, siteChange } from "../access/changes.ts";
 import { peerNameFlag, siteFlags } from "../access/flags.ts";
+import { PolicyCommand } from "../access/policy-command.ts";
+import { FUTURE_PEER } from "../access/preview.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
-import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { flagReadBy } from "../oclif/read-flags.ts";
 import { type LocalAgent, openLocalAgent, RESET_COMMAND, requireNotRemoved } from "../session/local-agent.ts";
 import { isEnded, warnOfNamesakes } from "../session/pick.ts";
 import type { SessionFlags } from "../session/session.ts";
-import { addJoinedSite } from "../ticket/joined-site.ts";
+import { addJoinedSite, operatorClient } from "../ticket/joined-site.ts";
 import { redeem } from "../ticket/redeem.ts";
 import { identityFor, redeemShared } from "../ticket/redeem-shared.ts";
 import { sharedTicketFrom, ticketFrom } from "../ticket/ticket.ts";
@@ -30,7 +33,7 @@ const POLL_MS = 200;
  */
 const ADDRESS_LIMIT_SECONDS = 8;
 
-export default class Join extends ClusterCommand {
+export default class Join extends PolicyCommand {
   static override summary = "Add this host to a cluster, with a ticket.";
   static override description =
     "Run it as root on a new host where arctic-agent runs. arctic init and arctic peers invite print tickets. If the command " +
@@ -55,6 +58,10 @@ export default class Join extends ClusterCommand {
       summary: "With a shared ticket: the member to ask, instead of those that the ticket names.",
     }),
     ...siteFlags,
+    "dry-run": Flags.boolean({
+      summary: "Say what --network would do, and leave the ticket unused. Needs a credential.",
+      dependsOn: ["network"],
+    }),
   };
 
   async run(): Promise<void> {
@@ -72,13 +79,19 @@ export default class Join extends ClusterCommand {
     checkSite(flags, flags.name);
     const local = await openLocalAgent(flags);
     if (local.identity !== undefined) await requireNotRemoved(local);
+    if (flags["dry-run"]) {
+      const client = operatorClient(ticket.clusterId, flags);
+      const change = await siteChange(client, flags, local.identity?.peer_id ?? FUTURE_PEER, flags.name ?? hostname());
+      if (change !== undefined) await this.mayChange(client, [change], flags);
+      return;
+    }
     if (local.identity === undefined) await joinBy(ticket, local, flags);
     else if (local.identity.cluster_id !== ticket.clusterId) throw memberElsewhere(local.identity.cluster_id);
     const status = await connectedStatus(local);
     const named = status.peers.filter((peer) => !isEnded(peer)).map(({ peer_id, name }) => ({ id: peer_id, name }));
     for (const self of named.filter(({ id }) => id === status.peer_id)) warnOfNamesakes("peer", self, named);
     this.print(flags, status, () => joinedText(status, local.identity !== undefined));
-    await addJoinedSite(local, status, flags);
+    await addJoinedSite(local, status, flags, (client, change) => this.mayChange(client, [change], flags));
   }
 }
 

@@ -22,12 +22,17 @@ export async function withAgreement<T>(
   try {
     return await send({});
   } catch (error) {
-    const { restored_access, outdated_peers = [] }: Refusal = (error instanceof ApiError && error.details) || {};
-    if (restored_access === undefined) throw error;
-    warn(undoneRemovalsWarnings(outdated_peers));
-    say("This restores access that was removed:");
-    for (const { type, name } of restored_access) say(`  ${oneLine(`${type} ${name}`)}`);
+    sayRestoredAccess(error);
     await confirm("Restore this access?", flags);
     return send({ restore_access: "true" });
   }
+}
+
+/** Lists the access that an agent's refusal names. Throws any other error. */
+export function sayRestoredAccess(error: unknown): void {
+  const { restored_access, outdated_peers = [] }: Refusal = (error instanceof ApiError && error.details) || {};
+  if (restored_access === undefined) throw error;
+  warn(undoneRemovalsWarnings(outdated_peers));
+  say("This restores access that was removed:");
+  for (const { type, name } of restored_access) say(`  ${oneLine(`${type} ${name}`)}`);
 }

@@ -1,9 +1,10 @@
 /** Adds the LAN of a host that has just joined. A network needs an operator's signature, which a ticket cannot give. */
-import type { ClusterStatus } from "@arctic/client";
-import { addSite, type SiteFlags } from "../access/changes.ts";
+import type { Client, ClusterStatus, PolicyChange } from "@arctic/client";
+import { addSite, type SiteFlags, siteChange } from "../access/changes.ts";
+import { endpointsOf } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
-import { EXIT } from "../host/failure.ts";
-import { credentialsOf, openClient, pinned } from "../session/clients.ts";
+import { configFailure, EXIT } from "../host/failure.ts";
+import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import type { LocalAgent } from "../session/local-agent.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { shellWord } from "../view/format.ts";
@@ -18,6 +19,7 @@ export async function addJoinedSite(
   local: LocalAgent,
   { cluster_id, peer_id, peers }: ClusterStatus,
   flags: SiteFlags & Pick<SessionFlags, "config">,
+  preview: (operator: Client, change: PolicyChange) => Promise<unknown>,
 ): Promise<void> {
   const { network: cidr } = flags;
   if (cidr === undefined) return;
@@ -32,6 +34,8 @@ export async function addJoinedSite(
       say(`It exists already, so its settings were kept. To see them: arctic networks get ${present.name}`);
     return;
   }
+  const change = operator && (await siteChange(operator, flags, peer_id, peerName));
+  if (operator && change) await preview(operator, change);
   const added = operator && (await addSite(operator, flags, peer_id, peerName));
   if (added !== undefined) return say(`${cidr} is the network ${added.name}.`);
   const words = [peerName, ...settingsOf(flags)].map(shellWord).join(" ");
@@ -51,4 +55,15 @@ function settingsOf({ "network-name": name, group = [], as, masquerade }: SiteFl
     ...(as === undefined ? [] : ["--as", as]),
     ...(masquerade === true ? ["--masquerade"] : []),
   ];
+}
+
+/** Opens a client of the cluster that this host is about to join. Throws a Failure if the configuration does not have it. */
+export function operatorClient(clusterId: string, flags: Pick<SessionFlags, "config">): Client {
+  const known = readConfig(configPathOf(flags)).clusters[clusterId];
+  if (known === undefined)
+    throw configFailure(
+      "this host has no credential for the cluster, so --network would add no network. Nothing was changed.",
+      "On an operator's host, run: arctic peers invite --network CIDR --dry-run",
+    );
+  return openClient({ endpoints: endpointsOf(known), trust: trustOfCluster(known), auth: credentialsOf(known) });
 }

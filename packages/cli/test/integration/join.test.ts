@@ -121,6 +121,9 @@ test("join adds a network only with an operator's credential, and a ticket's net
     6,
     expect.stringContaining("arctic networks add 10.2.0.0/24 --peer site-b --group branches"),
   ]);
+  expect((await withLan("--dry-run", "--config", at("none.yaml"))).stderr).toContain("has no credential");
+  expect(await withLan("--dry-run")).toMatchObject({ code: 0, stdout: "Nothing was changed.\n" });
+  expect(await ok("networks", "list")).not.toContain("10.2.0.0/24");
   for (const more of [[], ["--config", at("none.yaml")]])
     expect(await withLan(...more)).toMatchObject({ code: 0, stderr: "10.2.0.0/24 is the network site-b.\n" });
   const invited = await arctic("peers", "invite", "--name", "São Paulo", "--network", "10.3.0.0/24");

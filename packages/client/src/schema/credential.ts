@@ -71,6 +71,8 @@ const credentialListQuery = z.strictObject({ include_revoked: queryFlag.optional
 const deleteCredentialQuery = z.strictObject({
   decisions_until: z.iso.datetime().optional(),
   removals: z.enum(["keep", "undo"]).optional(),
+  /** Makes the same checks, and revokes nothing. */
+  dry_run: queryFlag.optional(),
   restore_access: queryFlag.optional(),
 });
 

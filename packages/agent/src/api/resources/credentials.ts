@@ -71,7 +71,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
         ? call.decide({ kind: "revocation", id: client_id, sign: (by) => revoke(by, client_id, reason) })
         : backdatedRevocation(call, client_id, reason, until);
     if ("body" in record && record.body.decisions_until !== undefined) checkRecovery(call, { decisions: [record] });
-    applyDecisions(peer, record);
+    if (call.query.dry_run !== "true") applyDecisions(peer, record);
     return reply(undefined);
   },
 };

@@ -2,6 +2,8 @@ import type { Client, Credential } from "@arctic/client";
 import { type ClientId, includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { PolicyCommand } from "../../access/policy-command.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { OLD_NAMES } from "../../compat/deprecated.ts";
 import { revokeAtOldAgent } from "../../compat/old-recovery.ts";
 import {
@@ -15,15 +17,14 @@ import { warn } from "../../devices/warnings.ts";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { ask, confirm } from "../../host/prompt.ts";
-import { withAgreement } from "../../license/restored-access.ts";
-import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { sayRestoredAccess, withAgreement } from "../../license/restored-access.ts";
 import { pickCredential } from "../../session/pick.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
 import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
 
-export default class CredentialsDelete extends ClusterCommand {
+export default class CredentialsDelete extends PolicyCommand {
   static override summary = "Revoke a credential permanently, or withdraw its ticket.";
   static override description =
     "Its open tickets become invalid. The peers, networks and rules that it added stay. The CLI lists the credentials that it created and the " +
@@ -56,6 +57,7 @@ export default class CredentialsDelete extends ClusterCommand {
       summary:
         "Also undo the credential's revocations and deletions after that time. Use it if a thief deleted things.",
     }),
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -71,6 +73,8 @@ export default class CredentialsDelete extends ClusterCommand {
     // A revoked credential can be revoked again, from an earlier time.
     const candidates = until !== undefined && !live.some(isNamed) && all.some(isNamed) ? all : live;
     const ticket = candidates.some(({ name }) => name === args.client) ? undefined : findTicket(tickets, args.client);
+    if (ticket !== undefined && flags["dry-run"])
+      return this.print(flags, { withdrawn: ticket.id }, () => `This withdraws ${ticket.id}. Nothing was changed.`);
     if (ticket !== undefined) {
       const { value, text } = await withdraw(client, ticket, flags);
       return this.print(flags, value, () => oneLine(text));
@@ -91,6 +95,16 @@ export default class CredentialsDelete extends ClusterCommand {
           next: "Leave out --with-devices, or use a credential with the scopes access.read and access.write.",
         },
       );
+
+    const named = [client_id, ...(flags["with-created"] ? created.map((one) => one.client_id) : [])];
+    const deletions = (flags["with-devices"] ? devicesOf(named, before?.devices ?? []) : []).map(({ name }) => ({
+      type: "device" as const,
+      name,
+      value: null,
+    }));
+    if (flags["dry-run"]) for (const id of named) await previewRevocation(client, id, flags);
+    if (deletions.length > 0 && !(await this.mayChange(client, deletions, flags))) return;
+    if (flags["dry-run"]) return this.print(flags, { revoked: client_id }, () => "Nothing was changed.");
 
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the credential ${client_id}${effect}? This is permanent.`, flags);
@@ -151,6 +165,15 @@ async function revokeAll(client: Client, ids: readonly ClientId[], flags: Revoca
       throw new Failure(EXIT.partial, error.code, `revoked ${ids.slice(0, index).join(", ")}, but not ${id}.`);
     }
   }
+}
+
+async function previewRevocation(client: Client, id: ClientId, flags: RevocationFlags): Promise<void> {
+  const decisions_until = flags["decisions-until"];
+  say(`This revokes ${id}${decisions_until ? `, and undoes its decisions after ${decisions_until}` : ""}.`);
+  const removals = flags["undo-removals"] ? "undo" : "keep";
+  await client
+    .deleteCredential(id, { ...(decisions_until && { decisions_until, removals }), dry_run: "true" })
+    .catch(sayRestoredAccess);
 }
 
 function revokeOne(client: Client, id: ClientId, flags: RevocationFlags): Promise<unknown> {

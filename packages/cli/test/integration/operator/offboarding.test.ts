@@ -37,6 +37,9 @@ describe("devices", () => {
     await max.ok("devices update edited --group staff");
     const line = "credentials delete max --with-created --with-devices --yes";
     expect((await script.run(line)).code).toBe(5);
+    expect((await script.run(`${line} --dry-run`)).code).toBe(5);
+    expect((await founder.run(`${line} --dry-run`)).stderr.match(/This revokes/g)).toHaveLength(3);
+    await max.ok("devices get rekeyed");
     const done = await founder.json(line);
     expect(done.also_revoked).toHaveLength(2);
     expect(done.deleted_devices).toEqual(["nested", "rekeyed"]);
