@@ -15,15 +15,18 @@ export function hostMatches(
   self: PeerId,
   answersPing: boolean,
 ): SelectedMatch[] {
-  const own = access.gatewayAddresses.filter(({ host }) => host.peer_id === self);
+  // A twin's address may be a shared one, which must answer as soon as it has moved to this host.
+  const own = access.gatewayAddresses.filter(
+    ({ host, network }) => host.peer_id === self || (!network.isInternet && network.peer_ids.includes(self)),
+  );
   const rules = own.flatMap((address) => {
-    const { network, cidr } = address;
+    const { host, network, cidr } = address;
     const to = [{ selector: formatCidr(cidr), networks: [network], addresses: [cidr] }];
     const isPinged = ({ ports, to: sides }: ResolvedRule): boolean =>
       (ports?.some(({ protocol }) => protocol === PROTOCOLS.icmp) ?? true) &&
       sides.some(({ addresses }) => addresses.some((part) => contains(part, cidr)));
     return all.flatMap((rule) => {
-      if (rule.opens?.includes(address)) return { ...rule, to };
+      if (host.peer_id === self && rule.opens?.includes(address)) return { ...rule, to };
       return answersPing && !network.isInternet && isPinged(rule) ? { ...rule, to, ports: PING } : [];
     });
   });
