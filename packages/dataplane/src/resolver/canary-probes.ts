@@ -20,6 +20,8 @@ const MISSES_UNTIL_SILENT = 3;
 
 interface ProbeState {
   outcome: ProbeOutcome | undefined;
+  /** Whether the name existed in the last answer. */
+  exists?: boolean;
   misses: number;
   /** When the last query ended. Infinite while a query is pending. */
   endedAt: number;
@@ -38,6 +40,10 @@ export class CanaryProbes {
     return this.#stateByKey.get(keyOf(probe))?.outcome;
   }
 
+  isKnown(probe: Pick<Probe, "server" | "canary">): boolean {
+    return this.#stateByKey.get(keyOf(probe))?.exists === true;
+  }
+
   /** Sends the probes that are due, and forgets the results of probes that are not listed. Call it every second. */
   async run(probes: readonly Probe[], now: () => number): Promise<void> {
     const known = this.#stateByKey;
@@ -52,6 +58,7 @@ export class CanaryProbes {
       const { status, addresses } = await this.#query(probe.server, { name: probe.canary });
       state.endedAt = now();
       state.misses = status === "NOERROR" || status === "NXDOMAIN" ? 0 : state.misses + 1;
+      if (state.misses === 0) state.exists = status === "NOERROR";
       if (state.misses === 0) state.outcome = addresses.includes(CANARY_ADDRESS) ? "forwards" : "answers";
       else if (state.misses >= MISSES_UNTIL_SILENT) state.outcome = status === "no_answer" ? "silent" : "fails";
     });

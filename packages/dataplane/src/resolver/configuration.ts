@@ -71,8 +71,10 @@ export interface ResolverSettings {
   readonly plan: PlanResolver;
   /** The servers for all other names, in order. */
   readonly upstreams: readonly string[];
-  /** The servers for the peers' names in a domain without a working server. */
+  /** The servers for the peers' names in forwarded domains. */
   readonly outside: readonly string[];
+  /** The peers' names that those servers know. Any other stays with its domain while that has a working server. */
+  readonly publicEndpoints?: readonly string[];
   /** A canary outside every domain of the plan. */
   readonly publicCanary: string;
 }
@@ -98,7 +100,7 @@ type NameRecord = PlanResolver["records"][number];
  * @param hasPatterns false before 2.86. Such a dnsmasq asks its servers in reverse order, and cannot tell a name from its subdomains.
  */
 export function dnsmasqSetups(
-  { plan, upstreams, outside, publicCanary }: ResolverSettings,
+  { plan, upstreams, outside, publicEndpoints = [], publicCanary }: ResolverSettings,
   hasPatterns: boolean,
 ): DnsmasqSetup[] {
   const { domain, forwards, aliases = [], endpoints = [] } = plan;
@@ -139,7 +141,10 @@ export function dnsmasqSetups(
     ...forwards.flatMap(({ reverse, servers }) =>
       reverse.flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr)).map((zone) => ({ zone, servers })),
     ),
-    ...endpoints.filter((name) => zoneOf(name)?.servers.length === 0).map((zone) => ({ zone, servers: outside })),
+    ...endpoints
+      .filter((name) => publicEndpoints.includes(name) || zoneOf(name)?.servers.length === 0)
+      .filter((name) => !exact.some((one) => one.name === name))
+      .flatMap((zone) => [{ zone, servers: outside }, ...subdomainsOf(zone)]),
     { servers: upstreams },
   ];
   const { backends, lines } = distribute(delegations, hasPatterns);

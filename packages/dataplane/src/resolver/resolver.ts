@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { formatAddress } from "@arctic/core/cidr";
-import { fault } from "@arctic/core/faults";
 import * as z from "zod";
 import type { IpAddress } from "../addresses/cidr.ts";
 import { profileOf } from "../base/path-profiles.ts";
@@ -21,11 +20,14 @@ import type { Runner } from "../linux/runner.ts";
 import type { StateDir } from "../linux/state-dir.ts";
 import { FAMILIES } from "../nftables/nft-objects.ts";
 import type { HostConfig, HostInfo } from "../planning/host-info.ts";
+import type { Probe } from "./canary-probes.ts";
 import { CanaryProbes } from "./canary-probes.ts";
-import { type Check, clientChecks, type Forwarding, forwardingOf, takenPortChecks, upstreamProbes } from "./checks.ts";
 import { canaryIn } from "./configuration.ts";
 import { removeDnsmasqRemains } from "./dnsmasq.ts";
 import { DnsmasqGroup } from "./dnsmasq-group.ts";
+import { type Forwarding, forwardingOf, upstreamProbes } from "./forwarders.ts";
+import type { Question } from "./health.ts";
+import { faultsFrom, questionsFor } from "./health.ts";
 import { query } from "./query.ts";
 import { readHostResolvers } from "./upstreams.ts";
 
@@ -55,7 +57,6 @@ export interface ResolverKernel {
 interface Wanted {
   readonly plan: NetworkPlan;
   readonly forwarding: Forwarding;
-  readonly checks: readonly Check[];
   /** The host's addresses whose port 53 leads to this resolver, and those where another program has it. */
   readonly served: readonly string[];
   readonly taken: readonly string[];
@@ -70,7 +71,7 @@ export class Resolver {
   readonly #onPortChange: () => void;
   readonly #probes = new CanaryProbes(query);
   #memory: Memory | undefined;
-  #clientChecks: readonly Check[] = [];
+  #questions: readonly Question[] = [];
   /** A former data plane may have left processes, too. */
   #mayHaveProcesses = true;
   #wanted: Wanted | undefined;
@@ -95,14 +96,13 @@ export class Resolver {
       this.#wanted?.plan === plan
         ? this.#wanted.forwarding
         : forwardingOf(plan, plan.resolver, capturesOwnTraffic && hasInnerNamespace);
-    const checks = [...forwarding.checks, ...takenPortChecks(forwarding.served, desired.resolver?.taken ?? [])];
-    const textsOf = (own: readonly LanAddress[] = []) => own.map(({ address }) => formatAddress(address));
+    const textsOf = (own: readonly LanAddress[] = []) =>
+      own.toSorted((a, b) => a.address.family - b.address.family).map(({ address }) => formatAddress(address));
     const defaults = hostInfo.routes.filter(({ network }) => network.prefix === 0 && network.family === 4);
     const routers = defaults.flatMap(({ gateways = {} }) => Object.values(gateways));
     this.#wanted = {
       plan,
       forwarding,
-      checks,
       routers,
       served: textsOf(desired.resolver?.served),
       taken: textsOf(desired.resolver?.taken),
@@ -120,19 +120,14 @@ export class Resolver {
 
   faults(): HostFault[] {
     if (this.#wanted === undefined) return [];
-    const { forwarding, checks } = this.#wanted;
+    const { forwarding } = this.#wanted;
     const failure = this.#running?.group.fault;
     if (failure !== undefined) return [hostFaultOf(failure)];
-    const server = this.#loopingUpstream;
-    const faultsOf = (some: readonly Check[]) =>
-      some.flatMap((check) => check.faultOf(this.#probes.outcomeOf(check)) ?? []);
-    const causes = [
-      ...forwarding.faults,
-      ...faultsOf(checks),
-      ...(server === undefined ? [] : [fault("dns_loop", { cause: "upstream", server })]),
-    ];
-    // If the resolver itself does not answer, the later checks fail for the same reason.
-    return [...causes, ...faultsOf(this.#clientChecks).slice(0, 1)].map((found) => hostFaultOf(found));
+    const outcomeOf = (probe: Probe) => this.#probes.outcomeOf(probe);
+    const ofServers = forwarding.checks.flatMap((check) => check.faultOf(outcomeOf(check)) ?? []);
+    return [...forwarding.faults, ...ofServers, ...faultsFrom(this.#questions, outcomeOf)].map((found) =>
+      hostFaultOf(found),
+    );
   }
 
   async report(): Promise<ResolverReport> {
@@ -172,7 +167,7 @@ export class Resolver {
   }
 
   async #serve(wanted: Wanted): Promise<void> {
-    const { plan, forwarding, checks, served, taken, routers } = wanted;
+    const { plan, forwarding, served, taken, routers } = wanted;
     const { runner, log, host } = this.#options;
     this.#running ??= {
       group: new DnsmasqGroup(runner, log),
@@ -184,7 +179,9 @@ export class Resolver {
     const outcomeIn = (domain: string, server: string) => this.#probes.outcomeOf({ server, canary: canaryIn(domain) });
     // A server behind a metered path is probed so seldom that its return would go unnoticed.
     const isRarelyProbed = (server: string) =>
-      checks.some((one) => one.server === server && one.everyMs > profileOf({ isMetered: false }).dnsProbeEveryMs);
+      forwarding.checks.some(
+        (one) => one.server === server && one.everyMs > profileOf({ isMetered: false }).dnsProbeEveryMs,
+      );
     const forwards = forwarding.served.forwards.map((one) => {
       const usable = one.servers.filter(
         (server) => !served.includes(server) && outcomeIn(one.domain, server) !== "forwards",
@@ -194,26 +191,30 @@ export class Resolver {
     });
     // A DNS server on this host would forward a peer's name back. The uplink's router sees that query in any case.
     const remote = upstreams.filter((server) => !taken.includes(server) && !/^(127\.|::1$)/.test(server));
+    const outside = remote.length > 0 ? remote : routers;
+    const isMetered = plan.is_metered === true;
+    const ofEndpoints = (forwarding.served.endpoints ?? []).flatMap((name) =>
+      upstreamProbes(outside.slice(0, 1), name, isMetered),
+    );
     await group.serve({
       plan: { ...forwarding.served, forwards },
       upstreams,
-      outside: remote.length > 0 ? remote : routers,
+      outside,
+      publicEndpoints: ofEndpoints.filter((probe) => this.#probes.isKnown(probe)).map(({ canary }) => canary),
       publicCanary: memory.canary,
     });
 
-    // The faults of a zone's servers explain a zone without a server that responds.
-    const responding = forwards.filter(({ domain, servers }) =>
-      servers.some((one) => (outcomeIn(domain, one) ?? "silent") !== "silent"),
-    );
     const expectsPublic = memory.upstreams.length > 0 || Boolean(host.dnsUpstreams?.length);
-    const isMetered = plan.is_metered === true;
-    this.#clientChecks = clientChecks(
-      { ...forwarding, served: { ...forwarding.served, forwards: responding } },
-      served[0] ?? `127.0.0.1:${RESOLVER_PORT}`,
-      expectsPublic ? upstreams : [],
-      profileOf({ isMetered }).dnsProbeEveryMs,
+    this.#questions = questionsFor(
+      { ...wanted, upstreams: expectsPublic ? upstreams : [], loopingUpstream: this.#loopingUpstream, isMetered },
+      (probe) => this.#probes.outcomeOf(probe),
     );
-    const probes = [...checks, ...this.#clientChecks, ...upstreamProbes(candidates, memory.canary, isMetered)];
+    const probes = [
+      ...this.#questions,
+      ...forwarding.checks,
+      ...ofEndpoints,
+      ...upstreamProbes(candidates, memory.canary, isMetered),
+    ];
     void this.#probes.run(group.fault === undefined ? probes : [], () => performance.now());
   }
 

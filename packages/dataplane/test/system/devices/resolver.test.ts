@@ -163,6 +163,16 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     await expectAnswer("laptop", FIXED, WIKI, "10.71.3.20");
   });
 
+  test("names its clients, and asks upstream for a peer's name unless only the directory knows it", async () => {
+    expect((await site.client.resolver?.())?.clients).not.toEqual([]);
+    const forwards = [CORP, { ...CORP, domain: "company.test", reverse: [] }];
+    await apply({ forwards, endpoints: ["vpn.company.test", "dc.corp.example"] });
+    await expectAnswer("laptop", FIXED, "vpn.company.test", "192.0.2.80");
+    await expectAnswer("laptop", FIXED, "pc.vpn.company.test", "REFUSED");
+    await expectAnswer("laptop", FIXED, "dc.corp.example", "10.71.3.10");
+    await apply();
+  });
+
   test("follows a new address of the gateway", async () => {
     await site.shell("gateway", "ip address add 10.71.3.254/24 dev lan0");
     await expectAnswer("server", "10.71.3.254", WIKI, "10.71.3.20");

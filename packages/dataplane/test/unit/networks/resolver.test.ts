@@ -11,8 +11,8 @@ import type { NetworkPlan } from "../../../src/contract/plan.ts";
 import { routeTableOf } from "../../../src/contract/route-table.ts";
 import { resolverAddresses } from "../../../src/gateway/routing/resolver-addresses.ts";
 import { CanaryProbes } from "../../../src/resolver/canary-probes.ts";
-import { forwardingOf } from "../../../src/resolver/checks.ts";
 import { dnsmasqSetups } from "../../../src/resolver/configuration.ts";
+import { forwardingOf } from "../../../src/resolver/forwarders.ts";
 import { hostInfoFor } from "../support/example.ts";
 import { GATEWAYS } from "./gateways.ts";
 

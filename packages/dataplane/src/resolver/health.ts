@@ -1,0 +1,85 @@
+/** The resolver's health check: asks port 53, as a client does, for one name in every zone and for a public name. Pure. */
+
+import type { Fault } from "@arctic/core/faults";
+import { fault } from "@arctic/core/faults";
+import { profileOf } from "../base/path-profiles.ts";
+import { CHECKS_TIMING } from "../base/timing/resolver.ts";
+import { RESOLVER_PORT } from "../contract/dns/resolver.ts";
+import type { HostFaultCode } from "../contract/inspection.ts";
+import type { Probe, ProbeOutcome } from "./canary-probes.ts";
+import { canaryIn } from "./configuration.ts";
+import type { Forwarding } from "./forwarders.ts";
+
+/** A longer list would not fit into a gossiped fault. */
+const MAX_DOMAINS_IN_ADVICE = 4;
+
+/** This label does not exist, so its answer is never cached. */
+const LABEL = "_arctic-check";
+
+export interface ResolverSite {
+  readonly forwarding: Forwarding;
+  /** The host's addresses whose port 53 leads to this resolver, and those where another program has it. */
+  readonly served: readonly string[];
+  readonly taken: readonly string[];
+  /** Empty if this site has never resolved a public name, as without a connection to the internet. */
+  readonly upstreams: readonly string[];
+  /** The first of the host's resolvers, if all of them forward back to this resolver. */
+  readonly loopingUpstream: string | undefined;
+  readonly isMetered: boolean;
+}
+
+export interface Question extends Probe {
+  readonly expected: ProbeOutcome;
+  /** The problem that any other outcome means. */
+  readonly fault: Fault<HostFaultCode>;
+}
+
+type OutcomeOf = (probe: Probe) => ProbeOutcome | undefined;
+
+export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question[] {
+  const { forwarding, served, taken, upstreams, loopingUpstream, isMetered } = site;
+  const server = served[0] ?? `127.0.0.1:${RESOLVER_PORT}`;
+  const forCluster = {
+    canary: canaryIn(forwarding.served.domain),
+    everyMs: CHECKS_TIMING.localProbeEveryMs,
+    expected: "forwards" as const,
+  };
+  const questionIn = (zone: string, everyMs: number, found: Fault<HostFaultCode>): Question => ({
+    server,
+    canary: `${LABEL}.${zone}`,
+    everyMs,
+    expected: "answers",
+    fault: found,
+  });
+  const ofPublic =
+    loopingUpstream === undefined
+      ? fault("resolver_failed", { cause: "upstreams_fail", servers: upstreams.join(", ") })
+      : fault("dns_loop", { cause: "upstream", server: loopingUpstream });
+  const expectsPublic = upstreams.length > 0 || loopingUpstream !== undefined;
+  const ofZones = forwarding.served.forwards.flatMap(({ domain }) => {
+    const servers = forwarding.checks.filter(({ canary }) => canary === canaryIn(domain));
+    // If no server is usable, the faults of the servers already name the cause.
+    if (!servers.some((one) => outcomeOf(one) !== undefined && one.faultOf(outcomeOf(one)) === undefined)) return [];
+    const everyMs = Math.max(...servers.map((one) => one.everyMs));
+    return questionIn(domain, everyMs, fault("resolver_failed", { cause: "zone_fails", domain }));
+  });
+  return [
+    { ...forCluster, server, fault: fault("resolver_failed", { cause: "wrong_answer", server }) },
+    ...taken.slice(0, 1).map((address) => ({ ...forCluster, server: address, fault: portTaken(site, address) })),
+    ...(expectsPublic ? [questionIn("example.org", profileOf({ isMetered }).dnsProbeEveryMs, ofPublic)] : []),
+    ...ofZones,
+  ];
+}
+
+/** If the first question fails, the resolver itself does not answer, and the other questions fail for that reason. */
+export function faultsFrom(questions: readonly Question[], outcomeOf: OutcomeOf): Fault<HostFaultCode>[] {
+  const failed = questions.filter((question) => (outcomeOf(question) ?? question.expected) !== question.expected);
+  return (failed[0] === questions[0] ? failed.slice(0, 1) : failed).map((question) => question.fault);
+}
+
+function portTaken({ forwarding, taken }: ResolverSite, address: string): Fault<HostFaultCode> {
+  const { domain, forwards } = forwarding.served;
+  const elsewhere = forwards.filter(({ servers }) => !servers.some((server) => taken.includes(server)));
+  const domains = [domain, ...elsewhere.map((forward) => forward.domain)].slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
+  return fault("resolver_port_taken", { address, domains, port: String(RESOLVER_PORT) });
+}
