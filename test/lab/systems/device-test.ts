@@ -47,9 +47,43 @@ export async function testDevice(checks: Checks, gateway: Host, other: Host): Pr
     await expectEcho("TCP", gateway, false);
     await gateway.waitForOutput("ip link show arctic-dev", /does not exist/);
     await other.run("for name in laptop-near laptop-far; do arctic access delete $name --yes; done");
+    await gateway.run(`${ON_LAPTOP} wg-quick down ${FILE}`);
+  });
+  await checks.check("an imported client keeps its file, with its preshared key", async () => {
+    const server = await gateway.run(OLD_SERVER);
+    await other.run("umask 077; cat >wg0.conf", { input: Readable.from(`${server}\n`) });
+    await other.run("arctic devices import wg0.conf --peer site-a --yes --timeout 120");
+    await other.run("arctic access allow --name imported --from tablet --to b");
+    await gateway.run(`${ON_LAPTOP} wg-quick up ${FILE}`);
+    await expectEcho("TCP", other);
+    await other.run("arctic access delete imported --yes; arctic devices delete tablet --yes");
     await gateway.run(`ip netns delete laptop; rm ${FILE}`);
   });
 }
+
+/** Writes a client's file, and prints the file of its server. */
+const OLD_SERVER = `set -e; server=$(wg genkey); client=$(wg genkey); preshared=$(wg genpsk)
+cat >${FILE} <<END
+[Interface]
+PrivateKey = $client
+Address = 10.8.0.2/32
+[Peer]
+PublicKey = $(echo $server | wg pubkey)
+PresharedKey = $preshared
+Endpoint = 172.30.0.1:51820
+AllowedIPs = 192.168.2.0/24
+END
+cat <<END
+[Interface]
+PrivateKey = $server
+Address = 10.8.0.1/24
+ListenPort = 51820
+# tablet
+[Peer]
+PublicKey = $(echo $client | wg pubkey)
+PresharedKey = $preshared
+AllowedIPs = 10.8.0.2/32
+END`;
 
 const LAPTOP = `ip netns add laptop
 ip link add laptop0 up type veth peer name eth0 netns laptop

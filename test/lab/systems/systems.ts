@@ -71,7 +71,18 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
   },
   apparmor: {
     machine: EQUIPPED,
-    setUp: "systemctl start apparmor; test $(aa-status --enforced) -gt 0",
+    setUp: `sed -i -E 's/ flags=\\(complain\\)//; s/, ?complain|complain, ?//' /etc/apparmor.d/usr.sbin.dnsmasq
+      systemctl start apparmor; test $(aa-status --enforced) -gt 0`,
+    moreChecks: (checks, own, other) =>
+      checks.check("the resolver answers under the enforced profile of dnsmasq, and follows a change", async () => {
+        for (const [name, address] of Object.entries({ wiki: "192.168.2.10", mail: "192.168.2.11" })) {
+          await other.run(`arctic names add ${name} ${address}`);
+          const lookup = `nsenter --net=/run/netns/lan busybox nslookup ${name}.arctic.internal 192.168.1.1`;
+          await own.waitForOutput(lookup, new RegExp(address));
+        }
+        await own.run("grep 'dnsmasq (enforce)' /proc/$(busybox pidof -s dnsmasq)/attr/current");
+        await other.run("for name in wiki mail; do arctic names delete $name --yes; done");
+      }),
     proofs: {
       "AppArmor has denied nothing": "! journalctl -k | grep 'apparmor=\"DENIED\"'",
       "the data plane can read that no time service keeps the clock":
@@ -137,6 +148,9 @@ export function systemNamed(text: string): System {
   const all = [first, ...others];
   return {
     ...Object.assign({}, ...all),
+    moreChecks: async (...args) => {
+      for (const one of all) await one?.moreChecks?.(...args);
+    },
     setUp: all.map((one) => one?.setUp).join("\n"),
     events: Object.assign({}, ...all.map((one) => one?.events)),
     proofs: Object.assign({}, ...all.map((one) => one?.proofs)),

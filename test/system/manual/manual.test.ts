@@ -2,20 +2,10 @@ import { readFileSync } from "node:fs";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { testPages } from "./support/pages.ts";
+import { TOUR, testPages } from "./support/pages.ts";
 
 describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () => {
-  testPages([
-    ["connect-two-sites", "output"],
-    ["troubleshooting", "exit codes"],
-    ["access", "output"],
-    ["devices", "output"],
-    ["compose", "exit codes"],
-    ["services", "exit codes"],
-    ["licenses", "exit codes"],
-    ["operators", "exit codes"],
-    ["hosts", "exit codes"],
-  ]);
+  testPages(TOUR);
 
   test("the README's example has the same commands", () => {
     const commandsOf = (path: string): string[] =>

@@ -2,24 +2,15 @@ import { createDeviceKeys, wireguardKeyText } from "@arctic/planner";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
+import { eventually, must } from "./support/commands.ts";
 import { AFTER_EACH_COMMAND } from "./support/follow-page.ts";
 import { testPages } from "./support/pages.ts";
 import type { Sites } from "./support/sites.ts";
 
-const PATIENT = { timeout: 60_000, interval: 200 };
 const LOGIN =
   "ssh -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o ConnectTimeout=3 -i /run/id 192.168.2.1 hostname";
 
 let hosts: Sites;
-
-async function must(machine: string, line: string): Promise<string> {
-  const { code, output } = await hosts.run(machine, line);
-  expect(code, output).toBe(0);
-  return output;
-}
-
-const eventually = (machine: string, line: string) =>
-  expect.poll(() => hosts.run(machine, line), PATIENT).toMatchObject({ code: 0 });
 
 async function setUpWireguard(sites: Sites): Promise<void> {
   hosts = sites;
@@ -47,31 +38,33 @@ async function setUpWireguard(sites: Sites): Promise<void> {
   };
   for (const [machine, parts] of Object.entries(files))
     await must(
+      hosts,
       machine,
       `umask 077; mkdir -p /etc/wireguard; echo '${parts.join("")}' >/etc/wireguard/wg0.conf; wg-quick up wg0`,
     );
-  const key = await must("client", "ssh-keygen -qt ed25519 -N '' -f /run/id; cat /run/id.pub");
+  const key = await must(hosts, "client", "ssh-keygen -qt ed25519 -N '' -f /run/id; cat /run/id.pub");
   await must(
+    hosts,
     "site-b",
     `umask 077; mkdir -p /run/root/.ssh; echo '${key}' >/run/root/.ssh/authorized_keys; sed -i s,:/root:,:/run/root:, /etc/passwd
     dropbearkey -t ed25519 -f /run/host-key; dropbear -FEs -r /run/host-key >/dev/null 2>&1 &`,
   );
   await laptopReachesSites();
-  await must("client", "ping -nD -i 0.1 192.168.2.10 >/run/pings 2>&1 &");
+  await must(hosts, "client", "ping -nD -i 0.1 192.168.2.10 >/run/pings 2>&1 &");
 }
 
 async function laptopReachesSites(): Promise<void> {
   const startedAt = performance.now();
-  await must("server", ":");
-  await eventually("laptop", "ping -c 1 -W 1 192.168.1.10 && curl -sm 3 http://192.168.2.10/");
+  await must(hosts, "server", ":");
+  await eventually(hosts, "laptop", "ping -c 1 -W 1 192.168.1.10 && curl -sm 3 http://192.168.2.10/");
   process.stdout.write(`The laptop has reached both sites after ${Math.round(performance.now() - startedAt)} ms.\n`);
 }
 
 async function arcticCarriesSites(): Promise<void> {
-  await eventually("site-a", "ip route get 192.168.2.10 | grep arx-0");
-  await eventually("client", "ping -c 1 -W 1 192.168.2.1");
-  await eventually("site-a", "arctic trace 192.168.1.10 site-b.gateway tcp/22");
-  await must("site-a", "arctic access check site-a site-b.arctic.internal ssh");
+  await eventually(hosts, "site-a", "ip route get 192.168.2.10 | grep arx-0");
+  await eventually(hosts, "client", "ping -c 1 -W 1 192.168.2.1");
+  await eventually(hosts, "site-a", "arctic trace 192.168.1.10 site-b.gateway tcp/22");
+  await must(hosts, "site-a", "arctic access check site-a site-b.arctic.internal ssh");
   await laptopReachesSites();
   // The laptop has only the rule for all networks.
   expect((await hosts.run("laptop", "timeout 3 bash -c 'head -c 3 </dev/tcp/192.168.2.1/22'")).output).not.toContain(
@@ -80,7 +73,7 @@ async function arcticCarriesSites(): Promise<void> {
   expect((await hosts.run("site-a", "arctic devices import /etc/wireguard/wg0.conf")).output).toContain(
     "has UDP port 51820",
   );
-  await must("site-a", "arctic devices import /etc/wireguard/wg0.conf --dry-run");
+  await must(hosts, "site-a", "arctic devices import /etc/wireguard/wg0.conf --dry-run");
 }
 
 describeUnlessMissing(await missingForWorld(), "the manual's page on moving from WireGuard, on fresh hosts", () => {
@@ -88,12 +81,12 @@ describeUnlessMissing(await missingForWorld(), "the manual's page on moving from
     "set up plain WireGuard": setUpWireguard,
     "Arctic carries the sites": arcticCarriesSites,
     "the laptop reaches both sites": laptopReachesSites,
-    [AFTER_EACH_COMMAND]: () => eventually("client", `${LOGIN} && curl -sm 3 http://192.168.2.10/`),
+    [AFTER_EACH_COMMAND]: () => eventually(hosts, "client", `${LOGIN} && curl -sm 3 http://192.168.2.10/`),
   });
 
   test("the old route carries the sites again", async () => {
-    expect(await must("site-a", "ip route get 192.168.2.10")).toContain("dev wg0");
-    const replies = (await must("client", "cat /run/pings")).matchAll(/bytes from \S+ icmp_seq=(\d+)/g);
+    expect(await must(hosts, "site-a", "ip route get 192.168.2.10")).toContain("dev wg0");
+    const replies = (await must(hosts, "client", "cat /run/pings")).matchAll(/bytes from \S+ icmp_seq=(\d+)/g);
     const numbers = [...replies].map(([, number]) => Number(number));
     const gap = Math.max(...numbers.map((number, at) => number - (numbers[at - 1] ?? number)));
     process.stdout.write(`The longest gap between the sites was ${gap * 100} ms.\n`);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { License } from "@arctic/core";
 import { type Bootstrapped, type Client, createClient } from "../../../packages/agent/src/api/client/index.ts";
 import { type Agent, type AgentConfig, type AgentParts, createAgent } from "../../../packages/agent/src/index.ts";
+import { PRIVATE_ADDRESS } from "./layout.ts";
 
 /** An agent in this process, on loopback with real TLS and SQLite. */
 export interface TestAgent {
@@ -16,6 +17,8 @@ export interface TestAgent {
   stranger(): Client;
   /** Restarts the agent, and calls `between` while the agent is down. */
   restart(between?: () => void): Promise<void>;
+  /** Restarts the agent at a port that no peer knows, so that only its own dials succeed. */
+  moveBehindNat(): Promise<void>;
   remove(): Promise<void>;
 }
 
@@ -66,6 +69,11 @@ export async function startTestAgent(
       agent = createAgent({ ...config, apiPort: port }, { writeLog: (line) => logLines.push(line), ...parts });
       await agent.start();
       ({ port } = agent.status());
+    },
+    async moveBehindNat(this: TestAgent) {
+      port = 0;
+      Object.assign(config, { advertise: [PRIVATE_ADDRESS] });
+      await this.restart();
     },
     async remove() {
       await agent.stop();

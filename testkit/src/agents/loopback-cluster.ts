@@ -4,6 +4,7 @@ import type { Bootstrapped, Client } from "../../../packages/agent/src/api/clien
 import type { AgentConfig } from "../../../packages/agent/src/index.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "./agents.ts";
 import { type Authority, createAuthority } from "./authority.ts";
+import { isBehindNat } from "./layout.ts";
 
 /** A member of a test cluster. Its client authenticates with the first member's shared credential. */
 export interface TestMember {
@@ -70,5 +71,12 @@ export async function startLoopbackCluster(
     },
   };
   await cluster.settle();
+  for (const [index, { agent, made, client }] of members.entries()) {
+    if (!isBehindNat(index)) continue;
+    client.close();
+    await agent.moveBehindNat();
+    members[index] = { agent, made, client: clientOf(agent, at(0).made) };
+    await cluster.settle();
+  }
   return cluster;
 }

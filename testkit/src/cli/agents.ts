@@ -20,14 +20,20 @@ export async function startAgent(
   directory: string,
   rootsPath: string | undefined,
   given?: number,
+  advertised?: string,
 ): Promise<RunningAgent> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const start = async () => startOn(given ?? (await freePort()), directory, rootsPath);
+  const start = async () => startOn(given ?? (await freePort()), directory, rootsPath, advertised);
   // Retry once, because another test's agent may take the free port before this agent binds it.
   return given === undefined ? start().catch(start) : start();
 }
 
-async function startOn(port: number, directory: string, rootsPath: string | undefined): Promise<RunningAgent> {
+async function startOn(
+  port: number,
+  directory: string,
+  rootsPath: string | undefined,
+  advertised?: string,
+): Promise<RunningAgent> {
   const address = `127.0.0.1:${port}`;
   const child = spawn(process.execPath, programArguments("arctic-agent"), {
     env: {
@@ -37,7 +43,7 @@ async function startOn(port: number, directory: string, rootsPath: string | unde
       ARCTIC_STATE_DIR: join(directory, "state"),
       ARCTIC_LICENSE_ROOTS: rootsPath,
       ARCTIC_DATAPLANE_SOCKET: join(directory, "no-dataplane.sock"),
-      ARCTIC_ADVERTISE: address,
+      ARCTIC_ADVERTISE: advertised ?? address,
       ALLOW_LOOPBACK_PEERS: "true",
     },
     stdio: ["ignore", "pipe", "pipe"],

@@ -8,6 +8,7 @@ import { withCluster } from "../../../packages/cli/src/config/config.ts";
 import { readConfig, writeConfig } from "../../../packages/cli/src/config/config-file.ts";
 import { clusterFrom } from "../../../packages/cli/src/session/bootstrap.ts";
 import { credentialsOf, trustOfCluster } from "../../../packages/cli/src/session/clients.ts";
+import { worksAtBranch } from "../agents/layout.ts";
 import { startLoopbackCluster } from "../agents/loopback-cluster.ts";
 import { reportWith, type ScriptedDataplane, startScriptedDataplane } from "../doubles/scripted-dataplane.ts";
 import { personWith } from "./arctic.ts";
@@ -35,7 +36,13 @@ export async function startOffice(size: number, gateways = 1) {
     signInHost: "127.0.0.1",
   }));
   const { agent, made, client } = cluster.at(0);
-  const known = clusterFrom(made, "peer-0", agent.address());
+  const first = clusterFrom(made, "peer-0", agent.address());
+  const branch = cluster.at(size - 1);
+  const { peers } = clusterFrom(branch.made, `peer-${size - 1}`, branch.agent.address());
+  const known =
+    worksAtBranch() && size > 1
+      ? { ...first, default_peer: branch.made.peer_id, peers: [...peers, ...first.peers] }
+      : first;
   writeConfig(at("founder.yaml"), withCluster(readConfig(at("founder.yaml")), known, "make_current"));
   await client.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });
 

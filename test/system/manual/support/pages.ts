@@ -10,6 +10,19 @@ const isRecording = process.env.ARCTIC_RECORD !== undefined;
 /** The commands of every page must succeed. With "output", they must also print what the page shows. */
 type Page = readonly [name: string, checked: "output" | "exit codes"];
 
+/** The pages that a reader follows on one cluster. */
+export const TOUR: readonly Page[] = [
+  ["connect-two-sites", "output"],
+  ["troubleshooting", "exit codes"],
+  ["access", "output"],
+  ["devices", "output"],
+  ["compose", "exit codes"],
+  ["services", "exit codes"],
+  ["licenses", "exit codes"],
+  ["operators", "exit codes"],
+  ["hosts", "exit codes"],
+];
+
 /** A page has dozens of commands. If a page times out, its commands keep running during the next page. */
 const PAGE_LIMIT_MS = 600_000;
 
