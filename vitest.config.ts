@@ -37,6 +37,7 @@ function configure(project: Project): TestProjectInlineConfiguration {
       name: project.name,
       include: filesOf(project, tier),
       environment: "node",
+      env: { ARCTIC_TEST_LAYOUT: project.layout ?? process.env.ARCTIC_TEST_LAYOUT ?? "" },
       // The files of a worker share its process, which loads the sources once.
       isolate: false,
       // Tests wait for events, not for a time: these limits only end a test that hangs, even on a busy machine.

@@ -11,6 +11,8 @@ export interface Project {
   readonly workload: "computing" | "waiting";
   readonly include: readonly string[];
   readonly exclude?: readonly string[];
+  /** Repeats other projects' files in the system tier, with this `ARCTIC_TEST_LAYOUT`. */
+  readonly layout?: string;
 }
 
 /** These seeded searches on virtual time stand among the unit tests of Pegasus. */
@@ -18,6 +20,13 @@ const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 /** This test keeps a core busy with 70 nodes in one process, so it must not run beside the tests that wait. */
 const MANY_NODES = "packages/host/test/integration/presence.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
+
+/** The CLI's tests that start from a cluster of several hosts. */
+const CLI_ON_CLUSTERS = [
+  "packages/cli/test/integration/{names,sign-in}/*.test.ts",
+  "packages/cli/test/integration/moving/{gateway-rules,import}.test.ts",
+  "packages/cli/test/integration/operator/{costs,export,failover,help-desk,removal,rights,views}.test.ts",
+];
 
 /** Each project is named for the question that its tests answer. */
 export const PROJECTS: readonly Project[] = [
@@ -44,6 +53,15 @@ export const PROJECTS: readonly Project[] = [
     exclude: [MANY_NODES],
   },
   { name: "system", workload: "waiting", include: SYSTEM_TESTS },
+  { name: "nat-headquarters", workload: "waiting", layout: "headquarters", include: CLI_ON_CLUSTERS },
+  // Two files revoke the branch, or make the answering peer leave.
+  {
+    name: "nat-branch",
+    workload: "waiting",
+    layout: "branch",
+    include: CLI_ON_CLUSTERS,
+    exclude: ["packages/cli/test/integration/operator/{costs,removal}.test.ts"],
+  },
 ];
 
 /** The files of `npm run test:system`. They are slow, or need programs that `npm test` does not install. */
@@ -72,9 +90,9 @@ export const SYSTEM_TIER: readonly string[] = [
 export const REAL_CLUSTER = "test/system/manual/first-cluster.test.ts";
 
 /** Returns the project's files in a tier, or all its files if no tier is given. */
-export function filesOf({ include, exclude }: Project, tier?: Tier): string[] {
+export function filesOf({ include, exclude, layout }: Project, tier?: Tier): string[] {
   const systemFiles = new Set(findFiles(SYSTEM_TIER, [REAL_CLUSTER]));
-  const tierOf = (file: string): Tier => (systemFiles.has(file) ? "system" : "default");
+  const tierOf = (file: string): Tier => (layout !== undefined || systemFiles.has(file) ? "system" : "default");
   return findFiles(include, exclude).filter((file) => tier === undefined || tierOf(file) === tier);
 }
 

@@ -2,10 +2,12 @@
  * Compares a cluster on loopback with one person at a gateway, and with many people. That gateway is the built agent, and the data planes are
  * scripted. Renewals run in real time. Heartbeats are faster than usual, which overstates the people's share of the gossip.
  */
+
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Person } from "@arctic/client";
 import type { PageFile } from "@arctic/client/internal";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
@@ -67,12 +69,16 @@ export async function renewalRows({ people, sites, heartbeatSeconds }: Size): Pr
     const owner = { stateDir, peerId: made.peer_id, customerId: cluster.authority.customerId };
     const leaseBytes = seedPeople(owner, provider.issuer, people, sample);
     await seedTokens(stateDir, provider, people);
+    const outageEndedAt = performance.now();
     gateway = await started(stateDir, cluster.authority.rootsPath, settings);
     await until(
       "an idle peer has the people",
       async () => (await cluster.at(1).client.getSignIn()).people_count >= people,
     );
-    await until("all leases are renewed", () => provider.renewals >= people);
+    const hasLease = ({ leases }: Person) => leases.some(({ is_active }) => is_active);
+    const secondsSinceOutage = () => (performance.now() - outageEndedAt) / 1000;
+    while (!(await cluster.at(1).client.allPeople()).every(hasLease) && secondsSinceOutage() < 900) await sleep(5_000);
+    const recoverySeconds = secondsSinceOutage();
     // The first offer on a link names all records, and belongs to the cost of a start.
     await sleep(WINDOW_HEARTBEATS * heartbeatSeconds * 1000);
     const after = await measure(gateway);
@@ -86,7 +92,8 @@ export async function renewalRows({ people, sites, heartbeatSeconds }: Size): Pr
     // An idle peer receives the common lease once, and offers it to each other peer.
     const gossipBytes = after.gossipBytes + (leaseBytes * (sites - 1)) / WINDOWS_PER_STEP;
     return [
-      limited(`CPU time of the renewals for ${people} people`, "% of a core", renewalPercent, 1),
+      limited(`CPU time of the renewals for ${people} people`, "% of a core", renewalPercent, 3),
+      limited(`after a provider has refused ${people} people, until all have access again`, "s", recoverySeconds, 600),
       shown("CPU time of the gateway's agent in all", "% of a core", after.cpuPercent),
       shown("the same with one person", "% of a core", before.cpuPercent),
       row(

@@ -13,7 +13,6 @@ import { databasePath, signInPath } from "../../packages/agent/src/state/agent-f
 import { openSqliteStore } from "../../packages/agent/src/store/sqlite-store.ts";
 
 export const LEASE_SECONDS = 12 * 3_600;
-const OUTAGE_S = 300;
 
 interface Gateway {
   readonly stateDir: string;
@@ -49,22 +48,22 @@ export function seedPeople(
   if (bodies === undefined) throw new Error(`${count} people do not fit into one gateway's records`);
   const identity = stolenPeerKey(stateDir, peerId);
   const signed = (id: string, body: JsonObject) => recordOf(identity, ENROLMENTS, id, body, now * 1024, customerId);
-  const lease = signed(COMMON_LEASE_ID, { until: Math.floor(now / 1000) + LEASE_SECONDS - OUTAGE_S });
+  const lease = signed(COMMON_LEASE_ID, { until: Math.floor(now / 1000) });
   const store = openSqliteStore(databasePath(stateDir));
   store.commit({ records: [lease, ...bodies.map(([id, body]) => signed(id, body))] });
   store.close();
   return JSON.stringify(lease).length;
 }
 
-/** Gives each person a refresh token that is due, as after an outage. */
+/** Gives each person a refresh token that the provider has just refused, as some do in an outage. */
 export async function seedTokens(stateDir: string, provider: IdentityProvider, count: number): Promise<void> {
   const { issuer } = provider;
   const secrets = new SecretStore(signInPath(stateDir), silentLog);
   secrets.use({ issuer, client_id: CLIENT.client_id });
-  const renewedAt = Date.now() - OUTAGE_S * 1000;
+  const renewedAt = Date.now();
   for (const subject of subjectsOf(count)) {
     const refreshToken = await provider.addSignedIn(subject, ["staff"]);
-    secrets.put(personIdOf(issuer, subject), { refreshToken, renewedAt, endsAt: renewedAt + LEASE_SECONDS * 1000 });
+    secrets.put(personIdOf(issuer, subject), { refreshToken, renewedAt, endsAt: renewedAt });
   }
   secrets.close();
 }

@@ -48,6 +48,29 @@ export const directoryPackages = [
   "libsasl2-modules-gssapi-mit",
 ];
 
+/** Two identity providers, Glewlwyd and LemonLDAP::NG, each followed by its libraries. */
+export const providerPackages = [
+  "glewlwyd",
+  "libcbor0.8",
+  "libconfig9",
+  "libhoel1.4",
+  "libiddawc1.1",
+  "libldap-2.5-0",
+  "liboath0",
+  "liblemonldap-ng-portal-perl",
+  "libplack-perl",
+  "libdbd-sqlite3-perl",
+  "libstring-random-perl",
+  "libcrypt-openssl-rsa-perl",
+  "libcrypt-openssl-bignum-perl",
+  "libcrypt-openssl-x509-perl",
+  "libgd-securityimage-perl",
+  "libimage-magick-perl",
+  "libio-string-perl",
+  "libmime-tools-perl",
+  "libunicode-string-perl",
+];
+
 /** The probes of the failure matrix, and the real programs that it watches. */
 export const failurePackages = [
   ...trafficPackages,
@@ -96,7 +119,7 @@ export const benchPackages = {
  * These packages are only unpacked into `var/debian`, because installing them would take over the machine's firewall or
  * add a server.
  */
-const UNPACKED = ["firewalld", "prometheus"];
+const UNPACKED = ["firewalld", "glewlwyd", "prometheus"];
 const folderOf = (name) => join(root, "var", "debian", name);
 
 /**

@@ -1,5 +1,5 @@
 // Finds out which tests a command line selects, and which Debian packages those tests need.
-import { canCreateNetwork, directoryPackages, gatewayPackages, trafficPackages } from "./debian.mjs";
+import { canCreateNetwork, directoryPackages, gatewayPackages, providerPackages, trafficPackages } from "./debian.mjs";
 import { pinnedNode } from "./pinned-node.mjs";
 import { runOrFail } from "./run.mjs";
 
@@ -24,6 +24,7 @@ const NEEDS = [
   { packages: ["haproxy", "openssl"], files: /load-balancer|manual\/sign-in/, isSystemOnly: true },
   { packages: ["haproxy", "mariadb-server-core"], files: /pegasus\/openings/, isSystemOnly: true, usesNetwork: true },
   { packages: directoryPackages, files: /active-directory/, isSystemOnly: true, usesNetwork: true },
+  { packages: providerPackages, files: /sign-in\/providers/, isSystemOnly: true },
   { packages: ["libnm0"], files: /device-importers/, isSystemOnly: true },
   { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },

@@ -100,7 +100,9 @@ it("an agent opens the sign-in secrets of version 1, with the token that a kille
   store.use(client);
   expect(store.secretOf(client)).toBe(secret);
   expect(store.secretOf({ ...client, issuer: "https://other.example" })).toBeUndefined();
-  expect(Object.fromEntries(store.renewals)).toEqual(renewals);
+  expect(Object.fromEntries(store.renewals)).toMatchObject(renewals);
+  expect(store.renewals.size).toBe(Object.keys(renewals).length);
+  for (const { signedInAt, renewedAt } of store.renewals.values()) expect(signedInAt).toBe(renewedAt);
 });
 
 it("an agent opens the state of 0.5, with its revoked keys, device files and failover", async () => {

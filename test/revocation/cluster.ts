@@ -34,7 +34,7 @@ export class Cluster {
   readonly #folder = mkdtempSync(join(MEMORY_FOLDER, "arctic-revocation-"));
   readonly hq = new Site("hq", this.#folder, this.clock);
   readonly sites = [this.hq, ...["north", "south"].map((name) => new Site(name, this.#folder, this.clock))];
-  people = new People("", []);
+  people = new People([]);
 
   get running(): Site[] {
     return this.sites.filter(({ isRunning }) => isRunning);
@@ -51,16 +51,18 @@ export class Cluster {
       return JSON.parse(stdout);
     };
     const hostFlags = ({ name }: Site): string => `--name ${name} --recovery-token-file ${name}/recovery.token`;
-    const gateway = await peerStartedBy(() => must(`init ${hostFlags(this.hq)} --license-key ${LICENSE_KEY}`));
+    const peers = [await peerStartedBy(() => must(`init ${hostFlags(this.hq)} --license-key ${LICENSE_KEY}`))];
     for (const site of this.sites.slice(1))
-      await must(`join ${(await must("peers invite")).ticket} ${hostFlags(site)}`, site);
+      peers.push(
+        await peerStartedBy(async () => must(`join ${(await must("peers invite")).ticket} ${hostFlags(site)}`, site)),
+      );
     for (const site of this.sites) await this.waitUntilAnnounced(this.hq, site);
     await must("networks add 10.1.0.0/24 --name office --peer hq");
     await must("networks add 10.2.0.0/24 --name plant --peer north");
     await must("devices range 10.99.0.0/24");
     for (const name of [...OPERATORS, CARETAKER])
       await must(`login ${(await must(`credentials invite --name ${name} --role admin`)).ticket}`, this.hq, name);
-    this.people = await enrolPeople(gateway, (line) => must(line, this.hq, CARETAKER));
+    this.people = await enrolPeople(peers, (line) => must(line, this.hq, CARETAKER).then(() => this.converge()));
     await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
     await this.converge();
     await this.stop(this.sites);

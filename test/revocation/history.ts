@@ -1,4 +1,6 @@
 /** Generates the steps of a history from its seed, and plays them until the first violation. */
+
+import { isEnded } from "@arctic/planner";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Hosts } from "./hosts.ts";
@@ -45,10 +47,14 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
 }
 
 async function removeEnrolled(cluster: Cluster, steps: Steps, random: Random): Promise<void> {
-  const { people, hq, running } = cluster;
+  const { people, running } = cluster;
   const site = random.pick(running);
-  const removal = random.pick(people.devicesLeft(steps.judge.known).flatMap(({ removals }) => removals));
-  if (site === undefined || removal === undefined || hq.peerId !== people.gatewayId) return;
+  if (site === undefined) return;
+  // Devices end with a gateway that is revoked and not replaced.
+  const members = (await site.client.allPeers()).filter((peer) => !isEnded(peer)).map(({ name }) => name);
+  const left = people.devicesLeft(steps.judge.known).filter((device) => members.includes(device.site));
+  const removal = random.pick(left.flatMap(({ removals }) => removals));
+  if (removal === undefined) return;
   steps.log.push(`${CARETAKER} at ${site.name}: arctic ${removal.line}`);
   requireSuccess(await cluster.run(CARETAKER, site, removal.line));
   await steps.judge.checkRemoval(removal.subject, CARETAKER);

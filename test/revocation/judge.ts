@@ -159,11 +159,14 @@ export class Judge {
         .map(({ subject }) => this.#state.get(subject))
         .flatMap((value) => (isExpired(value, site.clock.now()) ? [] : (value?.key ?? [])));
       const { people } = this.#cluster;
-      const enrolled = site.peerId === people.gatewayId ? people.devicesLeft(this.known) : [];
+      const enrolled = people.devicesLeft(this.known).filter((device) => device.site === site.name);
       const keys = [...signed, ...enrolled.map(({ key }) => key)];
       const isRight = (): boolean => site.admittedKeys?.toSorted().join() === keys.toSorted().join();
       if (!isRight() && !(await this.#cluster.waitUntil(isRight)))
         throw new Violation("a gateway admits the wrong keys", `${site.name}: [${site.admittedKeys}], not [${keys}]`);
+      const lapsed = (await site.client.allPeople()).find(({ leases }) => leases.some(({ is_active }) => !is_active));
+      if (lapsed !== undefined)
+        throw new Violation("a lease does not cover all gateways", `${lapsed.name} at ${site.name}`);
     }
   }
 

@@ -16,7 +16,7 @@ import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
 import { expectMonitoringBesideRelease } from "./monitoring.ts";
 import { Networks } from "./networks.ts";
-import { expectEnrolmentBesideRelease } from "./people.ts";
+import { enrolAtRelease, expectEnrolmentBesideRelease } from "./people.ts";
 import { formCluster, HOSTS, type Host, waitUntilSettled } from "./released-cluster.ts";
 
 /** Forms a cluster with a release's programs, and replaces them host by host, as a package upgrade does. */
@@ -80,6 +80,8 @@ export async function upgradeCluster(
   if (phone !== undefined)
     await checks.need(`a device at ${first} reaches the networks`, () => connectPhone(phone, arctic, specs[0] as Host));
 
+  const expectEnrolled = isAtLeast(release, "0.6") ? await enrolAtRelease(world, arctic, specs[0] as Host) : undefined;
+
   const withOldAgent = new Set<Host>(specs);
   for (const step of networks === undefined ? specs.map(wholeHost) : specs.flatMap(programByProgram)) {
     await checks.need(`${step.name}: the cluster carries traffic and takes changes`, () => upgrade(cluster, step));
@@ -101,6 +103,8 @@ export async function upgradeCluster(
     }
   }
   await phone?.disconnect();
+  if (expectEnrolled !== undefined)
+    await checks.need("a person's file and lease from the release still work", expectEnrolled);
 
   await checks.need("the connections that were open during the upgrades lost no byte", () => held.expectWhole());
   if (networks !== undefined)

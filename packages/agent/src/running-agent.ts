@@ -21,6 +21,8 @@ import { StaticFiles } from "./api/http/static-files.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
 import { rememberResolver } from "./api/monitoring/resolver.ts";
 import { createApi } from "./api/pipeline/app.ts";
+import { statesOfDevices } from "./api/policy/devices/device-states.ts";
+import type { ApiContext } from "./api/resources/context.ts";
 import { searchForSuccessors } from "./api/succession/search.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
@@ -102,6 +104,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     settings: fixed,
     tls: state.tls,
     files: new StaticFiles(`${dashboardFolder()}sign-in`, "/"),
+    statesOf: (running, devices) => statesOfDevices(context, running, devices),
     log,
   });
   const { tlsFingerprint } = state.tls;
@@ -215,7 +218,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     log.warn("peer.bootstrapped", { peer_id, cluster_id, customer_id });
     run(identity, metadata);
   };
-  const api = createApi({
+  const context: ApiContext = {
     clock,
     log,
     crypto,
@@ -247,7 +250,8 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       voucher: () => state.store.flags.voucher,
       traffic: transport.traffic,
     },
-  });
+  };
+  const api = createApi(context);
 
   try {
     server = await startApiServer({

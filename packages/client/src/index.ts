@@ -94,7 +94,9 @@ export {
   type DelegationInput,
   delegationInputSchema,
   type Person,
+  type SignInCheck,
   type SignInGateway,
+  type SignInTest,
 } from "./schema/policy/sign-in.ts";
 export type { DeviceState, Hop, NamedEnd, Report, Trace, TraceRequest } from "./schema/report.ts";
 export {

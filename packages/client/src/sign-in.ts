@@ -23,6 +23,11 @@ export function signInMethods(call: Call, signed: Signed) {
     checkIssuer: (issuer: string) => call("checkIssuer", { body: { issuer } }),
     /** Gives the client secret to the agent at this client's endpoint. Throws a TypeError after `viaPeer`. */
     putSignInSecret: (body: BodyOf<"putSignInSecret">) => call("putSignInSecret", { body }),
+    /** Prepares a trial sign-in at the answering gateway. `getSignInTest` has the results once somebody has used its `url`. */
+    createSignInTest: () => call("createSignInTest"),
+    getSignInTest: (id: string) => call("getSignInTest", { params: { id } }),
+    /** Makes the answering gateway copy another gateway's people and devices. The delegation must list both. */
+    adoptPeople: (body: BodyOf<"adoptPeople">) => call("adoptPeople", { body }),
 
     listPeople: (query: QueryOf<"listPeople"> = {}) => call("listPeople", { query }),
     /** All pages of `listPeople`. */

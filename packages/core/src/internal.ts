@@ -8,7 +8,13 @@ export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export { nameLike } from "./access/readers.ts";
-export { claimValues, DELEGATION_LIMITS, delegatedGroups, groupsForClaims } from "./access/sign-in/delegation.ts";
+export {
+  claimValues,
+  DELEGATION_FIELDS,
+  DELEGATION_LIMITS,
+  delegatedGroups,
+  groupsForClaims,
+} from "./access/sign-in/delegation.ts";
 export { enrolmentsFrom, peopleIn } from "./access/sign-in/enrolments.ts";
 export {
   COMMON_LEASE_ID,
@@ -17,10 +23,13 @@ export {
   enrolledNameOf,
   isDeviceLabel,
   isEnrolledName,
+  isOfPerson,
   isPersonId,
   MAX_LABEL_LENGTH,
   type PeopleBody,
   personIdOf,
+  personNamedBy,
+  personSelector,
 } from "./access/sign-in/records.ts";
 export { partsOf } from "./access/sites.ts";
 export { endOfRule, isName } from "./access/values.ts";

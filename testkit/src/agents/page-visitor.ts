@@ -40,8 +40,8 @@ export class PageVisitor {
   }
 
   /** Fills in the provider's form. Returns the address of the page to which the visitor is sent back. */
-  async authorize(login: string): Promise<string> {
-    let address = `${this.#page.url}/login`;
+  async authorize(login: string, start = `${this.#page.url}/login`): Promise<string> {
+    let address = start;
     do {
       const reply = await this.fetch(
         address,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { createClient } from "@arctic/agent/client";
 import { createBatch } from "@arctic/agent/client/portable";
 import type { LicenseTerms } from "@arctic/core";
+import type { AgentConfig } from "../../../packages/agent/src/index.ts";
 import { withCluster } from "../../../packages/cli/src/config/config.ts";
 import { readConfig, writeConfig } from "../../../packages/cli/src/config/config-file.ts";
 import { clusterFrom } from "../../../packages/cli/src/session/bootstrap.ts";
@@ -18,7 +19,7 @@ import { personWith } from "./arctic.ts";
  * `hq`.
  * @param gateways the number of peers whose data plane serves devices
  */
-export async function startOffice(size: number, gateways = 1) {
+export async function startOffice(size: number, gateways = 1, settings: Partial<AgentConfig> = {}) {
   const home = mkdtempSync(join(tmpdir(), "arctic-office-"));
   const at = (name: string) => join(home, name);
   const startGateway = (socket: string, address: string) => {
@@ -34,6 +35,7 @@ export async function startOffice(size: number, gateways = 1) {
     dataplaneSocket: at(`${index}.sock`),
     signInPort: 0,
     signInHost: "127.0.0.1",
+    ...settings,
   }));
   const { agent, made, client } = cluster.at(0);
   const first = clusterFrom(made, "peer-0", agent.address());
@@ -57,7 +59,7 @@ export async function startOffice(size: number, gateways = 1) {
   const founder = person("founder");
   const colleague = async (name: string, rights = "--role admin", inviter = founder) => {
     const { ticket } = await inviter.json(`credentials invite --name ${name} ${rights}`);
-    await person(name).ok(`login ${ticket}`);
+    await person(name).ok(`login ${ticket}${known === first ? "" : ` --url https://${branch.agent.address()}`}`);
     return person(name);
   };
   const cleanups: (() => unknown)[] = [];

@@ -55,12 +55,14 @@ export interface IdentityProvider {
   readonly renewals: number;
   /** Adds an account that has signed in to {@link CLIENT}, and returns its refresh token. */
   addSignedIn(subject: string, groups: readonly string[]): Promise<string>;
+  /** Makes the refresh token of the account's latest sign-in invalid. */
+  revokeLatestGrant(subject: string): void;
   /** Replaces the signing key, and withdraws the old key at once. */
   rotateKeys(): void;
   stop(): Promise<void>;
 }
 
-export const CLIENT = { client_id: "arctic", secret: "the-secret-of-the-test-client" } as const;
+export const CLIENT = { client_id: "arctic", secret: "the-long-secret-of-the-test-client" } as const;
 /** A client without a secret. */
 export const PUBLIC_CLIENT_ID = "arctic-public";
 export const SCOPES = ["openid", "email", "groups", "offline_access"];
@@ -87,7 +89,8 @@ export async function startIdentityProvider(options: ProviderOptions): Promise<I
     signsWithForeignKey: false,
   };
   const secrets = new Set<string>();
-  const shared = configurationOf(options, accounts, behaviour);
+  const payloads = new Map<string, AdapterPayload>();
+  const shared = configurationOf(options, accounts, behaviour, payloads);
   let renewals = 0;
   let current: Provider;
 
@@ -134,6 +137,11 @@ export async function startIdentityProvider(options: ProviderOptions): Promise<I
       accounts.set(subject, { groups });
       return refreshTokenFor(current, subject);
     },
+    revokeLatestGrant(subject) {
+      payloads.delete(
+        [...payloads].findLast(([, one]) => one.kind === "Grant" && one.accountId === subject)?.[0] ?? "",
+      );
+    },
     rotateKeys() {
       answer = withNewKey();
     },
@@ -153,9 +161,9 @@ function configurationOf(
   { redirectUris }: ProviderOptions,
   accounts: ReadonlyMap<string, Account>,
   behaviour: Behaviour,
+  payloads: Map<string, AdapterPayload>,
 ): Configuration {
   const client = { redirect_uris: [...redirectUris], grant_types: ["authorization_code", "refresh_token"] };
-  const payloads = new Map<string, AdapterPayload>();
   return {
     adapter: (model) => adapterOf(model, payloads),
     clients: [

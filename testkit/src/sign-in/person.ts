@@ -35,6 +35,10 @@ const calls: Record<string, (...args: string[]) => Promise<unknown>> = {
       await visitor.call("DELETE", `devices/${label}`);
       return undefined;
     }),
+  renewal: () => {
+    const { renewals } = provider;
+    return until("the gateway renews the lease", () => provider.renewals > renewals);
+  },
   disable: () => {
     provider.accounts.delete("alice");
     return until("the lease has ended", async () => !(await visitor.me()).lease.is_active);

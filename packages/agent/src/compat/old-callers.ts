@@ -21,8 +21,12 @@ export function signsSuspensions(records: readonly SignedRecord[]): boolean {
   return records.length === 0 || records.some(({ id }) => policySubjectOf(id).startsWith("suspension:"));
 }
 
-/** Whether a caller has signed this rule without `opens_gateways`. Up to 0.6, a client does not know the field. */
-export function leavesGatewaysClosed(records: readonly SignedRecord[], rule: string): boolean {
-  const record = records.find(({ id }) => policySubjectOf(id) === `rule:${rule}`);
-  return record !== undefined && !isTombstone(record) && Object(record.body.about).opens_gateways !== true;
+/** Whether a caller has signed this subject without a descriptive field. Up to 0.6, a client knows neither of these. */
+export function isSignedWithout(
+  records: readonly SignedRecord[],
+  subject: string,
+  field: "opens_gateways" | "max_age_seconds",
+): boolean {
+  const record = records.find(({ id }) => policySubjectOf(id) === subject);
+  return record !== undefined && !isTombstone(record) && !Object(record.body.about)[field];
 }

@@ -113,7 +113,11 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
 }
 
 /** Returns the `host:port` for the device's file. */
-export function endpointOf(device: Device, defaults: DeviceSettings, { hosts, port }: DeviceGateway): string {
+export function endpointOf(
+  device: Pick<Device, "endpoint">,
+  defaults: DeviceSettings,
+  { hosts, port }: DeviceGateway,
+): string {
   const [host = ""] = hosts.toSorted((a, b) => rankOf(a) - rankOf(b));
   return device.endpoint ?? defaults.endpoint ?? hostPortText({ host, port });
 }

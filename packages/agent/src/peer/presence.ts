@@ -102,7 +102,7 @@ export function presenceFrom(evidence: Evidence): Presence {
   return { isCutOff: remote.some(isDown), unknown: idsOf(remote) };
 }
 
-function isHeardOf(view: PeerView): boolean {
+export function isHeardOf(view: PeerView): boolean {
   return view.reachability === "connected" || (view.reachedBy > 0 && !isDown(view));
 }
 

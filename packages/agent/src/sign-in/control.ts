@@ -1,4 +1,7 @@
 /** What the API may ask of a gateway's sign-in service. */
+
+import type { SignInTest } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
 import type { Fault } from "@arctic/core/faults";
 
 /** A client of an OpenID Connect provider. Secrets and refresh tokens are used only for the client that they belong to. */
@@ -29,7 +32,16 @@ export interface SignInState {
   readonly faults: readonly Fault[];
 }
 
+export interface DelegatedControl {
+  createTest(): SignInTest;
+  findTest(id: string): SignInTest | undefined;
+  /** Copies another gateway's people and devices, and returns the number of those devices. Throws if they cannot be stored. */
+  adopt(from: PeerId): number;
+}
+
 export interface SignInControl {
+  /** Undefined unless the delegation lists this gateway. */
+  delegated(): DelegatedControl | undefined;
   /**
    * Stores a client's secret, before or after the delegation names that client. Without `secret`, the client is public. Throws if the disk
    * fails.

@@ -120,7 +120,7 @@ export function noInterfaceParent(current: Pick<Service, "interface_parent"> | u
   return current?.interface_parent === undefined ? undefined : null;
 }
 
-function outdatedPeer({ endpoint }: ApiError, what: string): Failure {
+export function outdatedPeer({ endpoint }: ApiError, what: string): Failure {
   return new Failure(EXIT.general, "PEER_OUTDATED", `the peer at ${endpoint} is too old for ${what}.`, {
     next: "Upgrade Arctic there, or send the command to an upgraded peer with --url.",
   });

@@ -1,13 +1,16 @@
 import type { Change } from "@arctic/client";
 import type { Settings } from "@arctic/client/portable";
+import type { PeerId } from "@arctic/core";
 import {
   type Configuration,
+  delegationFrom,
   inOrder,
   isEnded,
   type Plan,
   peersIn,
   type Step,
   type Subject,
+  settingsOfDelegation,
   successorOf,
   withPeersMapped,
 } from "@arctic/planner";
@@ -60,9 +63,12 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
       .filter(({ id }) => id === newId)
       .map((present) => ({ type: "peer", present, wanted: { ...present.settings, ...inherited } })),
     ...subjects
-      // The sign-in needs a secret that only the old host had.
-      .filter(({ type, settings }) => type !== "delegation" && peersIn(settings).includes(legacy.id))
-      .map((present) => ({ type: present.type, present, wanted: moved(present.settings) })),
+      .filter(({ settings }) => peersIn(settings).includes(legacy.id))
+      .map((present) => ({
+        type: present.type,
+        present,
+        wanted: present.type === "delegation" ? withHeir(present.settings, legacy.id, newId) : moved(present.settings),
+      })),
     ...missing
       .filter(({ isBlocked }) => !isBlocked)
       .map(({ settings }) => ({ type: "service", wanted: moved(settings) })),
@@ -86,7 +92,24 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
             `the device ${wanted?.name} needs a new file: arctic devices update ${wanted?.name} --new-key`,
         ),
       ...(inheritsKey ? ["the new host gets the private key for devices from the other gateways of its failover"] : []),
+      ...wantedSteps
+        .filter(({ type }) => type === "delegation")
+        .map(
+          () =>
+            `people must sign in again before their leases end. The new host needs the page's certificate, and the client's secret: arctic sign-in setup --peer ${newId} --client-secret-file FILE`,
+        ),
       ...blocked.map(({ settings }) => `the service ${settings.name} is not moved: no operator has approved it`),
     ],
   };
+}
+
+/** The heir takes over the old gateway's page, unless it has a page already. */
+function withHeir(settings: Settings, oldId: string, heir: string): Settings {
+  const terms = delegationFrom(settings);
+  const isListed = terms.gateways.some(({ peer_id }) => peer_id === heir);
+  const gateways = terms.gateways.flatMap((gateway) => {
+    if (gateway.peer_id !== oldId) return gateway;
+    return isListed ? [] : { ...gateway, peer_id: heir as PeerId };
+  });
+  return settingsOfDelegation({ ...terms, gateways });
 }

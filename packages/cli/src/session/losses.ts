@@ -7,12 +7,12 @@ import { oneLine } from "../view/table.ts";
 import { namesText } from "./file-watch.ts";
 
 /** Lists the devices whose files stop working for good when their gateway is revoked or leaves. Returns true if there are any. */
-export async function warnOfLostFiles(client: Client, peerId: Peer["id"]): Promise<boolean> {
+export async function warnOfLostFiles(client: Client, peerId: Peer["id"], hasHeir = false): Promise<boolean> {
   const { devices } = await readLosses(client, peerId);
   const { delegation } = (await client.getSignIn().catch(() => undefined)) ?? {};
-  if (delegation?.gateways.some(({ peer_id }) => peer_id === peerId))
+  if (!hasHeir && delegation?.gateways.some(({ peer_id }) => peer_id === peerId))
     say(
-      `Warning: people sign in at this gateway, and must enrol their devices again at another. Name that one with arctic sign-in setup --remove-peer ${peerId} --peer GATEWAY --page-url URL`,
+      `Warning: people sign in at this gateway, and must enrol their devices again at another. Only arctic peers replace keeps them. Otherwise name the other gateway with arctic sign-in setup --remove-peer ${peerId} --peer GATEWAY --page-url URL`,
     );
   if (devices.length === 0) return false;
   const advice = "Each needs a new file from another gateway.";

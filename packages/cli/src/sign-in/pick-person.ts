@@ -1,6 +1,7 @@
-import type { Person } from "@arctic/client";
-import { isPersonId } from "@arctic/core/internal";
+import type { Client, Person } from "@arctic/client";
+import { isPersonId, personSelector } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
+import { explainNoSignIn } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { withName } from "../session/pick.ts";
 import { oneLine } from "../view/table.ts";
@@ -22,10 +23,24 @@ export function pickPerson(people: readonly Person[], text: string): Person {
   const found = [...new Set([...people.filter(isMeant), ...named])];
   const [first, second] = found;
   if (first === undefined)
-    throw new Failure(EXIT.general, "NOT_FOUND", `there is no person "${text}".`, { next: "See arctic people list." });
+    throw new Failure(EXIT.general, "NOT_FOUND", `there is no person "${text}".`, {
+      next: "See arctic people list. People appear there after their first sign-in.",
+    });
   if (second === undefined) return first;
   throw new Failure(EXIT.general, "AMBIGUOUS", `"${text}" stands for ${found.length} people. Use the id.`, {
     next: oneLine(found.map(({ id, name, devices }) => `${id} (${[name, ...devices].join(", ")})`).join("; ")),
     details: { candidates: found.map(({ id, name }) => ({ id, name })) },
   });
+}
+
+/** Replaces the e-mail addresses in `--from` and `--to` with those people's selectors. Throws a Failure. */
+export async function withPeopleSelected<T extends Partial<Record<"from" | "to", string[] | undefined>>>(
+  flags: T,
+  connect: () => Promise<{ readonly client: Client }>,
+): Promise<T> {
+  const address = /[^\s,;]+@[^\s,;]+/g;
+  if (String([flags.from, flags.to]).search(address) < 0) return flags;
+  const people = await (await connect()).client.allPeople().catch(explainNoSignIn);
+  const selected = (text: string) => text.replace(address, (name) => personSelector(pickPerson(people, name)));
+  return { ...flags, from: flags.from?.map(selected), to: flags.to?.map(selected) };
 }

@@ -68,6 +68,10 @@ export const termsFlags = {
     helpValue: "DURATION",
     summary: "How long a lease lasts after a sign-in or a renewal. Default: 12h.",
   }),
+  "max-age": Flags.string({
+    helpValue: "DURATION",
+    summary: "How long until a person must sign in again, or never. Default in a new set-up: 30d.",
+  }),
   range: Flags.string({ helpValue: "CIDR", summary: "The addresses of people's devices. Default: the device range." }),
 };
 
@@ -92,7 +96,11 @@ export function termsFrom(flags: TermsFlags, before: Delegation | undefined, pee
     gateways: parsed("--peer", shape.gateways, gatewaysFrom(flags, before?.gateways ?? [], peers)),
     groups: parsed("--group", shape.groups, groupsFrom(flags, before?.groups ?? [])),
     devices_per_person: flags["devices-per-person"] ?? before?.devices_per_person,
-    lease_seconds: flags.lasts === undefined ? before?.lease_seconds : secondsFrom(flags.lasts),
+    lease_seconds:
+      flags.lasts === undefined
+        ? before?.lease_seconds
+        : secondsFrom("--lasts", flags.lasts, DELEGATION_LIMITS.leaseSeconds),
+    max_age_seconds: maxAgeFrom(flags["max-age"]),
     range: parsed("--range", shape.range, flags.range ?? before?.range),
   };
 }
@@ -174,12 +182,16 @@ function isSameMapping(a: Mapping, b: Mapping): boolean {
   return a.group === b.group && a.claim === b.claim && a.value === b.value;
 }
 
-function secondsFrom(text: string): number {
-  const { least, most } = DELEGATION_LIMITS.leaseSeconds;
+function maxAgeFrom(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  return text.trim().toLowerCase() === "never" ? 0 : secondsFrom("--max-age", text, DELEGATION_LIMITS.maxAgeSeconds);
+}
+
+function secondsFrom(flag: string, text: string, { least, most }: { least: number; most: number }): number {
   const end = momentReader("expiry", { now: 0 })(text);
   const seconds = end.ok && /^\s*[\d.]+\s*[a-z]/i.test(text) ? Math.round(Date.parse(end.value) / 1000) : 0;
   if (seconds >= least && seconds <= most) return seconds;
-  throw usageFailure(`--lasts ${text} is not a duration from ${least}s to ${most / 86_400}d, such as 12h.`);
+  throw usageFailure(`${flag} ${text} is not a duration from ${least}s to ${most / 86_400}d, such as 12h.`);
 }
 
 /** Returns the scopes to request from a provider that lists these. */

@@ -23,6 +23,7 @@ export function termsFields(delegation: Delegation): [string, string][] {
     ...groups.map((text): [string, string] => ["group", text]),
     ["devices per person", String(delegation.devices_per_person)],
     ["a lease lasts", secondsText(delegation.lease_seconds)],
+    ["a sign-in lasts", delegation.max_age_seconds ? secondsText(delegation.max_age_seconds) : "without a limit"],
     ["range", delegation.range],
   ];
 }
@@ -47,6 +48,7 @@ export function peopleTable(people: readonly Person[], peers: readonly Peer[], n
       { head: "groups", cell: ({ leases }) => [...new Set(leases.flatMap(({ groups }) => groups))].join(",") },
       { head: "gateway", cell: ({ leases }) => leases.map(({ peer_id }) => gatewayName(peer_id, peers)).join(",") },
       { head: "devices", cell: ({ devices }) => devices.join(",") },
+      { head: "selector", cell: ({ selector = "" }) => selector },
       { head: "description", cell: ({ block }) => block?.description ?? "" },
     ],
     people,
@@ -58,5 +60,5 @@ function leaseText({ leases, block }: Person, now: number): string {
   const texts = leases.map(({ is_active, ends_at }) =>
     is_active ? `until ${ends_at.replace(/\.\d+Z$/, "Z")}` : `ended ${agoText(ends_at, now)}`,
   );
-  return texts.join(", ");
+  return [...new Set(texts)].join(", ");
 }

@@ -12,6 +12,7 @@
  * | `POST api/devices/LABEL/file` | `{public_key?}`       | `PageFile`. Without a key, the device keeps its key |
  * | `DELETE api/devices/LABEL`    |                       | 204                                                |
  *
+ * `login?switch` lets the person choose another account, and `login?test=ID` begins an operator's trial.
  * `POST` and `DELETE` need the session's `csrf_token` in the header `x-csrf-token`. A refused request gets a `PageRefusal`.
  */
 import type { DeviceTunnel } from "../schema/device.ts";
@@ -28,6 +29,8 @@ export interface PageDevice {
   readonly enrolled_at: string;
   /** `unrecorded`: the file was too large to record. `unusable`: the device has no effect, whatever its file says. */
   readonly file_state: "current" | "outdated" | "unrecorded" | "unusable";
+  /** Absent if the gateway cannot tell. `handshake_at` is absent if no handshake is known. */
+  readonly connection?: { readonly is_connected: boolean; readonly handshake_at: string | undefined } | undefined;
   /** Why the file is outdated or the device is unusable, each as a clause in lower case. */
   readonly reasons: readonly string[];
 }
@@ -43,6 +46,8 @@ export interface PageSession {
   readonly groups: readonly string[];
   /** `is_renewed` is false if the person must sign in again at `ends_at`, which may lie in the past. */
   readonly lease: { readonly ends_at: string; readonly is_active: boolean; readonly is_renewed: boolean };
+  /** When the sign-in reaches its maximum age, if it has one. */
+  readonly sign_in_ends_at?: string | undefined;
   /** The name of this gateway. */
   readonly gateway: string;
   /** The limit for `devices` and `devices_elsewhere` together. */

@@ -2,7 +2,7 @@
 
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
-import { CLUSTER_DOMAIN, DELEGATION, RESUMED } from "@arctic/core/internal";
+import { CLUSTER_DOMAIN, DELEGATION, DELEGATION_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
 import { standInStatement } from "../compat/old-suspensions.ts";
 import type { PolicyChange } from "../schema/change-set.ts";
@@ -67,8 +67,12 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
       return itemStatements("domain", change.name, change.value && valueOfDomain(change.value));
     case "cluster_domain":
       return [{ subject: CLUSTER_DOMAIN, value: change.value }];
-    case "delegation":
-      return [{ subject: DELEGATION, value: change.value ? valueOfDelegation(change.value, facts.range) : undefined }];
+    case "delegation": {
+      if (change.value === null) return [{ subject: DELEGATION, value: undefined }];
+      const { max_age_seconds = facts.max_age_seconds } = change.value;
+      const terms = valueOfDelegation({ ...change.value, max_age_seconds }, facts.range);
+      return [{ subject: DELEGATION, ...signedPartsOf(DELEGATION_FIELDS, terms) }];
+    }
     case "block":
       return [{ subject: `block:${change.name}`, value: change.value ?? undefined }];
     case "device_defaults":

@@ -18,7 +18,7 @@ import {
   versionIdOf,
   withNames,
 } from "@arctic/core/access";
-import { POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
+import { DELEGATION, DELEGATION_FIELDS, POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
 import { deviceNetworkStatements } from "../compat/device-networks.ts";
 import { partsBesideSuspension } from "../compat/old-suspensions.ts";
@@ -84,6 +84,8 @@ export const signingFactsSchema = z.object({
   range: z.string().optional(),
   /** For a rule: the value to use unless the request has one. */
   opens_gateways: z.boolean().optional(),
+  /** For the delegation: the maximum age to use unless the request names one. */
+  max_age_seconds: z.int().optional(),
   knowledge: knowledgeSchema.optional(),
 });
 export type SigningFacts = z.infer<typeof signingFactsSchema>;
@@ -158,7 +160,7 @@ export function dismissalStatements(subject: Subject, value: object | undefined,
   if (type === "device") return deviceStatements(name, value as DeviceInput | undefined, facts);
   if (type === "rule" && value !== undefined) return ruleStatements(name, value as RuleInput, {});
   if (type === "network" || type === "server" || type === "domain") return itemStatements(type, name, value);
-  return [{ subject, value }];
+  return [{ subject, ...(subject === DELEGATION && value ? signedPartsOf(DELEGATION_FIELDS, value) : { value }) }];
 }
 
 /**

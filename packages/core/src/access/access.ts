@@ -10,6 +10,7 @@ import type { NamedServer } from "./dns/resources.ts";
 import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy, gatewaySelector } from "./names.ts";
+import { personNamedBy } from "./sign-in/records.ts";
 import { hostOf, SiteIndex } from "./site-index.ts";
 import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites.ts";
 import { conflictOf, conflictText, gatewayAddressesIn, hostsIn, siteOf } from "./sites.ts";
@@ -232,7 +233,9 @@ export class Access {
     const mayBeEmpty = (selector: string): boolean =>
       this.select(selector).isGateway
         ? this.awaitsNetwork(selector) || this.networks.some((network) => this.hasUnknownGateway(network))
-        : this.#mayBeEmpty.has(selector) || this.#index.named(selector).length > 0;
+        : this.#mayBeEmpty.has(selector) ||
+          this.#index.named(selector).length > 0 ||
+          (this.delegatedGroups.length > 0 && personNamedBy(selector) !== undefined);
     const unknown = [...from, ...to].find((one) => this.select(one).addresses.length === 0 && !mayBeEmpty(one));
     if (unknown === ALL) return { cause: "no_networks", selector: unknown };
     if (unknown !== undefined) {
@@ -313,6 +316,9 @@ export class Access {
   }
 
   #named(selector: string): Site[] {
+    const person = personNamedBy(selector);
+    if (person !== undefined && !this.#index.has(selector))
+      return this.networks.filter(({ person_id }) => person_id === person);
     if (selector !== ALL)
       return this.#index.named(selector).filter(({ name, enrolment }) => enrolment !== "lapsed" || name !== selector);
     return this.networks.filter(({ isInternet, device }) => !isInternet && device === undefined);

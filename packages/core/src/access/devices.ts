@@ -144,9 +144,18 @@ export function networksOfDevice({
   more_networks = [],
   groups,
   person,
-}: Omit<Device, "public_key"> & { readonly person?: Pick<Person, "has_lease"> | undefined }): Network[] {
+}: Omit<Device, "public_key"> & {
+  readonly person?: (Pick<Person, "has_lease"> & { readonly id?: string }) | undefined;
+}): Network[] {
   const enrolment = person && ({ enrolment: person.has_lease ? "leased" : "lapsed" } as const);
-  const shared = { device, peer_ids: [peer_id], groups, masquerade: false, ...enrolment };
+  const shared = {
+    device,
+    peer_ids: [peer_id],
+    groups,
+    masquerade: false,
+    ...enrolment,
+    ...(person?.has_lease && { person_id: person.id }),
+  };
   const lan = network === undefined ? [] : [{ ...shared, name: lanNameOf(device), cidr: network }];
   // These names are not valid in a rule, which selects such a network by its device or by its CIDR.
   const more = more_networks.map((cidr, at) => ({ ...shared, name: `${lanNameOf(device)}+${at + 1}`, cidr }));

@@ -7,7 +7,7 @@ import { listOf, matching, object } from "../encoding/shape.ts";
 import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
-import { isEnrolledName } from "./sign-in/records.ts";
+import { isOfPerson } from "./sign-in/records.ts";
 import { ALL, isName, MOST, type Network, type Rule } from "./values.ts";
 
 /** The value of the subject `name:FIRST-NAME`: all names that the network was given, with the current name last. */
@@ -68,7 +68,7 @@ export function groupsInRules(
   const names = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
   for (const { name } of networks) names.delete(name);
   for (const { id } of records) names.delete(/^(?:network|device|server):(.*)/.exec(policySubjectOf(id))?.[1] ?? "");
-  return [...names].filter((name) => isName(name) && name !== ALL && !isEnrolledName(name) && !gatewayNamedBy(name));
+  return [...names].filter((name) => isName(name) && name !== ALL && !isOfPerson(name) && !gatewayNamedBy(name));
 }
 
 /** A rule writes `north.gateway`, because a network often has its gateway's name. */

@@ -41,7 +41,13 @@ import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
 import type { GatewayHost } from "./names.ts";
 import { groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
-import { blockShape, type Delegation, delegatedGroups, delegationShape } from "./sign-in/delegation.ts";
+import {
+  blockShape,
+  DELEGATION_FIELDS,
+  type Delegation,
+  delegatedGroups,
+  delegationShape,
+} from "./sign-in/delegation.ts";
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
 import { ENROLMENTS, isPersonId } from "./sign-in/records.ts";
 import {
@@ -197,7 +203,10 @@ export class Policy {
     this.sessions = new SessionClaims(this.failovers, this.failovers.length > 0 ? registry.live(SESSION_CLAIMS) : []);
     const signed = this.#versions.inForce(DELEGATION);
     const terms: unknown = signed?.record.body.value;
-    const delegation = signed && hasShape(delegationShape, terms) ? { ...terms, ...authorship(signed) } : undefined;
+    const delegation =
+      signed && hasShape(delegationShape, terms)
+        ? { ...terms, ...aboutIn(DELEGATION, signed.record.body), ...authorship(signed) }
+        : undefined;
     this.delegation = delegation;
     this.blocks = this.#valuesOf("block:", blockShape, isPersonId);
     const enrolments = delegation && enrolmentsFrom(registry.live(ENROLMENTS), delegation, this.#restrictions(), now);
@@ -207,7 +216,7 @@ export class Policy {
     this.people = enrolments?.people ?? [];
     this.allDevices = enrolled === undefined ? this.devices : [...this.devices, ...enrolled];
     this.#enrolledFiles = enrolments?.fileByKey;
-    const leases = new Set(this.people.map(({ lease_ends_at }) => Date.parse(lease_ends_at)));
+    const leases = new Set(enrolments?.ends);
     const ends = [...leases, ...this.devices.map(endOfDevice), ...this.rules.map(endOfRule)];
     this.validUntil = Math.min(...ends.filter((end) => end > now));
     const range: unknown = this.#versions.inForce(DEVICE_RANGE)?.record.body.value;
@@ -362,6 +371,7 @@ function overridesIn(edit: Edit | undefined): DeviceSettings {
 /** Returns the descriptive fields in the record of a resource with a field table. Other subjects have none. */
 function aboutIn(subject: string, body: Readonly<Record<string, unknown>>): object {
   if (body.about === undefined) return {};
+  if (subject === DELEGATION) return descriptiveFieldsIn(DELEGATION_FIELDS, body.about);
   const [type = ""] = subject.split(":");
   return Object.hasOwn(POLICY_FIELDS, type) ? descriptiveFieldsIn(POLICY_FIELDS[type as PolicyType], body.about) : {};
 }

@@ -202,6 +202,8 @@ export function readAddressOrName(given: unknown): Reading<string> {
 export function readSelector(given: unknown): Reading<string> {
   const text = plainText(given);
   if (/^[\d.]+$|[:/]/.test(text)) return readNetwork(text);
+  if (/.@./.test(text))
+    return refused("is a person's name, which may change: use the selector that arctic people list shows");
   const name = readName(text);
   return name.ok || /[^ -~]/.test(text) ? name : refused(`is not ${ALL}, a CIDR, or the name of a network or a group`);
 }

@@ -20,6 +20,8 @@ export interface Network {
    * its address. Its name selects it only while it has a lease.
    */
   readonly enrolment?: "leased" | "lapsed" | undefined;
+  /** The id of an enrolled device's person, while that person has a lease. */
+  readonly person_id?: string | undefined;
   /** The network's addresses at its own site. */
   readonly cidr: string;
   /** The addresses that other sites use for the network, if they differ from `cidr`. Both ranges have the same size. */
@@ -92,7 +94,7 @@ export const groupsShape = listOf(name, MOST.groups);
 
 export const descriptionField = descriptive(optional(text(1, MOST.description)));
 
-type NetworkFields = Omit<Network, "name" | "first_name" | "device" | "enrolment">;
+type NetworkFields = Omit<Network, "name" | "first_name" | "device" | "enrolment" | "person_id">;
 
 /** The fields that an operator sets on a network. */
 export const NETWORK_FIELDS: FieldTable<NetworkFields> = {

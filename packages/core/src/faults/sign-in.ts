@@ -36,6 +36,8 @@ export const SIGN_IN_FAULTS = {
       `${count} people have lost their leases within a day, because the provider refuses them or reports no delegated group: see sign_in.lease_ended in its log. Block those who have left; the others get their leases back once the provider accepts them`,
     no_tokens: ({ count }: Facts<"count">) =>
       `it cannot renew ${count} of its leases, for lack of refresh tokens: allow the scope offline_access at the provider, or set the client secret again after a restore. Then ask those people to sign in`,
+    many_aged: ({ count }: Facts<"count">) =>
+      `the sign-ins of ${count} people are about to reach their maximum age, or have just reached it: ask those people to sign in again`,
     certificate_ends: ({ date }: Facts<"date">) =>
       `the certificate of its sign-in page is not valid after ${date}: renew the file in sign_in_certificate`,
   },

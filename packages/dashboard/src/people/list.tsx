@@ -115,7 +115,8 @@ async function blocking({ id, name, block, devices }: Person): Promise<Question>
 }
 
 function Terms({ state, delegation }: { readonly state: State; readonly delegation: Delegation }) {
-  const { lease_seconds: seconds } = delegation;
+  const { lease_seconds, max_age_seconds } = delegation;
+  const lasting = (seconds: number) => (seconds % 3600 === 0 ? `${seconds / 3600} h` : `${seconds} s`);
   const groups = delegation.groups.map(({ group, claim, value }) =>
     claim ? `${group} (${claim}: ${value})` : `${group} (everybody)`,
   );
@@ -127,7 +128,8 @@ function Terms({ state, delegation }: { readonly state: State; readonly delegati
           ["Client", delegation.client_id],
           ["Groups", groups.join(", ")],
           ["Devices per person", delegation.devices_per_person],
-          ["A lease lasts", seconds % 3600 === 0 ? `${seconds / 3600} h` : `${seconds} s`],
+          ["A lease lasts", lasting(lease_seconds)],
+          ["A sign-in lasts", max_age_seconds ? lasting(max_age_seconds) : "without a limit"],
           ["Range", delegation.range],
           ...delegation.gateways.map(
             (one) =>

@@ -38,6 +38,9 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: Refusal | u
             <RefusalText refusal={signInRefusal ?? (refusal.code === "signed_out" ? undefined : refusal)} />
             <p>Sign in with your work account to add a laptop or a phone, or to renew the access of your devices.</p>
             <SignInLink>Sign in</SignInLink>
+            <p class="hint">
+              <SwitchLink />
+            </p>
           </section>
         )}
       </main>
@@ -49,7 +52,7 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: Refusal | u
         <div>
           <h1>Your devices</h1>
           <p class="hint">
-            Signed in as <bdi>{session.person.name}</bdi>
+            Signed in as <bdi>{session.person.name}</bdi> · <SwitchLink />
           </p>
         </div>
         <button type="button" onClick={() => signingOut.run(() => leave(session))}>
@@ -63,7 +66,11 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: Refusal | u
   );
 }
 
-function Lease({ session: { lease, groups } }: { readonly session: PageSession }) {
+function SwitchLink() {
+  return <a href="login?switch">Use another account</a>;
+}
+
+function Lease({ session: { lease, groups, sign_in_ends_at } }: { readonly session: PageSession }) {
   const end = timeText(lease.ends_at);
   if (!lease.is_active)
     return (
@@ -83,6 +90,11 @@ function Lease({ session: { lease, groups } }: { readonly session: PageSession }
   return lease.is_renewed ? (
     <Notice tone="good" title="Your access renews automatically.">
       <p>It lasts until {end}, and is extended while your account is active. Signing out here does not end it.</p>
+      {sign_in_ends_at !== undefined && (
+        <p>
+          To keep it, <a href="login">renew your sign-in</a> before {timeText(sign_in_ends_at)}.
+        </p>
+      )}
       {groupsText}
     </Notice>
   ) : (

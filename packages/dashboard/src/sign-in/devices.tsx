@@ -1,7 +1,7 @@
 /** Lists a person's devices, and adds and deletes them. */
 import type { PageDevice, PageSession } from "@arctic/client/internal";
 import { useRef, useState } from "preact/hooks";
-import { countText } from "../parts/format.ts";
+import { countText, timeText } from "../parts/format.ts";
 import { deleteDevice, enrol, type NewFile, replaceFile } from "./api.ts";
 import { labelFrom } from "./label.ts";
 import { Confirm, RefusalText, useAction } from "./parts.tsx";
@@ -66,6 +66,7 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
         <p class="hint">
           Added on {addedOn} · {device.address}
         </p>
+        {device.connection && <p class="hint">{connectionText(device.connection)}</p>}
         {file_state === "current" && <p class="hint">Its file is up to date.</p>}
         {file_state === "outdated" && (
           <p class="warn">
@@ -117,6 +118,12 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
       )}
     </li>
   );
+}
+
+function connectionText({ is_connected, handshake_at }: NonNullable<PageDevice["connection"]>): string {
+  if (is_connected) return "It is connected.";
+  if (handshake_at !== undefined) return `It last connected on ${timeText(handshake_at)}.`;
+  return "The gateway has not seen it yet. Turn its tunnel on in the WireGuard app.";
 }
 
 function AddDevice({ session, refresh, onFile }: Props) {

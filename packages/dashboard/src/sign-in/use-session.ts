@@ -3,7 +3,7 @@ import type { PageSession } from "@arctic/client/internal";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type Refusal, readSession } from "./api.ts";
 
-const REFRESH_MS = 30_000;
+const REFRESH_MS = 10_000;
 
 /** Both fields are absent until the gateway has answered. If it stops answering, both are present. */
 interface SessionState {

@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Network, Policy, PolicySource, Rule } from "@arctic/core/access";
-import { ENROLMENTS, enrolledNameOf, isEnrolledName, peopleIn } from "@arctic/core/internal";
+import { ENROLMENTS, enrolledNameOf, isEnrolledName, isOfPerson, peopleIn } from "@arctic/core/internal";
 
 interface Source {
   readonly policy: Policy;
@@ -55,7 +55,7 @@ export function isPlaceholder(address: string): boolean {
 }
 
 /**
- * Returns a placeholder for the members of each delegated group, and for each enrolled device that a rule names. With them,
+ * Returns a placeholder for the members of each delegated group, and for each person and enrolled device that a rule names. With them,
  * a preview shows what a rule allows people, even before the first sign-in. Their addresses are reserved (RFC 1112).
  */
 export function placeholdersFor(
@@ -63,7 +63,7 @@ export function placeholdersFor(
   rules: readonly Pick<Rule, "from" | "to">[],
 ): Network[] {
   if (groups === undefined || groups.length === 0) return [];
-  const named = new Set(rules.flatMap(({ from, to }) => [...from, ...to]).filter(isEnrolledName));
+  const named = new Set(rules.flatMap(({ from, to }) => [...from, ...to]).filter(isOfPerson));
   const all = [
     ...groups.map((group) => ({ name: `people in ${group}`, groups: [group] })),
     ...[...named].map((name) => ({ name, groups: [] })),

@@ -16,6 +16,7 @@ const WORDS: Readonly<Record<string, string>> = {
   target_peer_id: "target",
   expires_at: "expiry",
   lease_seconds: "lease in seconds",
+  max_age_seconds: "maximum age in seconds",
   is_relay: "relay",
   api_access: "API access",
   requires_interface: "own interface",

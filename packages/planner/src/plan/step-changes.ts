@@ -5,6 +5,7 @@ import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import type { ResourceType } from "../resources/table.ts";
 import { RESOURCES } from "../resources/table.ts";
 import type { Step } from "./planner.ts";
+import { UNSET_BY_TYPE } from "./planner.ts";
 import { requestOf } from "./steps.ts";
 
 /** Services and peer settings belong to their peers, so they are not part of a change set. */
@@ -31,13 +32,15 @@ export function changeOfStep(step: Step): PolicyChange {
   const { present, wanted, reinstates = false, emptyGroups } = step;
   const { change: type, settingId, isLock, changeValueOf } = RESOURCES[step.type as ResourceType];
   const { id: name, body = null } = requestOf(step);
-  const isClosed = wanted && !wanted.opens_gateways && (step.isRestoring || present?.settings.opens_gateways);
-  const value = isClosed ? { ...body, opens_gateways: false } : body;
+  const given = changeValueOf ? changeValueOf(wanted) : body;
+  const unset = Object.entries(UNSET_BY_TYPE[step.type] ?? {}).filter(
+    ([field]) => wanted && !wanted[field] && (step.isRestoring || present?.settings[field]),
+  );
   const takesIfNew = !isLock && type !== "device_range" && type !== "cluster_domain";
   return {
     type,
     ...(settingId === undefined && { name }),
-    value: changeValueOf ? changeValueOf(wanted) : value,
+    value: unset.length > 0 ? { ...given, ...Object.fromEntries(unset) } : given,
     ...(present === undefined ? takesIfNew && { if_new: true } : !isLock && present.etag && { if_match: present.etag }),
     ...(type === "device" && wanted && { reinstate: reinstates }),
     ...(emptyGroups && { empty_groups: emptyGroups }),

@@ -10,6 +10,7 @@ export const DELEGATION_SETTINGS = [
   "scopes",
   "devices_per_person",
   "lease_seconds",
+  "max_age_seconds",
   "range",
   "peer_ids",
   "pages",

@@ -100,6 +100,7 @@ function delegationGrants(before: Settings, after: Settings): boolean {
   return (
     ["issuer", "client_id", "range"].some((field) => after[field] !== before[field]) ||
     ["devices_per_person", "lease_seconds"].some((field) => Number(after[field]) > Number(before[field])) ||
+    Number(after.max_age_seconds || Infinity) > Number(before.max_age_seconds || Infinity) ||
     ["groups", "peer_ids"].some((field) => hasNewItem(before[field], after[field]))
   );
 }

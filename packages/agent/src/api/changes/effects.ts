@@ -42,7 +42,10 @@ export function stateOfPolicy(policy: Policy): State {
 export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[] {
   const changes = planned.flatMap(({ change, facts }) => {
     if (facts === undefined) return change.type === "suspension" ? change : [];
-    const chosen = fieldsOf({ address: true, public_key: true, range: true, opens_gateways: true }, facts);
+    const chosen = fieldsOf(
+      { address: true, public_key: true, range: true, opens_gateways: true, max_age_seconds: true },
+      facts,
+    );
     return { ...change, value: change.value && { ...change.value, ...chosen } } as PolicyChange;
   });
   return stepsOfChanges(present, changes);

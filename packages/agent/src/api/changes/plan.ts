@@ -3,9 +3,9 @@
 import { type PolicyChange, valueOfDefaults } from "@arctic/client/schema";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
-import { isResumingBatch } from "@arctic/core/internal";
+import { DELEGATION, isResumingBatch } from "@arctic/core/internal";
 import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
-import { leavesGatewaysClosed, signsSuspensions } from "../../compat/old-callers.ts";
+import { isSignedWithout, signsSuspensions } from "../../compat/old-callers.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
@@ -92,7 +92,8 @@ function sceneOf({ peer: getPeer, context, caller }: Request, { joining = [], si
       return invited;
     },
     signsSuspensions: () => signsSuspensions(signed()),
-    leavesGatewaysClosed: (rule) => leavesGatewaysClosed(signed(), rule),
+    leavesGatewaysClosed: (rule) => isSignedWithout(signed(), `rule:${rule}`, "opens_gateways"),
+    omitsMaxAge: () => isSignedWithout(signed(), DELEGATION, "max_age_seconds"),
     isResuming: isResumingBatch(caller?.batch),
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
   };

@@ -22,6 +22,8 @@ export interface Scene {
   readonly signsSuspensions: () => boolean;
   /** True if the caller has signed this rule without `opens_gateways`. */
   readonly leavesGatewaysClosed: (rule: string) => boolean;
+  /** True if the caller has signed the delegation without `max_age_seconds`. */
+  readonly omitsMaxAge: () => boolean;
   /** Whether the caller's command is a resumption. */
   readonly isResuming: boolean;
 }

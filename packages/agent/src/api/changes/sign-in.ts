@@ -1,5 +1,6 @@
 /** Plans a change set's delegation and blocks. */
 
+import { DELEGATION_DEFAULTS } from "@arctic/client";
 import { valueOfDelegation } from "@arctic/client/schema";
 import { canonicalJson, type PeerId } from "@arctic/core";
 import { capabilitiesOf, type Delegation, type Policy } from "@arctic/core/access";
@@ -44,10 +45,25 @@ export function planDelegation(
       "networks overlap all usual ranges for devices: set one with arctic devices range CIDR",
     );
   checkAddresses(range);
-  const after = valueOfDelegation(change.value, range);
+  const { max_age_seconds = chosenMaxAge(scene, before) } = change.value;
+  const after = valueOfDelegation({ ...change.value, max_age_seconds }, range);
   for (const { peer_id } of after.gateways)
     if (before?.gateways.some((one) => one.peer_id === peer_id) !== true) checkNewGateway(scene, peer_id);
-  return { change, before, after, facts: needsWrite(scene, DELEGATION, before, after) ? { range } : undefined };
+  return {
+    change,
+    before,
+    after,
+    facts: needsWrite(scene, DELEGATION, before, after) ? { range, max_age_seconds } : undefined,
+  };
+}
+
+function chosenMaxAge(scene: Scene, before: Delegation | undefined): number | undefined {
+  if (!scene.omitsMaxAge()) return (before ?? DELEGATION_DEFAULTS).max_age_seconds;
+  if (before?.max_age_seconds === undefined) return undefined;
+  throw new Problem(
+    "CONFLICT",
+    "sign-ins have a maximum age, and this request would remove it: upgrade the program that sent it",
+  );
 }
 
 function checkNewGateway({ peer, joining }: Scene, id: PeerId): void {

@@ -4,14 +4,17 @@ import type { Delegation, Person } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
+import { personSelector } from "@arctic/core/internal";
 import { gatewayIdsOf, knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { DelegatedControl } from "../../sign-in/control.ts";
 import { clientNames } from "../access/client-names.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { etagOfDelegation, termsOf } from "../changes/sign-in.ts";
 import { enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem } from "../http/problem.ts";
+import type { ApiContext } from "../resources/context.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 
 /** A page has to fit into a relayed response, even if each person has many devices. */
@@ -23,6 +26,8 @@ type SignInOperation =
   | "getSignIn"
   | "listPeople"
   | "getSignInGateway"
+  | `${"create" | "get"}SignInTest`
+  | "adoptPeople"
   | "checkIssuer"
   | "putSignInSecret";
 
@@ -70,11 +75,28 @@ export const signInHandlers: Pick<Handlers, SignInOperation> = {
     const { scopes_supported: scopes, grant_types_supported: grants } = check;
     return reply({ scopes_supported: scopes && [...scopes], grant_types_supported: grants && [...grants] });
   },
+  createSignInTest: ({ context }) => reply(delegatedIn(context).createTest()),
+  getSignInTest: ({ context, params }) => {
+    const test = delegatedIn(context).findTest(params.id);
+    if (test !== undefined) return reply(test);
+    throw new Problem("NOT_FOUND", "this test has expired, or the agent has restarted: run arctic sign-in test again");
+  },
+  adoptPeople: ({ context, peer, body }) => {
+    if (!peer().policy.delegation?.gateways.some(({ peer_id }) => peer_id === body.peer_id))
+      throw new Problem("CONFLICT", `the delegation does not list ${body.peer_id}, so its people do not count`);
+    return reply({ device_count: delegatedIn(context).adopt(body.peer_id) });
+  },
   putSignInSecret: ({ context, body: { issuer, client_id, client_secret } }) => {
     context.signIn.setSecret({ issuer, client_id, secret: client_secret });
     return reply(undefined);
   },
 };
+
+function delegatedIn({ signIn }: ApiContext): DelegatedControl {
+  const delegated = signIn.delegated();
+  if (delegated !== undefined) return delegated;
+  throw new Problem("CONFLICT", "nobody can sign in at this gateway: see arctic sign-in show");
+}
 
 function delegationOf({ policy }: LocalPeer): Delegation | undefined {
   const terms = termsOf(policy);
@@ -94,6 +116,7 @@ function peopleOf(peer: LocalPeer): Person[] {
     return {
       id,
       name: leases[0]?.name ?? "",
+      selector: personSelector({ id, name: leases[0]?.name ?? "" }),
       leases: leases.map(({ peer_id, groups, lease_ends_at, has_lease }) => ({
         peer_id,
         groups: [...groups],

@@ -5,6 +5,7 @@ import { faultText } from "@arctic/core/faults";
 import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import { AGENT_VERSION } from "../../host/version.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isHeardOf } from "../../peer/presence.ts";
 import { isSharedTicket } from "../access/shared-ticket.ts";
 import { publicJwk } from "../access/token.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
@@ -119,7 +120,8 @@ function differencesOf(peer: LocalPeer, members: readonly PeerView[]): ClusterSt
 }
 
 function differenceOf(peer: LocalPeer, view: PeerView, isFullMesh: boolean): string | undefined {
-  if (view.reachability === "unreachable") return "it cannot be reached";
+  // Two branches behind NAT never have a link. The members that reach them compare their hashes.
+  if (view.reachability === "unreachable") return isHeardOf(view) ? undefined : "it cannot be reached";
   if (view.reachability === "idle") return isFullMesh ? "it is not linked" : undefined;
   if (view.hashes === undefined) return "it has not reported its state yet";
   const own = peer.node.registry.hashes;

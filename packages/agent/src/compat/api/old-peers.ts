@@ -5,6 +5,7 @@ import type { PeerId } from "@arctic/core";
 import type { Policy } from "@arctic/core/access";
 import { Access, accessFrom, type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
+import { personNamedBy } from "@arctic/core/internal";
 import { hasNames } from "../../names/plan-resolver.ts";
 import type { PlanSource } from "../../network/plan-from-registry.ts";
 import { plannedPolicyOf } from "../../network/policy-cache.ts";
@@ -49,11 +50,11 @@ export function policySeenBy({ policy }: LocalPeer, capabilities: Capabilities):
   return followsFailovers ? { ...seen, issuedFileOf: (device) => policy.issuedFileOf(device) } : seen;
 }
 
-/** Up to 0.6, no rule reaches a gateway. */
+/** Up to 0.6, no rule reaches a gateway or names a person. */
 function withoutHosts({ access, rules }: Policy): Access {
   const inForce = new Set(access.rules.map(({ name }) => name));
   return new Access(
-    access.networks,
+    access.networks.map(({ person_id: _, ...network }) => network),
     rules.filter(({ name }) => inForce.has(name)),
     access.servers,
   );
@@ -79,6 +80,7 @@ export function refusalsOfOldGateways(peer: LocalPeer, { rules }: Access): Chang
     );
     const unknownTo = (id: PeerId) => [
       ...([...lans.values()].some(({ length }) => length > 1) ? ["devices with several networks"] : []),
+      ...([...from, ...to].some(({ selector }) => personNamedBy(selector)) ? ["rules for a person"] : []),
       ...(capabilitiesOf(peer.bodyOf(id)).knowsNames ? [] : unknown),
       ...(to.some(({ isGateway }) => isGateway) || opens.some(({ host }) => host.peer_id === id)
         ? ["rules for gateways"]

@@ -1,7 +1,9 @@
 /** Answers the requests of the sign-in page. `sign-in-page.ts` in `@arctic/client` lists them. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { PageRefusalCode } from "@arctic/client/internal";
-import type { Delegation } from "@arctic/core/access";
+import type { PageRefusalCode, PageSession } from "@arctic/client/internal";
+import type { DeviceState, SignInTest } from "@arctic/client/schema";
+import type { AnyDevice, Delegation } from "@arctic/core/access";
 import { sourceOf } from "../../api/http/connection-limit.ts";
 import type { StaticFiles } from "../../api/http/static-files.ts";
 import { type Log, messageOf } from "../../host/log.ts";
@@ -9,6 +11,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Directory } from "../people/directory.ts";
 import { OwnDevices } from "../people/own-devices.ts";
 import { errorCodeFrom, ProviderFailure, withoutSecrets } from "../provider/failure.ts";
+import type { Attempt, SignedIn } from "../provider/openid.ts";
 import type { Provider } from "../provider/provider.ts";
 import { Refusal } from "../refusal.ts";
 import {
@@ -24,6 +27,7 @@ import {
 } from "./http.ts";
 import { RateLimit } from "./rate-limit.ts";
 import { randomToken, SESSION_SECONDS, type Session, type Sessions, SIGN_IN_SECONDS } from "./sessions.ts";
+import type { Trials } from "./trials.ts";
 
 export interface PageParts {
   readonly peer: LocalPeer;
@@ -31,6 +35,8 @@ export interface PageParts {
   readonly directory: Directory;
   readonly provider: Provider;
   readonly sessions: Sessions;
+  readonly trials: Trials;
+  readonly statesOf: (peer: LocalPeer, devices: readonly AnyDevice[]) => Promise<DeviceState[]>;
   readonly files: Pick<StaticFiles, "at">;
   readonly isBehindProxy: boolean;
   readonly delegation: () => Delegation;
@@ -122,30 +128,33 @@ export class Page {
     return { status: 200, headers: file.headers, body: file.bytes };
   }
 
-  async #login({ request, address, url, cookies }: Visit): Promise<Reply> {
-    const { sessions, provider, delegation } = this.#parts;
+  async #login({ request, address, url, query, cookies }: Visit): Promise<Reply> {
+    const { sessions, trials, provider, delegation } = this.#parts;
+    const test = trials.find(query.get("test") ?? "");
+    if (query.has("test") && test?.is_finished !== false)
+      throw new Refusal("sign_in_expired", "the test is unknown, used or expired");
     // A browser keeps its cookie, so that sign-ins in two tabs both work.
     const browser = cookies.browser.read(request) ?? randomToken();
-    const attempt = sessions.begin(browser, sourceOf(address), `${url}/callback`);
+    const attempt = sessions.begin(browser, sourceOf(address), `${url}/callback`, test);
     try {
-      const location = await provider.authorizationUrl(delegation(), attempt);
+      const location = await provider.authorizationUrl(delegation(), {
+        ...attempt,
+        choosesAccount: query.has("switch"),
+      });
       return redirect(location, cookies.browser.header(browser, SIGN_IN_SECONDS));
     } catch (error) {
       sessions.finish(attempt.state, browser);
+      if (test !== undefined) return this.#finishTest(test, Promise.reject(error));
       throw error;
     }
   }
 
   async #callback({ request, address, url, query, cookies, session: previous }: Visit): Promise<Reply> {
-    const { sessions, provider, directory, delegation, log } = this.#parts;
+    const { sessions, directory, log } = this.#parts;
     const attempt = sessions.finish(query.get("state") ?? "", cookies.browser.read(request));
-    if (query.has("error")) {
-      const error = errorCodeFrom(query.get("error"));
-      const description = withoutSecrets(query.get("error_description") ?? "", []);
-      const code = /^(invalid|unauthorized|unsupported)_/.test(error) ? "provider_misconfigured" : "sign_in_denied";
-      throw new Refusal(code, `the provider answered ${error} ${JSON.stringify(description)}`);
-    }
-    const { identity, refreshToken } = await provider.redeem(delegation(), attempt, query);
+    const signIn = this.#redeem(attempt, query);
+    if (attempt.test !== undefined) return this.#finishTest(attempt.test, signIn);
+    const { identity, refreshToken } = await signIn;
     this.#checkOpen();
     directory.admit(identity, refreshToken);
     const { id, name, groups } = identity;
@@ -154,11 +163,34 @@ export class Page {
     return redirect(`${url}/`, cookies.session.header(sessions.open(id).id, SESSION_SECONDS));
   }
 
+  async #redeem(attempt: Attempt, query: URLSearchParams): Promise<SignedIn> {
+    const { provider, delegation } = this.#parts;
+    if (!query.has("error")) return provider.redeem(delegation(), attempt, query);
+    const error = errorCodeFrom(query.get("error"));
+    const description = withoutSecrets(query.get("error_description") ?? "", []);
+    const code = /^(invalid|unauthorized|unsupported)_/.test(error) ? "provider_misconfigured" : "sign_in_denied";
+    throw new Refusal(code, `the provider answered ${error} ${JSON.stringify(description)}`);
+  }
+
+  async #finishTest(test: SignInTest, signIn: Promise<SignedIn>): Promise<Reply> {
+    await this.#parts.trials.finish(test, signIn);
+    const body = "The test is over, and has enrolled nothing. Its results are in your terminal.\n";
+    return { status: 200, headers: { "content-type": "text/plain; charset=utf-8" }, body };
+  }
+
+  async #describe(session: Session): Promise<PageSession> {
+    const { peer, statesOf } = this.#parts;
+    const own = peer.policy.allDevices.filter(
+      ({ person, peer_id }) => person?.id === session.personId && peer_id === peer.identity.peerId,
+    );
+    const states = await statesOf(peer, own);
+    return { ...this.#devicesOf(session).describe(states), csrf_token: session.csrfToken };
+  }
+
   async #api(visit: Visit): Promise<Reply> {
     const { request, path, session, cookies } = visit;
     if (session === undefined) throw new Refusal("signed_out", "the request has no session");
-    if (request.method === "GET" && path === "/api/me")
-      return json(200, { ...this.#devicesOf(session).describe(), csrf_token: session.csrfToken });
+    if (request.method === "GET" && path === "/api/me") return json(200, await this.#describe(session));
     if (request.method === "GET") throw new Refusal("not_found", "the page has no such path");
     if (request.headers["x-csrf-token"] !== session.csrfToken)
       throw new Refusal("request_forged", "the request lacks the session's CSRF token");

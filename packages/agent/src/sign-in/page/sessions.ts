@@ -1,5 +1,7 @@
 /** The unfinished sign-ins and the sessions of the page. They live in memory, so a restart signs people out of the page, but ends no lease. */
+
 import { randomBytes } from "node:crypto";
+import type { SignInTest } from "@arctic/client/schema";
 import type { Clock } from "../../host/clock.ts";
 import type { Attempt } from "../provider/openid.ts";
 import { Refusal } from "../refusal.ts";
@@ -12,6 +14,8 @@ export interface Session {
 }
 
 interface Pending extends Attempt {
+  /** Present if an operator is trying the sign-in. */
+  readonly test: SignInTest | undefined;
   /** The cookie of the browser that began the sign-in. */
   readonly browser: string;
   readonly source: string;
@@ -42,7 +46,7 @@ export class Sessions {
   }
 
   /** Begins a sign-in. Throws Refusal if too many are unfinished. */
-  begin(browser: string, source: string, redirectUri: string): Attempt {
+  begin(browser: string, source: string, redirectUri: string, test?: SignInTest): Attempt {
     const all = this.#unexpired(this.#pendingByState);
     const fromSource = [...all.values()].filter((one) => one.source === source).length;
     if (all.size >= MAX_PENDING || fromSource >= MAX_PENDING_PER_SOURCE)
@@ -51,12 +55,18 @@ export class Sessions {
         `${all.size} sign-ins are unfinished, ${fromSource} of them from this address`,
       );
     const attempt = { state: randomToken(), nonce: randomToken(), verifier: randomToken(), redirectUri };
-    all.set(attempt.state, { ...attempt, browser, source, endsAtMs: this.#clock.elapsedMs() + SIGN_IN_SECONDS * 1000 });
+    all.set(attempt.state, {
+      ...attempt,
+      test,
+      browser,
+      source,
+      endsAtMs: this.#clock.elapsedMs() + SIGN_IN_SECONDS * 1000,
+    });
     return attempt;
   }
 
   /** Ends a sign-in, so that its state works only once. Throws Refusal unless this browser began it. */
-  finish(state: string, browser: string | undefined): Attempt {
+  finish(state: string, browser: string | undefined): Pending {
     const pending = this.#unexpired(this.#pendingByState).get(state);
     if (pending === undefined) throw new Refusal("sign_in_expired", "the state is unknown, used or expired");
     this.#pendingByState.delete(state);

@@ -1,14 +1,14 @@
-import type { JsonObject, LiveRecord } from "@arctic/core";
+import type { JsonObject, LiveRecord, Millis, PeerId } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
 import type { Fault } from "@arctic/core/faults";
-import { COMMON_LEASE_ID, ENROLMENTS } from "@arctic/core/internal";
+import { COMMON_LEASE_ID, DELEGATION_LIMITS, ENROLMENTS } from "@arctic/core/internal";
 import type { Log } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
 import { Refusal } from "../refusal.ts";
-import { isRefused, isRenewed, planLeases, RETRY_REFUSED_MS, type Renewal } from "./leases.ts";
+import { ageEndOf, isRefused, isRenewed, planLeases, RETRY_REFUSED_MS, type Renewal } from "./leases.ts";
 import { lockOutFaults } from "./lock-outs.ts";
-import { type Entry, layOut, type Roster, rosterFrom } from "./roster.ts";
+import { type Entry, LATEST_TIME, layOut, type Roster, rosterFrom } from "./roster.ts";
 import type { SecretStore } from "./secret-store.ts";
 
 export interface DirectoryParts {
@@ -22,7 +22,8 @@ export interface DirectoryParts {
 
 /** Empties this gateway's records. Throws if they cannot be written. */
 export function withdrawEverybody(peer: LocalPeer): void {
-  for (const { id, body } of ownRecords(peer)) if (Object.keys(body).length > 0) write(peer, id, {});
+  for (const { id, body } of recordsOf(peer, peer.identity.peerId))
+    if (Object.keys(body).length > 0) write(peer, id, {});
 }
 
 /**
@@ -31,34 +32,63 @@ export function withdrawEverybody(peer: LocalPeer): void {
  */
 export class Directory {
   readonly #parts: DirectoryParts;
-  #cached: { readonly records: readonly LiveRecord[]; readonly roster: Roster } | undefined;
+  /** The overruled people whom the provider has renewed since the last {@link publish}. */
+  readonly #reconfirmed = new Set<string>();
+  readonly #cachedByGateway = new Map<PeerId, { readonly records: readonly LiveRecord[]; readonly roster: Roster }>();
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
   }
 
   get roster(): Roster {
-    const records = ownRecords(this.#parts.peer);
-    const held = this.#cached?.records;
-    if (this.#cached === undefined || held?.length !== records.length || records.some((one, at) => one !== held[at]))
-      this.#cached = { records, roster: rosterFrom(records, this.#parts.delegation().issuer) };
-    return this.#cached.roster;
+    return this.#rosterOf(this.#parts.peer.identity.peerId);
   }
 
-  /** The people with a refresh token who need a lease: they are not blocked, and have a device or are about to add one. */
+  /** The people with a refresh token who may have a lease, and who have a device or are about to add one. */
   renewable(): [id: string, renewal: Renewal][] {
-    const { store, hasSession } = this.#parts;
+    const { peer, store, hasSession } = this.#parts;
     const blocked = this.#blocked();
+    const rosters = [this.roster, ...this.#otherRosters()];
+    const now = peer.clock.now();
+    return [...store.renewals]
+      .filter(([id, { refreshToken }]) => refreshToken !== undefined && !blocked.has(id) && this.ageEndOf(id) > now)
+      .filter(([id]) => hasDeviceIn(rosters, id) || hasSession(id));
+  }
+
+  /** The people whose leases a later refusal at another gateway has ended. That refusal may concern only its token. */
+  overruled(): Set<string> {
     const { entryById } = this.roster;
-    const needsLease = (id: string): boolean => (entryById.get(id)?.devices.length ?? 0) > 0 || hasSession(id);
-    return [...store.renewals].filter(
-      ([id, { refreshToken }]) => refreshToken !== undefined && !blocked.has(id) && needsLease(id),
-    );
+    const refusals = this.#otherEntries().filter((other) => overrules(other, entryById.get(other.id)));
+    return new Set(refusals.map(({ id }) => id));
   }
 
   get faults(): Fault[] {
-    const { peer, store } = this.#parts;
-    return lockOutFaults(this.roster, store.renewals, this.#blocked(), peer.clock.now());
+    const { peer, store, delegation } = this.#parts;
+    const renewedElsewhere = this.#otherEntries().flatMap(({ id, until }) => (until === undefined ? id : []));
+    const ignored = new Set([...this.#blocked(), ...renewedElsewhere]);
+    return lockOutFaults(this.roster, store.renewals, ignored, peer.clock.now(), delegation().max_age_seconds);
+  }
+
+  ageEndOf(id: string): Millis {
+    return ageEndOf(this.renewalOf(id), this.#parts.delegation().max_age_seconds);
+  }
+
+  /** Copies another gateway's people, and returns the number of their devices. Their leases keep their ends. */
+  adopt(from: PeerId): number {
+    const { peer, log } = this.#parts;
+    const { entryById } = this.roster;
+    const endById = new Map(peer.policy.people.map(({ id, lease_ends_at }) => [id, Date.parse(lease_ends_at)]));
+    const adopted = [...this.#rosterOf(from).entryById.values()];
+    const entries = adopted.map((entry): Entry => {
+      const own = entryById.get(entry.id);
+      if (own === undefined)
+        return { ...entry, until: entry.is_refused ? entry.until : Math.floor((endById.get(entry.id) ?? 0) / 1000) };
+      const added = entry.devices.filter(({ label }) => !own.devices.some((device) => device.label === label));
+      return { ...own, devices: [...own.devices, ...added].slice(0, DELEGATION_LIMITS.devicesPerPerson) };
+    });
+    this.publish(...entries);
+    log.info("sign_in.people_adopted", { from, people: adopted.length });
+    return adopted.flatMap(({ devices }) => devices).length;
   }
 
   renewalOf(id: string): Renewal | undefined {
@@ -76,24 +106,39 @@ export class Directory {
     const { id, name = id, groups } = identity;
     this.checkNotBlocked(id);
     const earlier = this.renewalOf(id);
-    this.confirm(id, identity, refreshToken ?? (isRenewed(earlier) ? earlier.refreshToken : undefined));
+    this.confirm(
+      id,
+      identity,
+      refreshToken ?? (isRenewed(earlier) ? earlier.refreshToken : undefined),
+      this.#parts.peer.clock.now(),
+    );
+    const known = this.roster.entryById.get(id);
+    if (known !== undefined || groups.length > 0)
+      this.publish(this.#decided(known ?? { id, name, groups, until: undefined, devices: [] }));
     if (groups.length === 0)
       throw new Refusal(
         "no_group",
         `no claim of ${name} (${id}) matches a group of the delegation. The provider sent ${identity.received}`,
       );
-    this.publish(this.roster.entryById.has(id) ? undefined : { id, name, groups, until: undefined, devices: [] });
   }
 
   /** Takes over the provider's answer. A changed group or an ended lease is published at once, and a longer lease by {@link publish}. */
-  confirm(id: string, identity: Identity | undefined, refreshToken: string | undefined): void {
+  confirm(
+    id: string,
+    identity: Identity | undefined,
+    refreshToken: string | undefined,
+    signedInAt = this.renewalOf(id)?.signedInAt,
+  ): void {
     const { peer, store, delegation } = this.#parts;
     const entry = this.roster.entryById.get(id);
     if (entry !== undefined && identity !== undefined) this.#regroup(entry, identity);
     const now = peer.clock.now();
     if (identity?.groups.length === 0)
       this.endLease(id, `the person is in no delegated group. The provider sent ${identity.received}`, refreshToken);
-    else store.extend(id, { refreshToken, renewedAt: now, endsAt: now + delegation().lease_seconds * 1000 });
+    else {
+      store.extend(id, { refreshToken, signedInAt, renewedAt: now, endsAt: now + delegation().lease_seconds * 1000 });
+      if (this.#otherRosters().some(({ entryById }) => overrules(entryById.get(id), entry))) this.#reconfirmed.add(id);
+    }
   }
 
   rotateToken(id: string, refreshToken: string): void {
@@ -116,28 +161,35 @@ export class Directory {
       return;
     }
     log.info("sign_in.lease_ended", { person: id, name: entry.name, reason });
-    store.put(id, { refreshToken, renewedAt: now, endsAt: now });
+    store.put(id, { refreshToken, signedInAt: earlier?.signedInAt ?? now, renewedAt: now, endsAt: now });
     this.publish();
   }
 
-  /** Brings the records up to date: the given entry, the ends of leases, and the removal of what is no longer needed. */
-  publish(edited?: Entry): void {
+  /** Brings the records up to date: the given entries, the ends of leases, and the removal of what is no longer needed. */
+  publish(...edited: Entry[]): void {
     const { peer, store, delegation, hasSession } = this.#parts;
-    const { issuer, lease_seconds } = delegation();
+    const { issuer, lease_seconds, max_age_seconds } = delegation();
     const { roster } = this;
     const { revokedKeys } = peer.policy;
     const now = peer.clock.now();
     const entryById = new Map(roster.entryById);
-    if (edited !== undefined) entryById.set(edited.id, edited);
+    for (const entry of edited) entryById.set(entry.id, entry);
     const holders = [...entryById.values()].map(({ id, until }) => ({ id, until, renewal: store.renewals.get(id) }));
-    const { common, untilById } = planLeases(holders, roster.common, lease_seconds, now);
+    const { common, untilById } = planLeases(holders, roster.common, lease_seconds, now, max_age_seconds);
+    const others = this.#otherRosters();
 
     const changes = new Map<string, Entry | undefined>();
     for (const [id, entry] of entryById) {
       const until = untilById.get(id);
       const devices = entry.devices.filter(({ public_key }) => !revokedKeys.has(public_key));
-      if (devices.length === 0 && (until ?? common) * 1000 <= now && !hasSession(id)) changes.set(id, undefined);
-      else if (entry === edited || until !== entry.until || devices.length < entry.devices.length)
+      const isNeeded =
+        devices.length > 0 || (until ?? common) * 1000 > now || hasSession(id) || hasDeviceIn(others, id);
+      const renewal = store.renewals.get(id);
+      const is_refused = renewal === undefined ? entry.is_refused : isRefused(renewal) || undefined;
+      if (!isNeeded) changes.set(id, undefined);
+      else if (is_refused !== entry.is_refused || this.#reconfirmed.delete(id))
+        changes.set(id, this.#decided({ ...entry, until, devices, is_refused }, others));
+      else if (entry !== roster.entryById.get(id) || until !== entry.until || devices.length < entry.devices.length)
         changes.set(id, { ...entry, until, devices });
     }
     const bodies = layOut(roster, changes, issuer);
@@ -150,6 +202,34 @@ export class Directory {
     store.flush();
   }
 
+  /** Dates the entry after all known answers about its person, even if the gateways' clocks differ. */
+  #decided(entry: Entry, others = this.#otherRosters()): Entry {
+    const earlier = others.map(({ entryById }) => (entryById.get(entry.id)?.decided_at ?? 0) + 1);
+    const now = Math.floor(this.#parts.peer.clock.now() / 1000);
+    return { ...entry, decided_at: Math.min(LATEST_TIME, Math.max(now, ...earlier)) };
+  }
+
+  #rosterOf(gateway: PeerId): Roster {
+    const records = recordsOf(this.#parts.peer, gateway);
+    const cached = this.#cachedByGateway.get(gateway);
+    if (cached?.records.length === records.length && records.every((one, at) => one === cached.records[at]))
+      return cached.roster;
+    const roster = rosterFrom(records, this.#parts.delegation().issuer);
+    this.#cachedByGateway.set(gateway, { records, roster });
+    return roster;
+  }
+
+  #otherRosters(): Roster[] {
+    const { peer, delegation } = this.#parts;
+    return delegation().gateways.flatMap(({ peer_id }) =>
+      peer_id === peer.identity.peerId ? [] : this.#rosterOf(peer_id),
+    );
+  }
+
+  #otherEntries(): Entry[] {
+    return this.#otherRosters().flatMap(({ entryById }) => [...entryById.values()]);
+  }
+
   #blocked(): Set<string> {
     return new Set(this.#parts.peer.policy.blocks.map(({ name }) => name));
   }
@@ -158,17 +238,30 @@ export class Directory {
     if (name === entry.name && String(groups) === String(entry.groups)) return;
     this.#parts.log.info("sign_in.person_changed", { person: entry.id, name, groups });
     try {
-      this.publish({ ...entry, name, groups });
+      this.publish(this.#decided({ ...entry, name, groups }));
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       // The loss of a group needs no room.
-      this.publish({ ...entry, groups: entry.groups.filter((group) => groups.includes(group)) });
+      this.publish(this.#decided({ ...entry, groups: entry.groups.filter((group) => groups.includes(group)) }));
     }
   }
 }
 
-function ownRecords({ node, identity }: LocalPeer): LiveRecord[] {
-  return node.registry.live(ENROLMENTS).filter(({ owner }) => owner === identity.peerId);
+function hasDeviceIn(rosters: readonly Roster[], id: string): boolean {
+  return rosters.some(({ entryById }) => (entryById.get(id)?.devices.length ?? 0) > 0);
+}
+
+function overrules(other: Entry | undefined, own: Entry | undefined): boolean {
+  return (
+    other?.is_refused === true &&
+    own !== undefined &&
+    !own.is_refused &&
+    (other.decided_at ?? 0) >= (own.decided_at ?? 0)
+  );
+}
+
+function recordsOf({ node }: LocalPeer, gateway: PeerId): LiveRecord[] {
+  return node.registry.live(ENROLMENTS).filter(({ owner }) => owner === gateway);
 }
 
 function write(peer: LocalPeer, id: string, body: JsonObject): void {

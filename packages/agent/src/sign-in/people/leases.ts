@@ -5,6 +5,8 @@ import type { Millis } from "@arctic/core";
 export interface Renewal {
   /** Undefined if the lease has a fixed end. */
   readonly refreshToken: string | undefined;
+  /** When the person last signed in at this gateway. */
+  readonly signedInAt?: Millis | undefined;
   readonly renewedAt: Millis;
   readonly endsAt: Millis;
 }
@@ -43,6 +45,11 @@ export function isRenewed(renewal: Renewal | undefined): renewal is Renewal & { 
   return renewal?.refreshToken !== undefined && !isRefused(renewal);
 }
 
+/** Returns when the sign-in reaches its maximum age. That is infinite if there is none. */
+export function ageEndOf(renewal: Renewal | undefined, maxAgeSeconds = Infinity): Millis {
+  return (renewal?.signedInAt ?? Infinity) + maxAgeSeconds * 1000;
+}
+
 export function renewalIntervalMs(leaseSeconds: number): number {
   return Math.min(LONGEST_INTERVAL_MS, (leaseSeconds * 1000) / 4);
 }
@@ -63,15 +70,24 @@ export function planLeases(
   held: number,
   leaseSeconds: number,
   now: Millis,
+  maxAgeSeconds?: number,
 ): LeasePlan {
   const overdueAt = now - OVERDUE_INTERVALS * renewalIntervalMs(leaseSeconds);
   const endOf = ({ renewal, until = held }: LeaseHolder): number =>
     renewal === undefined
       ? until
-      : Math.floor(Math.min(renewal.endsAt / 1000, renewal.renewedAt / 1000 + leaseSeconds));
-  const hasToken = ({ renewal }: LeaseHolder): boolean => isRenewed(renewal);
-  const isCurrent = (one: LeaseHolder): boolean => hasToken(one) && (one.renewal?.renewedAt ?? 0) >= overdueAt;
-  const mayShare = (one: LeaseHolder): boolean => isCurrent(one) || (hasToken(one) && one.until === undefined);
+      : Math.floor(
+          Math.min(
+            renewal.endsAt / 1000,
+            renewal.renewedAt / 1000 + leaseSeconds,
+            ageEndOf(renewal, maxAgeSeconds) / 1000,
+          ),
+        );
+  // A sign-in near its maximum age would hold the common lease back.
+  const isExtended = ({ renewal }: LeaseHolder): boolean =>
+    isRenewed(renewal) && ageEndOf(renewal, maxAgeSeconds) > now + leaseSeconds * 1000;
+  const isCurrent = (one: LeaseHolder): boolean => isExtended(one) && (one.renewal?.renewedAt ?? 0) >= overdueAt;
+  const mayShare = (one: LeaseHolder): boolean => isCurrent(one) || (isExtended(one) && one.until === undefined);
 
   const current = holders.filter(isCurrent);
   // In an outage no lease is current. One last advance then gives people the rest of their leases, without rewriting each person.

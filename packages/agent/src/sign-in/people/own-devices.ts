@@ -1,5 +1,6 @@
 import type { PageDevice, PageFile, PageSession } from "@arctic/client/internal";
 import { issuedFileOf } from "@arctic/client/portable";
+import type { DeviceState } from "@arctic/client/schema";
 import { rfc3339FromMs } from "@arctic/core";
 import type { AnyDevice, Delegation, Person } from "@arctic/core/access";
 import { enrolledNameOf, isDeviceLabel } from "@arctic/core/internal";
@@ -34,17 +35,25 @@ export class OwnDevices {
     this.#person = person;
   }
 
-  describe(): Omit<PageSession, "csrf_token"> {
+  describe(states: readonly DeviceState[]): Omit<PageSession, "csrf_token"> {
     const { id, name, groups, peer_id, lease_ends_at, has_lease } = this.#person;
     const is_renewed = isRenewed(this.#directory.renewalOf(id));
+    const ageEndsAt = this.#directory.ageEndOf(id);
     const files = this.#entry.devices.length > 0 ? this.#files() : undefined;
     return {
       person: { id, name },
       groups,
       lease: { ends_at: lease_ends_at, is_active: has_lease, is_renewed },
+      sign_in_ends_at: Number.isFinite(ageEndsAt) ? rfc3339FromMs(ageEndsAt) : undefined,
       gateway: this.#peer.nameOf(peer_id),
       devices_per_person: this.#delegation.devices_per_person,
-      devices: files === undefined ? [] : this.#entry.devices.map((device) => this.#describe(device, files)),
+      devices:
+        files === undefined
+          ? []
+          : this.#entry.devices.map((device) => ({
+              ...this.#describe(device, files),
+              connection: connectionIn(states, enrolledNameOf(id, device.label)),
+            })),
       devices_elsewhere: this.#elsewhere(),
     };
   }
@@ -170,4 +179,11 @@ export class OwnDevices {
   #checkLease(): void {
     if (!this.#person.has_lease) throw new Refusal("lease_ended", "the person has no lease");
   }
+}
+
+function connectionIn(states: readonly DeviceState[], name: string): PageDevice["connection"] {
+  const state = states.find(({ device }) => device === name);
+  if (state === undefined || state.code === "unknown") return undefined;
+  const handshake_at = "handshake_at" in state.facts ? state.facts.handshake_at : undefined;
+  return { is_connected: state.code === "connected", handshake_at };
 }

@@ -84,8 +84,12 @@ export class Renewer {
     const lastAnswer = (id: string, renewal: Renewal): Renewal =>
       isRenewed(renewal) ? renewal : { ...renewal, renewedAt: this.#answeredAtById.get(id) ?? renewal.renewedAt };
     const triedAtMs = (id: string): number => this.#failedById.get(id)?.atMs ?? Number.MIN_SAFE_INTEGER;
+    const overruled = directory.overruled();
     const queue = [...renewable]
-      .filter(([id, renewal]) => isDue(id, lastAnswer(id, renewal), lease_seconds, now) && triedAtMs(id) <= retryFromMs)
+      .filter(
+        ([id, renewal]) =>
+          (overruled.has(id) || isDue(id, lastAnswer(id, renewal), lease_seconds, now)) && triedAtMs(id) <= retryFromMs,
+      )
       .map(([id]) => id)
       .sort((a, b) => triedAtMs(b) - triedAtMs(a));
     const endsAtMs = clock.elapsedMs() + ROUND_MS;

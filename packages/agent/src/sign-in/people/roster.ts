@@ -19,6 +19,9 @@ export interface Entry {
   readonly name: string;
   readonly groups: readonly string[];
   readonly until: number | undefined;
+  /** When the provider's answer last changed, in seconds, and whether it was a refusal. */
+  readonly decided_at?: number | undefined;
+  readonly is_refused?: boolean | undefined;
   readonly devices: readonly OwnDevice[];
 }
 
@@ -34,8 +37,8 @@ export interface Roster {
 
 /** A record has 8 kB, including its owner, version and signature. */
 const MAX_BODY_BYTES = 7_600;
-/** Each person has room for an `until`, so that the end of a lease always fits. */
-const LONGEST_UNTIL = 2 ** 37;
+/** Each person has room for the fields of a refusal, so that the end of a lease always fits. */
+export const LATEST_TIME = 2 ** 37;
 const RECORD_IDS = Array.from({ length: ENROLMENT_RECORDS }, (_, index) => String(index));
 
 /** @param issuer undefined if no person counts */
@@ -60,11 +63,13 @@ export function rosterFrom(records: readonly Pick<LiveRecord, "id" | "body">[], 
 }
 
 function entriesIn({ people, files }: PeopleBody): Entry[] {
-  return people.map(({ id, name, groups, until, devices }) => ({
+  return people.map(({ id, name, groups, until, decided_at, is_refused, devices }) => ({
     id,
     name,
     groups,
     until,
+    decided_at,
+    is_refused,
     devices: devices.map((device) => ({ ...device, file: files[device.file ?? -1] as JsonObject | undefined })),
   }));
 }
@@ -107,7 +112,7 @@ export function layOut(
 }
 
 function fits(entries: readonly Entry[], issuer: string): boolean {
-  const longest = entries.map((entry) => ({ ...entry, until: LONGEST_UNTIL }));
+  const longest = entries.map((entry) => ({ ...entry, until: LATEST_TIME, decided_at: LATEST_TIME, is_refused: true }));
   return Buffer.byteLength(JSON.stringify(bodyOf(longest, issuer))) <= MAX_BODY_BYTES;
 }
 
@@ -117,11 +122,13 @@ function bodyOf(entries: readonly Entry[], issuer: string): JsonObject {
   const files: JsonObject[] = [];
   const indexOfText = memoized((text: string) => files.push(JSON.parse(text)) - 1);
   const indexOf = memoized((file: JsonObject) => indexOfText(canonicalJson(file)));
-  const people = entries.map(({ id, name, groups, until, devices }) => ({
+  const people = entries.map(({ id, name, groups, until, decided_at, is_refused, devices }) => ({
     id,
     name,
     groups: [...groups],
     ...(until !== undefined && { until }),
+    ...(decided_at !== undefined && { decided_at }),
+    ...(is_refused && { is_refused }),
     devices: devices.map(({ file, ...device }) => ({ ...device, ...(file && { file: indexOf(file) }) })),
   }));
   return { issuer, people, files };

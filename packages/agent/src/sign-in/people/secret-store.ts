@@ -28,6 +28,7 @@ const MIGRATIONS: readonly Migration[] = [
       ) STRICT;
     `,
   },
+  { to: 2, sql: "ALTER TABLE renewal ADD signed_in_at INTEGER; UPDATE renewal SET signed_in_at = renewed_at" },
 ];
 const IF_LOST = "the client's secret must be set again, and people must sign in again before their leases end";
 
@@ -84,6 +85,7 @@ export class SecretStore {
     for (const row of database.prepare("SELECT * FROM renewal").all())
       this.#renewals.set(String(row.person), {
         refreshToken: (row.refresh_token as string | null) ?? undefined,
+        signedInAt: Number(row.signed_in_at),
         renewedAt: Number(row.renewed_at),
         endsAt: Number(row.ends_at),
       });
@@ -108,11 +110,12 @@ export class SecretStore {
     const rows = [...this.#unsaved].flatMap((person) => {
       const renewal = this.#renewals.get(person);
       if (renewal === undefined) return [];
-      return [[person, renewal.refreshToken ?? null, Math.floor(renewal.renewedAt), Math.floor(renewal.endsAt)]];
+      const { refreshToken = null, renewedAt, endsAt, signedInAt = renewedAt } = renewal;
+      return [[person, refreshToken, ...[renewedAt, endsAt, signedInAt].map(Math.floor)]];
     });
     if (rows.length > 0) {
       this.#putRenewals ??= this.#open().prepare(
-        "INSERT OR REPLACE INTO renewal SELECT value->>0, value->>1, value->>2, value->>3 FROM json_each(?)",
+        "INSERT OR REPLACE INTO renewal SELECT value->>0, value->>1, value->>2, value->>3, value->>4 FROM json_each(?)",
       );
       this.#putRenewals.run(JSON.stringify(rows));
     }

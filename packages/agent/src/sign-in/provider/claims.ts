@@ -15,6 +15,7 @@ export interface Identity {
   readonly groups: readonly string[];
   /** For the log: the values of the claims that decide about groups, and the names of all claims. */
   readonly received: string;
+  readonly claims: Claims;
 }
 
 const CLOCK_TOLERANCE_S = 300;
@@ -22,10 +23,10 @@ const MAX_NAME_LENGTH = 100;
 const MAX_RECEIVED_LENGTH = 2_000;
 
 /** Returns the scope, and the parameters without which the provider would issue no refresh token. */
-export function authorizationParameters({
-  issuer,
-  scopes,
-}: Pick<Delegation, "issuer" | "scopes">): Record<string, string> {
+export function authorizationParameters(
+  { issuer, scopes }: Pick<Delegation, "issuer" | "scopes">,
+  choosesAccount = false,
+): Record<string, string> {
   const host = URL.parse(issuer)?.hostname ?? "";
   const all = [...new Set(["openid", ...scopes])];
   // Google refuses the scope `offline_access`, and has a parameter instead.
@@ -33,11 +34,14 @@ export function authorizationParameters({
     return {
       scope: all.filter((one) => one !== "offline_access").join(" "),
       access_type: "offline",
-      prompt: "consent",
+      prompt: choosesAccount ? "select_account consent" : "consent",
     };
   // OpenID Connect Core section 11 requires the prompt. Entra ID does not, and would refuse it to people who may not consent.
-  const needsConsent = all.includes("offline_access") && !/^login\.microsoftonline\.(com|us)$/.test(host);
-  return { scope: all.join(" "), ...(needsConsent && { prompt: "consent" }) };
+  const isEntra = /^login\.microsoftonline\.(com|us)$/.test(host);
+  const prompts = all.includes("offline_access") && !isEntra ? ["consent"] : [];
+  // Few providers have a chooser of accounts, but all can show their login form.
+  if (choosesAccount) prompts.unshift(isEntra ? "select_account" : "login");
+  return { scope: all.join(" "), ...(prompts.length > 0 && { prompt: prompts.join(" ") }) };
 }
 
 /** Throws ProviderFailure if a token that the provider has just issued is expired or lies in the future. */
@@ -81,6 +85,7 @@ export function identityFrom(delegation: Pick<Delegation, "issuer" | "groups">, 
     name,
     groups: groupsForClaims(delegation, claims),
     received,
+    claims,
   };
 }
 

@@ -30,6 +30,8 @@ export interface Attempt {
   readonly nonce: string;
   readonly verifier: string;
   readonly redirectUri: string;
+  /** True if the provider should ask for the account, even if it has a session. */
+  readonly choosesAccount?: boolean;
 }
 
 export interface SignedIn {
@@ -128,11 +130,14 @@ export class OpenIdClient {
   }
 
   /** Returns the address at which the person signs in. */
-  async authorizationUrl(delegation: Delegation, { state, nonce, verifier, redirectUri }: Attempt): Promise<string> {
+  async authorizationUrl(
+    delegation: Delegation,
+    { state, nonce, verifier, redirectUri, choosesAccount }: Attempt,
+  ): Promise<string> {
     const code_challenge = await this.#library.calculatePKCECodeChallenge(verifier);
     const proof = { state, nonce, code_challenge, code_challenge_method: "S256", redirect_uri: redirectUri };
     return this.#translated(undefined, async () => {
-      const parameters = { ...authorizationParameters(delegation), ...proof };
+      const parameters = { ...authorizationParameters(delegation, choosesAccount), ...proof };
       return this.#library.buildAuthorizationUrl(this.#configuration, parameters).href;
     });
   }
@@ -199,12 +204,16 @@ export class OpenIdClient {
     }
   }
 
-  /** A MAC needs a client with a secret, and that client as the only audience (OpenID Connect Core sections 3.1.3.7 and 10.1). */
+  /** A MAC needs a secret as long as its hash, and the client as the only audience (OpenID Connect Core 3.1.3.7, 10.1 and 16.19). */
   async #verify(idToken: string, { aud }: Claims): Promise<void> {
     await this.#library.compactVerify(idToken, async (header, token) => {
       if (!header.alg.startsWith("HS")) return this.#keys(header, token);
-      if (this.#secret && [aud].flat().length === 1) return new TextEncoder().encode(this.#secret);
-      throw new Error(`${header.alg} needs a client secret and a single audience`);
+      const key = new TextEncoder().encode(this.#secret);
+      const leastBytes = Number(header.alg.slice(2)) / 8;
+      if (key.length >= leastBytes && [aud].flat().length === 1) return key;
+      throw new Error(
+        `${header.alg} needs a client secret of at least ${leastBytes} characters, and a single audience`,
+      );
     });
   }
 

@@ -1,13 +1,17 @@
+import type { SignInTest } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault, faultKey, faultText } from "@arctic/core/faults";
 import type { TlsIdentity } from "@arctic/dataplane";
 import type { StaticFiles } from "../../api/http/static-files.ts";
 import { type Log, messageOf } from "../../host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { SignInState } from "../control.ts";
+import type { DelegatedControl, SignInState } from "../control.ts";
 import { Listener, type ListenerSettings } from "../page/listener.ts";
+import type { PageParts } from "../page/page.ts";
 import { Page } from "../page/page.ts";
 import { Sessions } from "../page/sessions.ts";
+import { Trials } from "../page/trials.ts";
 import { Directory } from "../people/directory.ts";
 import { Renewer } from "../people/renewer.ts";
 import type { SecretStore } from "../people/secret-store.ts";
@@ -18,6 +22,7 @@ export interface ServiceParts {
   readonly tls: TlsIdentity;
   /** The files of the page. */
   readonly files: Pick<StaticFiles, "at">;
+  readonly statesOf: PageParts["statesOf"];
   readonly store: SecretStore;
   readonly log: Log;
   readonly onFaultsChange: () => void;
@@ -27,13 +32,14 @@ export interface ServiceParts {
 const DRAIN_MS = 2_000;
 
 /** The page and the renewals for one client of one provider. It runs from its construction until it is stopped. */
-export class DelegatedService {
+export class DelegatedService implements DelegatedControl {
   /** The current terms. They have the same issuer and client as at the start. */
   delegation: Delegation;
   readonly #peer: LocalPeer;
   readonly #parts: ServiceParts;
   readonly #provider: Provider;
   readonly #directory: Directory;
+  readonly #trials: Trials;
   readonly #renewer: Renewer;
   readonly #listener: Listener;
   #round: Promise<void>;
@@ -43,7 +49,7 @@ export class DelegatedService {
   #isOpen = true;
 
   constructor(peer: LocalPeer, first: Delegation, parts: ServiceParts) {
-    const { settings, tls, files, store, log } = parts;
+    const { settings, tls, files, statesOf, store, log } = parts;
     const { clock } = peer;
     this.delegation = first;
     this.#peer = peer;
@@ -54,7 +60,21 @@ export class DelegatedService {
     const directory = new Directory({ peer, store, log, delegation, hasSession: (id) => sessions.isRecent(id) });
     const isBehindProxy = settings.isSignInBehindProxy === true;
     const isOpen = (): boolean => this.#isOpen;
-    const page = new Page({ peer, log, directory, provider, sessions, files, isBehindProxy, delegation, isOpen });
+    const trials = new Trials(peer, provider, delegation);
+    const page = new Page({
+      peer,
+      trials,
+      statesOf,
+      log,
+      directory,
+      provider,
+      sessions,
+      files,
+      isBehindProxy,
+      delegation,
+      isOpen,
+    });
+    this.#trials = trials;
     this.#provider = provider;
     this.#directory = directory;
     this.#renewer = new Renewer({ directory, provider, delegation, clock, log });
@@ -77,6 +97,18 @@ export class DelegatedService {
   update(delegation: Delegation): void {
     this.delegation = delegation;
     this.#directory.publish();
+  }
+
+  createTest(): SignInTest {
+    return this.#trials.create();
+  }
+
+  findTest(id: string): SignInTest | undefined {
+    return this.#trials.find(id);
+  }
+
+  adopt(from: PeerId): number {
+    return this.#directory.adopt(from);
   }
 
   secretChanged(): void {

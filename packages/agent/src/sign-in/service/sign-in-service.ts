@@ -3,7 +3,7 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
 import { messageOf } from "../../host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
-import type { IssuerCheck, ProviderClient, SignInControl, SignInState } from "../control.ts";
+import type { DelegatedControl, IssuerCheck, ProviderClient, SignInControl, SignInState } from "../control.ts";
 import { withdrawEverybody } from "../people/directory.ts";
 import { SecretStore } from "../people/secret-store.ts";
 import { checkIssuer } from "../provider/provider.ts";
@@ -60,9 +60,14 @@ export class SignInService implements SignInControl {
 
   setSecret({ secret, ...client }: ProviderClient & { readonly secret: string | undefined }): void {
     // Apply a delegation that has just ended first, because that erases the old client's secret.
-    if (this.#peer !== undefined && this.#isSynced && !this.#isStopped) this.#follow(this.#peer);
+    this.#catchUp();
     this.#parts.store.setSecret(client, secret || undefined);
     if (this.#running !== undefined && isSameClient(this.#running.delegation, client)) this.#running.secretChanged();
+  }
+
+  delegated(): DelegatedControl | undefined {
+    this.#catchUp();
+    return this.#running;
   }
 
   checkIssuer(issuer: string): Promise<IssuerCheck> {
@@ -74,6 +79,10 @@ export class SignInService implements SignInControl {
     const has_secret = delegation !== undefined && this.#parts.store.secretOf(delegation) !== undefined;
     const { port, provider = "unknown" } = this.#running?.state ?? {};
     return { is_delegated: delegation !== undefined, port, has_secret, provider, faults: this.faults };
+  }
+
+  #catchUp(): void {
+    if (this.#peer !== undefined && this.#isSynced && !this.#isStopped) this.#follow(this.#peer);
   }
 
   #schedule(peer: LocalPeer, delayMs: number): void {

@@ -158,7 +158,7 @@ describe("a sign-in", () => {
       person: { id: idOf("alice"), name: "alice@example.com" },
       groups: ["staff", "admins"],
       lease: { is_active: true, is_renewed: true },
-      devices: [{ label: "laptop", file_state: "current" }],
+      devices: [{ label: "laptop", file_state: "current", connection: { is_connected: false } }],
     });
     await until("the plan has the device", () => JSON.stringify(dataplane.plan).includes(file.public_key));
     await until("the other peer has the device", async () => (await personOf("alice"))?.devices[0] === file.name);

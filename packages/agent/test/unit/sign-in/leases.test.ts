@@ -80,3 +80,14 @@ describe("a published lease", () => {
     expect(planLeases([current], held, 60, START)).toEqual({ common: START / 1000 + 60, untilById: new Map() });
   });
 });
+
+it("ends a lease at its sign-in's maximum age, without shortening the common lease", () => {
+  const now = 10_000_000;
+  const holder = (id: string, signedInAt: number) => ({
+    id,
+    until: undefined,
+    renewal: { refreshToken: "token", signedInAt, renewedAt: now, endsAt: now + 100_000 },
+  });
+  const plan = planLeases([holder("old", now - 990_000), holder("new", now)], 0, 100, now, 1_000);
+  expect(plan).toEqual({ common: 10_100, untilById: new Map([["old", 10_010]]) });
+});

@@ -5,6 +5,7 @@ import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
+import { withPeopleSelected } from "../../sign-in/pick-person.ts";
 
 export default class AccessAllow extends PolicyCommand {
   static override summary = "Allow connections from some networks to others.";
@@ -26,12 +27,15 @@ export default class AccessAllow extends PolicyCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(AccessAllow);
-    const given = { from: [], to: [], ...ruleFieldsFrom(flags) };
+    const given = { from: [], to: [], ...ruleFieldsFrom(await withPeopleSelected(flags, () => this.connect(flags))) };
     const { client } = await this.connect(flags);
     const input = await withShortNames(client, given);
     const rules = await client.allRules();
     const same = rules.find((one) => ruleText(one) === ruleText(input) && one.name === (flags.name ?? one.name));
-    const name = flags.name ?? same?.name ?? freeName(nameFrom(`${input.from[0]}-to-${input.to[0]}`), rules);
+    const name =
+      flags.name ??
+      same?.name ??
+      freeName(nameFrom(`${input.from[0]}-to-${input.to[0]}`.replaceAll(/-[0-9a-f]{24}\.person/g, "")), rules);
     const other = rules.find((one) => one.name === name && one !== same);
     if (other !== undefined)
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the rule ${name} exists already: ${ruleText(other)}.`, {

@@ -8,6 +8,7 @@ import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
+import { withPeopleSelected } from "../../sign-in/pick-person.ts";
 
 export default class AccessUpdate extends PolicyCommand {
   static override summary = "Change a rule.";
@@ -19,7 +20,7 @@ export default class AccessUpdate extends PolicyCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(AccessUpdate);
-    const fields = ruleFieldsFrom(flags);
+    const fields = ruleFieldsFrom(await withPeopleSelected(flags, () => this.connect(flags)));
     if (Object.keys(fields).length === 0)
       throw usageFailure(
         "there is nothing to change.",

@@ -19,6 +19,7 @@ import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
 import type { Session } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
+import { handOverPeople } from "../../sign-in/hand-over.ts";
 import { invite, joinInstructions } from "../../ticket/invite.ts";
 import type { Succession } from "../../ticket/succession.ts";
 import {
@@ -89,11 +90,17 @@ export default class PeersReplace extends PolicyCommand {
     const heir = given === undefined ? "a new host" : `${given.name} (${given.id})`;
     const revocation = isMember ? " This revokes it permanently." : "";
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
-    if ((await warnOfLostFiles(client, legacy.id as Peer["id"])) && isMember)
+    if ((await warnOfLostFiles(client, legacy.id as Peer["id"], true)) && isMember)
       say("To keep those files working, restore the host's backup instead: arctic-agent restore FILE");
     const question = oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`);
     const foreseen = replacementPlan(legacy, given?.id ?? FUTURE_PEER, before).steps;
-    if (!(await this.mayChange(client, changesOf(foreseen), flags, { question }))) return;
+    // The heir copies the enrolled devices first, so the change of the delegation locks nobody out.
+    if (
+      !(await this.mayChange(client, changesOf(foreseen.filter(({ type }) => type !== "delegation")), flags, {
+        question,
+      }))
+    )
+      return;
     await this.watchDeviceFiles(client);
     let isRevoked = !isMember;
     const revoke = async (): Promise<void> => {
@@ -103,9 +110,13 @@ export default class PeersReplace extends PolicyCommand {
       say(oneLine(`Revoked ${name} (${legacy.id}).`));
     };
     // The revocation makes the old host's backup useless, so it waits unless the new host needs the seat.
-    if (given === undefined && (await isFull(client))) await revoke();
+    if (given === undefined && (await isFull(client))) {
+      if (!isRevoked) await handOverPeople(client, legacy.id as Peer["id"]);
+      await revoke();
+    }
     const newId = given?.id ?? (await newHost(session, legacy.id));
     const again = `arctic peers replace ${legacy.id} --with ${newId}`;
+    if (!isRevoked) await handOverPeople(client, legacy.id as Peer["id"], newId);
     const joined = await readConfiguration(client);
     const { steps, notes } = replacementPlan(legacy, newId, joined);
     for (const note of notes) say(oneLine(`  !  ${note}`));

@@ -160,5 +160,5 @@ async function sayNextSteps(
     say(
       `No rule allows the group ${unused.group} anything yet. To add one: arctic access allow --from ${unused.group} --to NETWORK`,
     );
-  say(`Check the gateways with arctic sign-in show. Then send people to ${gateways[0]?.url}`);
+  say(`Try it with arctic sign-in test. Then send people to ${gateways[0]?.url}`);
 }

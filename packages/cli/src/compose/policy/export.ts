@@ -174,7 +174,11 @@ function exportedSignIn(
   });
   return gateways.length === 0
     ? undefined
-    : { ...valueOfDelegation(delegation as DelegationInput, undefined), gateways };
+    : {
+        ...valueOfDelegation(delegation as DelegationInput, undefined),
+        max_age_seconds: delegation.max_age_seconds ?? 0,
+        gateways,
+      };
 }
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -2,7 +2,7 @@
 
 import type { Device, RevokedKey } from "@arctic/client";
 import type { Access } from "@arctic/core/access";
-import { isEnrolledName } from "@arctic/core/internal";
+import { isOfPerson } from "@arctic/core/internal";
 import { narrowedRuleText, revocationText, selectsAny, skippedDeviceText, withoutAbsentDevices } from "@arctic/planner";
 import type { ComposeDevice, ComposeRule } from "./schema.ts";
 
@@ -55,7 +55,7 @@ export function allowedDevices(
  * @param absent the devices that the plan leaves out
  */
 export function ruleNarrower(after: Access, absent: Access, delegatedGroups: readonly string[] = []) {
-  const isOfPeople = (selector: string) => delegatedGroups.includes(selector) || isEnrolledName(selector);
+  const isOfPeople = (selector: string) => delegatedGroups.includes(selector) || isOfPerson(selector);
   return (given: ComposeRule): { readonly rule: ComposeRule | undefined; readonly reason?: string } => {
     const rule = withoutAbsentDevices(given, after, (selector) => selectsAny(absent, selector) || isOfPeople(selector));
     if (rule === given) return { rule };

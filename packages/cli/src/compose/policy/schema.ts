@@ -192,7 +192,10 @@ export function listsIn(file: AccessSections, idOf: (peer: string) => string | u
     failovers: file.failovers?.map(({ name, peers }) => ({ name, peer_ids: peers.map(id) })),
     devices: file.devices?.map((device) => ({ ...device, peer_id: id(device.peer) })),
     suspensions: file.suspended?.map((name) => ({ name })),
-    delegation: file.sign_in && valueOfDelegation({ ...file.sign_in, gateways }, undefined),
+    delegation: file.sign_in && {
+      ...valueOfDelegation({ ...file.sign_in, gateways }, undefined),
+      max_age_seconds: file.sign_in.max_age_seconds,
+    },
     blocks: file.blocks?.map(({ person, description }) => ({ name: person, description })),
     clusterDomain: { domain: file.cluster_domain ?? DEFAULT_CLUSTER_DOMAIN },
     servers: file.names,

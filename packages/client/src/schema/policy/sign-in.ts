@@ -12,6 +12,7 @@ export const DELEGATION_DEFAULTS = {
   scopes: ["openid", "profile", "email"],
   devices_per_person: 3,
   lease_seconds: 12 * 3600,
+  max_age_seconds: 30 * 86_400,
 } as const;
 
 /** Accepts a URL as it is written, because an issuer is compared letter by letter. */
@@ -67,7 +68,7 @@ const mappingSchema = z
   })
   .refine(({ claim, value }) => (claim === undefined) === (value === undefined), "needs both claim and value, or none");
 
-const { leaseSeconds } = DELEGATION_LIMITS;
+const { leaseSeconds, maxAgeSeconds } = DELEGATION_LIMITS;
 
 export const delegationInputSchema = z.strictObject({
   /** The OpenID Connect issuer, exactly as its tokens name it. */
@@ -86,6 +87,10 @@ export const delegationInputSchema = z.strictObject({
   devices_per_person: integer(1, DELEGATION_LIMITS.devicesPerPerson).optional(),
   /** Default: 12 hours. */
   lease_seconds: integer(leaseSeconds.least, leaseSeconds.most).optional(),
+  /** People must sign in again after this time. 0 means never. Default: the present value, or 30 days in a new delegation. */
+  max_age_seconds: integer(0, maxAgeSeconds.most)
+    .refine((seconds) => seconds === 0 || seconds >= maxAgeSeconds.least, `is less than ${maxAgeSeconds.least}`)
+    .optional(),
   /** The addresses of enrolled devices. Default: the delegation's present range, or else the device range. */
   range: cidr.refine((text) => !text.includes(":"), "is not an IPv4 network").optional(),
 });
@@ -101,6 +106,7 @@ export function valueOfDelegation(input: DelegationInput, defaultRange: string |
     groups: input.groups,
     devices_per_person: input.devices_per_person ?? DELEGATION_DEFAULTS.devices_per_person,
     lease_seconds: input.lease_seconds ?? DELEGATION_DEFAULTS.lease_seconds,
+    ...(input.max_age_seconds ? { max_age_seconds: input.max_age_seconds } : {}),
     range: input.range ?? defaultRange ?? "",
   };
 }
@@ -113,6 +119,7 @@ const delegationSchema = z.object({
   groups: z.array(z.object({ group: z.string(), claim: z.string().optional(), value: z.string().optional() })),
   devices_per_person: z.int(),
   lease_seconds: z.int(),
+  max_age_seconds: z.int().optional(),
   range: z.string(),
   changed_at: changed.changed_at,
   changed_by: changed.changed_by,
@@ -136,6 +143,8 @@ const personSchema = z.object({
   id: z.string(),
   /** From the provider, for display only. Empty for a blocked person whom no gateway knows. */
   name: z.string(),
+  /** What a rule writes to select the person's devices. */
+  selector: z.string().optional(),
   /** One for each gateway at which the person has signed in. */
   leases: z.array(z.object({ peer_id: peerId, groups: z.array(z.string()), ends_at: instant, is_active: z.boolean() })),
   /** The names of the person's devices. Those of a blocked person are locked out. */
@@ -168,6 +177,25 @@ const signInGatewaySchema = z.object({
   faults: changed.faults,
 });
 export type SignInGateway = z.infer<typeof signInGatewaySchema>;
+
+const signInCheckSchema = z.object({
+  name: z.string(),
+  text: z.string(),
+  /** Present if the check has failed. */
+  remedy: z.string().optional(),
+});
+export type SignInCheck = z.infer<typeof signInCheckSchema>;
+
+const signInTestSchema = z.object({
+  id: z.string(),
+  /** The address at which the tester signs in, within ten minutes. */
+  url: z.string(),
+  is_finished: z.boolean(),
+  /** What the provider has said about the tester. */
+  claims: z.record(z.string(), z.unknown()).optional(),
+  checks: z.array(signInCheckSchema),
+});
+export type SignInTest = z.infer<typeof signInTestSchema>;
 
 const blockWrite = {
   ...write,
@@ -233,6 +261,34 @@ export const signInOperations = {
       /** Absent for a public client. */
       client_secret: z.string().min(1, "is empty").max(1024).optional(),
     }),
+  },
+  createSignInTest: {
+    ...write,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/sign-in/gateway/tests",
+    effect: "read",
+    summary: "Prepares a trial sign-in at the answering gateway, which enrols nothing",
+    reply: signInTestSchema,
+  },
+  getSignInTest: {
+    ...read,
+    access: write.access,
+    isAboutItself: true,
+    path: "/v1/sign-in/gateway/tests/{id}",
+    params: z.strictObject({ id: z.string().max(64) }),
+    summary: "The results of a trial sign-in",
+    reply: signInTestSchema,
+  },
+  adoptPeople: {
+    ...write,
+    isAboutItself: true,
+    method: "POST",
+    path: "/v1/sign-in/gateway/adoptions",
+    summary:
+      "Makes the answering gateway copy the people and devices of another delegated gateway, before that one is removed",
+    body: z.strictObject({ peer_id: peerId }),
+    reply: z.object({ device_count: z.int() }),
   },
   listPeople: {
     ...read,

@@ -3,7 +3,7 @@ import { parseCidr } from "../../encoding/cidr.ts";
 import { and, integer, listOf, matching, object, optional, text } from "../../encoding/shape.ts";
 import { idOf } from "../../identity/fields.ts";
 import type { PeerId } from "../../identity/id.ts";
-import { exactly, type FieldTable, restricting, valueShapeOf } from "../fields/table.ts";
+import { descriptive, exactly, type FieldTable, restricting, valueShapeOf } from "../fields/table.ts";
 
 /** A gateway that may enrol devices. */
 export interface EnrollingGateway {
@@ -33,6 +33,8 @@ export interface Delegation {
   readonly devices_per_person: number;
   /** How long a lease lasts after a sign-in or a renewal. */
   readonly lease_seconds: number;
+  /** How long after a sign-in its renewals end. The enrolling gateways enforce it. */
+  readonly max_age_seconds?: number | undefined;
   /** The IPv4 network that contains the addresses of all enrolled devices. */
   readonly range: string;
 }
@@ -48,6 +50,7 @@ export const DELEGATION_LIMITS = {
   text: 256,
   devicesPerPerson: 16,
   leaseSeconds: { least: 20, most: 90 * 86_400 },
+  maxAgeSeconds: { least: 20, most: 3650 * 86_400 },
 } as const;
 
 const shortText = text(1, DELEGATION_LIMITS.text);
@@ -60,7 +63,7 @@ const mapping = and(
   "a claim needs a value, and a value needs a claim",
 );
 const range = matching((given) => parseCidr(given)?.family === 4 && !given.endsWith("/0"), "not an IPv4 network");
-const { leaseSeconds } = DELEGATION_LIMITS;
+const { leaseSeconds, maxAgeSeconds } = DELEGATION_LIMITS;
 
 /** The fields that an operator sets on the delegation. */
 export const DELEGATION_FIELDS: FieldTable<Delegation> = {
@@ -71,6 +74,7 @@ export const DELEGATION_FIELDS: FieldTable<Delegation> = {
   groups: restricting(listOf(mapping, DELEGATION_LIMITS.groups, 1)),
   devices_per_person: restricting(integer(1, DELEGATION_LIMITS.devicesPerPerson)),
   lease_seconds: restricting(integer(leaseSeconds.least, leaseSeconds.most)),
+  max_age_seconds: descriptive(optional(integer(maxAgeSeconds.least, maxAgeSeconds.most))),
   range: restricting(range),
 };
 

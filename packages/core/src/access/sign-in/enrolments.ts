@@ -9,7 +9,7 @@ import { type LiveRecord, versionAt } from "../../registry/record.ts";
 import { type Delegation, delegatedGroups, SIGNING_IN_GROUP } from "./delegation.ts";
 import { COMMON_LEASE_ID, commonLeaseShape, enrolledNameOf, type PeopleBody, peopleShape } from "./records.ts";
 
-/** A person, as one gateway knows them. A person who has signed in at two gateways has a lease at each. */
+/** A person, as one gateway knows them. The lease and the groups are the same at all gateways. */
 export interface Person {
   readonly id: string;
   /** The provider's name for the person, for display only. */
@@ -50,6 +50,8 @@ export interface Enrolments {
   readonly people: readonly Person[];
   /** The oldest first. A blocked person has no devices. */
   readonly devices: readonly EnrolledDevice[];
+  /** The ends of all gateways' leases. The result may change at each. */
+  readonly ends: readonly Millis[];
   /** The content of the file that each device was given, by public key. It is not validated. */
   readonly fileByKey: ReadonlyMap<string, object>;
 }
@@ -72,25 +74,29 @@ export function enrolmentsFrom(
   const range = parseCidr(delegation.range) as Cidr;
   const people: Person[] = [];
   const candidates: Candidate[] = [];
-  for (const peer_id of new Set(delegation.gateways.map((gateway) => gateway.peer_id))) {
+  const known = [...new Set(delegation.gateways.map(({ peer_id }) => peer_id))].flatMap((peer_id) => {
     const own = (byOwner.get(peer_id) ?? []).sort((a, b) => (a.id < b.id ? -1 : 1));
-    for (const { entry, files, endsAt } of entriesIn(own, delegation)) {
-      const person: Person = {
-        id: entry.id,
-        // People may choose their names, and terminals display them inside sentences.
-        name: entry.name.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, " "),
-        peer_id,
-        groups: delegatedGroups(delegation).filter((one) => one !== SIGNING_IN_GROUP && entry.groups.includes(one)),
-        lease_ends_at: rfc3339FromMs(endsAt),
-        has_lease: endsAt > now,
-        is_blocked: restrictions.isBlocked(entry.id),
-      };
-      people.push(person);
-      for (const device of person.is_blocked ? [] : entry.devices) {
-        const address = parseAddress(device.address);
-        if (address === undefined || !isInCidr(range, address) || restrictions.isKeyTaken(device.public_key)) continue;
-        candidates.push({ device: deviceFrom(device, person), file: files[device.file ?? -1] });
-      }
+    return [...entriesIn(own, delegation)].map((one) => ({ ...one, peer_id }));
+  });
+  const answersById = groupBy(known, ({ entry }) => entry.id);
+  const allowed = delegatedGroups(delegation).filter((group) => group !== SIGNING_IN_GROUP);
+  for (const { entry, files, peer_id } of known) {
+    const { endsAt, groups } = leaseFrom(answersById.get(entry.id) ?? [], now);
+    const person: Person = {
+      id: entry.id,
+      // People may choose their names, and terminals display them inside sentences.
+      name: entry.name.replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, " "),
+      peer_id,
+      groups: allowed.filter((group) => groups.includes(group)),
+      lease_ends_at: rfc3339FromMs(endsAt),
+      has_lease: endsAt > now,
+      is_blocked: restrictions.isBlocked(entry.id),
+    };
+    people.push(person);
+    for (const device of person.is_blocked ? [] : entry.devices) {
+      const address = parseAddress(device.address);
+      if (address === undefined || !isInCidr(range, address) || restrictions.isKeyTaken(device.public_key)) continue;
+      candidates.push({ device: deviceFrom(device, person), file: files[device.file ?? -1] });
     }
   }
   const admitted = withinLimits(candidates, delegation.devices_per_person);
@@ -98,7 +104,32 @@ export function enrolmentsFrom(
     const { public_key, address, changed_at } = device;
     return isJsonObject(file) ? [[public_key, { ...file, public_key, address, changed_at }] as const] : [];
   });
-  return { people, devices: admitted.map(({ device }) => device), fileByKey: new Map(files) };
+  return {
+    people,
+    ends: known.map(({ endsAt }) => endsAt),
+    devices: admitted.map(({ device }) => device),
+    fileByKey: new Map(files),
+  };
+}
+
+interface Answer {
+  readonly entry: PeopleBody["people"][number];
+  readonly endsAt: Millis;
+}
+
+/**
+ * Joins what the provider has told each gateway about one person. A refusal ends the leases from earlier answers, even at a
+ * gateway that is down. The longest of the other leases counts, with the groups of the latest answer.
+ */
+function leaseFrom(answers: readonly Answer[], now: Millis): { endsAt: Millis; groups: readonly string[] } {
+  const latestFirst = [...answers].sort(
+    ({ entry: a }, { entry: b }) =>
+      (b.decided_at ?? 0) - (a.decided_at ?? 0) || Number(b.is_refused ?? 0) - Number(a.is_refused ?? 0),
+  );
+  const refusal = latestFirst.findIndex(({ entry }) => entry.is_refused);
+  const valid = refusal < 0 ? latestFirst : latestFirst.slice(0, refusal + 1);
+  const deciding = valid.find(({ endsAt }) => endsAt > now) ?? valid[0];
+  return { endsAt: Math.max(...valid.map(({ endsAt }) => endsAt)), groups: deciding?.entry.groups ?? [] };
 }
 
 /** Yields each person in one gateway's records once, with the end of the lease. */

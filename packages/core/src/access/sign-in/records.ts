@@ -4,9 +4,20 @@
  */
 import { nobleCrypto } from "../../crypto/noble-crypto.ts";
 import { parseAddress } from "../../encoding/cidr.ts";
-import { document, integer, listOf, matching, object, optional, type Shaped, text } from "../../encoding/shape.ts";
+import {
+  boolean,
+  document,
+  integer,
+  listOf,
+  matching,
+  object,
+  optional,
+  type Shaped,
+  text,
+} from "../../encoding/shape.ts";
 import { utf8FromText } from "../../encoding/utf8.ts";
 import { key32 } from "../../identity/fields.ts";
+import { nameLike } from "../readers.ts";
 import { DELEGATION_LIMITS } from "./delegation.ts";
 
 /** The kind of the records. Their ids are {@link COMMON_LEASE_ID} and the numbers below {@link ENROLMENT_RECORDS}. */
@@ -64,6 +75,10 @@ const personShape = object({
   groups: listOf(text(1, 63), DELEGATION_LIMITS.groups),
   /** The end of the person's lease. If absent, the common lease applies. */
   until: optional(seconds),
+  /** When the provider's answer last changed. It orders the answers that different gateways got. */
+  decided_at: optional(seconds),
+  /** Present if that answer was a refusal. */
+  is_refused: optional(boolean),
   devices: listOf(deviceShape, DELEGATION_LIMITS.devicesPerPerson),
 });
 
@@ -82,4 +97,20 @@ export type PeopleBody = Shaped<typeof peopleShape>;
 /** Whether the name has the form that {@link enrolledNameOf} returns. */
 export function isEnrolledName(name: string): boolean {
   return /-[0-9a-f]{8}\.people$/.test(name);
+}
+
+/** Returns what a rule writes to select all devices of a person. Only the id counts, because people may choose their names. */
+export function personSelector({ id, name }: { readonly id: string; readonly name: string }): string {
+  const label = nameLike(name.replace(/@.*/, ""))?.slice(0, 30);
+  return `${label ? `${label}-` : ""}${id}.person`;
+}
+
+/** Returns the id in a selector from {@link personSelector}. */
+export function personNamedBy(selector: string): string | undefined {
+  return /(?:^|-)([0-9a-f]{24})\.person$/.exec(selector)?.[1];
+}
+
+/** Whether the selector names a person or an enrolled device. */
+export function isOfPerson(selector: string): boolean {
+  return isEnrolledName(selector) || personNamedBy(selector) !== undefined;
 }
