@@ -8,6 +8,7 @@ import type { Host } from "./host.ts";
 import { testBadHosts, testBadJoins } from "./host-faults.ts";
 import { followInstallDocument } from "./install-document.ts";
 import { packetsInCleartext, watchForCleartext } from "./network.ts";
+import { expectRulesetsAccepted } from "./rulesets.ts";
 import { echoed, openLongConnection, startLeakProbe } from "./site.ts";
 import { expectSame, snapshotOf } from "./snapshot.ts";
 import { testTunnel } from "./tunnel-test.ts";
@@ -44,6 +45,7 @@ export async function testPackage(
   const before = await both(snapshotOf);
 
   await both((host) => host.put(previous));
+  await checks.check("their nft accepts the rules that a container leaves out", expectRulesetsAccepted);
   await checks.check("the commands of docs/install.md make a cluster of two fresh hosts", async () => {
     await followInstallDocument({ "site-a": a, "site-b": b });
     await both(expectServices);

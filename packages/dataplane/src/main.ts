@@ -9,7 +9,6 @@ import type { Observation } from "./contract/plan.ts";
 import { connectDataplane } from "./control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./control/control-server.ts";
 import { type Dataplane, type DataplaneOptions, startDataplane } from "./dataplane.ts";
-import { allowsHeaderWrites } from "./gateway/allowed-rules.ts";
 import { checkHost, hostTracer, inspectHost } from "./inspection.ts";
 import { kernelAccess } from "./kernel-access.ts";
 import { createBatchedLog, createLog, type Log, messageOf, RecentLines } from "./linux/log.ts";
@@ -192,7 +191,6 @@ function withPacketLog(options: DataplaneOptions): DataplaneOptions {
 }
 
 function withErrorResender(options: DataplaneOptions): DataplaneOptions {
-  if (allowsHeaderWrites(options.host)) return options;
   return { ...options, host: { ...options.host, errorLogGroup: startErrorResender() } };
 }
 

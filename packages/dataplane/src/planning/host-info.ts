@@ -31,7 +31,7 @@ export interface HostConfig {
   readonly denialLogGroup?: number | undefined;
   /** Like `denialLogGroup`, for the packets that the host's namespace denies. */
   readonly hostDenialLogGroup?: number | undefined;
-  /** The group to which nftables logs ICMP errors, if the data plane replaces their source in place of the kernel. */
+  /** The group to which nftables logs the ICMP errors whose source the data plane replaces in place of the kernel. */
   readonly errorLogGroup?: number | undefined;
   /** The table for the routes that match every source. A routing daemon can import only a table with a small number. */
   readonly routeTable?: number | undefined;

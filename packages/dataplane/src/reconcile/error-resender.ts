@@ -1,5 +1,6 @@
 /**
- * Does the work of the step `error_sources` if the kernel lets no rule write a header. nftables logs each ICMP error
+ * Does the work of the step `error_sources` for untracked flows, and if the kernel lets no rule write a header.
+ * nftables logs each ICMP error
  * whose source it would have replaced, and this process sends the error again from the failed packet's destination.
  */
 

@@ -229,8 +229,10 @@ export class Resolver {
     const outcomeOf = (server: string) => this.#probes.outcomeOf({ server, canary });
     const isOther = (server: string) => !served.includes(server) && server !== RESOLVER_ADDRESS;
     const listed = host.dnsUpstreams?.length ? host.dnsUpstreams : readHostResolvers();
+    // The list may change before its first probe is answered.
+    const former = remembered.length > 0 ? remembered : this.#upstreams;
     // Without a name server, the C library asks the host itself.
-    const lists = [listed, remembered, listed.length === 0 ? ["127.0.0.1"] : []].map((list) => list.filter(isOther));
+    const lists = [listed, former, listed.length === 0 ? ["127.0.0.1"] : []].map((list) => list.filter(isOther));
     const usable = lists.map((list) => list.filter((server) => outcomeOf(server) !== "forwards"));
     const chosen = usable.find(({ length }) => length > 0) ?? [];
     this.#loopingUpstream = chosen.length === 0 ? (listed[0] ?? "127.0.0.1") : undefined;

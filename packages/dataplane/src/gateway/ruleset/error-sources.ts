@@ -20,7 +20,7 @@ export interface ErrorSourceInput {
   readonly captures: Captures;
   /** Present if the host has devices. `ownAddress` is an IPv4 address of the host in its networks. */
   readonly devices: { readonly ownAddress: IpAddress | undefined } | undefined;
-  /** Present if reconcile/error-resender.ts replaces the sources. */
+  /** The group from which reconcile/error-resender.ts gets the errors that no rule has corrected. */
   readonly logGroup: number | undefined;
 }
 
@@ -32,8 +32,8 @@ const IS_UNDELIVERABLE = {
   6: "icmpv6 type { destination-unreachable, packet-too-big, parameter-problem }",
 } as const;
 
-/** The destination address in the IP header that follows the eight bytes of an error's header. */
-const QUOTED_DESTINATION = { 4: "@th,192,32", 6: "@th,256,128" } as const;
+/** An error travels against the packet that it quotes. nft 1.1 refuses to copy an address from the quoted header itself. */
+const QUOTED_DIRECTION = { reply: "original", original: "reply" } as const;
 
 /** Builds the chains. They run after NAT, so the quoted packet has the addresses that its sender used. Pure. */
 export function errorSourceChains({ captures, devices, logGroup }: ErrorSourceInput): Chain[] {
@@ -64,11 +64,16 @@ export function errorSourceChains({ captures, devices, logGroup }: ErrorSourceIn
     },
     {
       name: "from_destination",
-      // A logged error also passes, so that machines without a filter get errors while the data plane is stopped.
-      rules:
-        logGroup === undefined
-          ? FAMILIES.map((family) => `${FAMILY[family].ip} saddr set ${QUOTED_DESTINATION[family]}`)
-          : [`limit rate ${MOST_LOGGED} log group ${logGroup} queue-threshold 1`],
+      rules: [
+        ...FAMILIES.flatMap((family) => {
+          const { ip } = FAMILY[family];
+          return Object.entries(QUOTED_DIRECTION).map(
+            ([own, quoted]) => `ct direction ${own} ${ip} saddr set ct ${quoted} ${ip} daddr return`,
+          );
+        }),
+        // A logged error also passes, so that machines without a filter get errors while the data plane is stopped.
+        ...(logGroup === undefined ? [] : [`limit rate ${MOST_LOGGED} log group ${logGroup} queue-threshold 1`]),
+      ],
     },
   ];
 }
