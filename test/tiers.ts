@@ -21,11 +21,11 @@ const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 const MANY_NODES = "packages/host/test/integration/presence.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
 
-/** The CLI's tests that start from a cluster of several hosts. */
+/** The CLI's tests that start from a cluster of several hosts, and do not depend on the answering peer. */
 const CLI_ON_CLUSTERS = [
-  "packages/cli/test/integration/{names,sign-in}/*.test.ts",
-  "packages/cli/test/integration/moving/{gateway-rules,import}.test.ts",
-  "packages/cli/test/integration/operator/{costs,export,failover,help-desk,removal,rights,views}.test.ts",
+  "packages/cli/test/integration/names/*.test.ts",
+  "packages/cli/test/integration/moving/gateway-rules.test.ts",
+  "packages/cli/test/integration/operator/{export,help-desk,rights,views}.test.ts",
 ];
 
 /** Each project is named for the question that its tests answer. */
@@ -53,14 +53,17 @@ export const PROJECTS: readonly Project[] = [
     exclude: [MANY_NODES],
   },
   { name: "system", workload: "waiting", include: SYSTEM_TESTS },
-  { name: "nat-headquarters", workload: "waiting", layout: "headquarters", include: CLI_ON_CLUSTERS },
-  // Two files revoke the branch, or make the answering peer leave.
+  {
+    name: "nat-headquarters",
+    workload: "waiting",
+    layout: "headquarters",
+    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/*/{costs,import,removal}.test.ts"],
+  },
   {
     name: "nat-branch",
     workload: "waiting",
     layout: "branch",
-    include: CLI_ON_CLUSTERS,
-    exclude: ["packages/cli/test/integration/operator/{costs,removal}.test.ts"],
+    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/sign-in/*.test.ts"],
   },
 ];
 

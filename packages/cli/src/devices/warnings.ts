@@ -49,12 +49,15 @@ export async function gatewayWarnings(client: Client, devices: readonly Device[]
 /** Builds the warnings for {@link gatewayWarnings}. */
 export function enforcementWarnings(
   devices: readonly Pick<Device, "peer_id">[],
-  peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_local">[],
+  peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_unknown" | "is_local">[],
   access: Pick<AccessStatus, "peers_without_revocations"> | undefined,
 ): string[] {
   const warnings = peers
-    .filter(({ id, is_down }) => is_down && devices.some(({ peer_id }) => peer_id === id))
-    .map(({ name }) => `the gateway ${name} is down, and locks the key out only when it receives this change.`);
+    .filter(({ id, is_down, is_unknown }) => (is_down || is_unknown) && devices.some(({ peer_id }) => peer_id === id))
+    .map(
+      ({ name, is_down }) =>
+        `the gateway ${name} is ${is_down ? "down" : "out of reach"}, and locks the key out only when it receives this change.`,
+    );
   if (access === undefined)
     return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
   // An edit can also move the device to another gateway, so every outdated peer matters.

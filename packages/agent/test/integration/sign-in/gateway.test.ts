@@ -78,6 +78,7 @@ async function enrolled(login: string, groups = ["corp-staff"]): Promise<PageVis
 
 beforeAll(async () => {
   dataplane.devicePort = 51_841;
+  dataplane.deviceReport = { history: { handshakes: {}, complete_since: new Date(0).toISOString() } };
   otherDataplane.devicePort = 51_841;
   provider = await startIdentityProvider({ redirectUris: [`${PAGE_URL}/callback`] });
   usual = { ...provider.behaviour };
