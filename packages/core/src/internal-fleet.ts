@@ -1,6 +1,6 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
-export { withPresence } from "./node/failure-detection/presence.ts";
+export { ChaCha20Poly1305 } from "./crypto/noble-crypto.ts";
 export {
   type Checkpoint,
   checkpointIn,
@@ -8,8 +8,11 @@ export {
   MOST_KEPT,
   signCheckpoint,
 } from "./node/fleet/checkpoint.ts";
-export { createFleetNode } from "./node/fleet/fleet-node.ts";
 export { signForgotten } from "./node/fleet/forgotten.ts";
 export { type Lease, leaseIn, signLease } from "./node/fleet/lease.ts";
 export { RENEWED_AFTER } from "./node/fleet/leases.ts";
-export { beginSyncCheck } from "./node/records-node.ts";
+export { createFleetNode, createFleetRegistry, withPresence } from "./node/fleet-node.ts";
+export { beginSyncCheck, hasBacklog } from "./node/records-node.ts";
+export { BUCKETS } from "./registry/digest.ts";
+export { frozenBeside } from "./registry/entry.ts";
+export { issueRecord } from "./registry/record.ts";

@@ -1,5 +1,4 @@
-// Core's limits and timeouts, read as `LIMITS.name`. Units are in the names. Exported one by one, so that bundlers
-// drop unused ones. This file imports nothing and holds only numbers, so that bundlers put each value where it is used.
+// Core's limits and timeouts, read as `LIMITS.name`. Units are in the names.
 
 const SECOND_MS = 1000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -115,6 +114,9 @@ export const burstRecords = 16;
 export const pushEveryMs = 100;
 export const offerAfterMs = 100;
 export const offerEntries = 1024;
+export const rangesPerMessage = 256;
+/** A registry with fewer records sends the differing buckets whole, which saves two round trips. */
+export const rangesFromRecords = 512;
 /** A peer offers its own records once in this many heartbeats: all of them at first, and later a few in turn. */
 export const ownRecordsOfferedEvery = 10;
 export const ownRecordsOfferedAgain = 8;

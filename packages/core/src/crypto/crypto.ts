@@ -13,6 +13,12 @@ export interface Crypto {
    * noble, which takes several milliseconds.
    */
   x25519?(secret: Uint8Array, publicKey: Uint8Array): Uint8Array | undefined;
+  /** ChaCha20-Poly1305 (RFC 8439) with this key, for the channel. Without it, core uses a slower one in JavaScript. */
+  aead?(key: Uint8Array): {
+    seal(nonce: Uint8Array, plain: Uint8Array, data?: Uint8Array): Uint8Array;
+    /** Returns null if the message is not authentic. */
+    open(nonce: Uint8Array, sealed: Uint8Array, data?: Uint8Array): Uint8Array | null;
+  };
   /** The 32-byte public key of a 32-byte secret key. */
   publicKeyOf(secretKey: Uint8Array): Uint8Array;
   sha256(bytes: Uint8Array): Uint8Array;

@@ -23,11 +23,11 @@ export class NoiseError extends Error {
 
 /** Encrypts or decrypts one direction, message after message (section 5.1). */
 export class CipherState {
-  readonly #cipher: ChaCha20Poly1305;
+  readonly #cipher: ReturnType<NonNullable<Crypto["aead"]>>;
   #count = 0;
 
-  constructor(key: Uint8Array) {
-    this.#cipher = new ChaCha20Poly1305(key);
+  constructor(key: Uint8Array, provider: Pick<Crypto, "aead"> = {}) {
+    this.#cipher = provider.aead?.(key) ?? new ChaCha20Poly1305(key);
   }
 
   encrypt(plain: Uint8Array, data?: Uint8Array): Uint8Array {
@@ -61,7 +61,7 @@ export interface Session {
 /** One side's handshake. The initiator writes and then reads, the responder reads and then writes. */
 export class NoiseHandshake {
   readonly #secret: Uint8Array;
-  readonly #provider: Pick<Crypto, "x25519">;
+  readonly #provider: Pick<Crypto, "x25519" | "aead">;
   readonly #publicKey: Uint8Array;
   #theirs: Uint8Array | undefined;
   #chainingKey: Uint8Array;
@@ -69,7 +69,7 @@ export class NoiseHandshake {
   #cipher: CipherState | undefined;
 
   /** @param secret 32 random bytes, never used before */
-  constructor(secret: Uint8Array, prologue: Uint8Array, provider: Pick<Crypto, "x25519"> = {}) {
+  constructor(secret: Uint8Array, prologue: Uint8Array, provider: Pick<Crypto, "x25519" | "aead"> = {}) {
     this.#secret = secret;
     this.#provider = provider;
     this.#publicKey = provider.x25519?.(secret, BASE_POINT) ?? x25519PublicKey(secret);
@@ -104,8 +104,8 @@ export class NoiseHandshake {
   /** Ends the handshake (`Split`). */
   split(isInitiator: boolean): Session {
     const [first, second] = this.#derive(new Uint8Array());
-    const toResponder = new CipherState(first);
-    const toInitiator = new CipherState(second);
+    const toResponder = new CipherState(first, this.#provider);
+    const toInitiator = new CipherState(second, this.#provider);
     return {
       sending: isInitiator ? toResponder : toInitiator,
       receiving: isInitiator ? toInitiator : toResponder,

@@ -1,5 +1,6 @@
 /**
- * A strict JSON parser (RFC 8259). It uses `JSON.parse` only for strings, because `JSON.parse` hides duplicate keys and
+ * A strict JSON parser (RFC 8259). It trusts `JSON.parse` only if the result prints as the same text, because
+ * `JSON.parse` hides duplicate keys and
  * the spelling of numbers, and in Node 24 it confuses keys with escapes: after `{"\\r":1}` it reads `{"\r\r":1}` as
  * `{"\\r":1}`.
  */
@@ -21,10 +22,28 @@ export function parseJson(input: string | Uint8Array): JsonValue {
   const text = typeof input === "string" ? input : textFromUtf8(input);
   if (text === undefined) throw new SyntaxError("the JSON is not valid UTF-8");
   if (text.charCodeAt(0) === 0xfeff) throw new SyntaxError("the JSON begins with a byte order mark");
+  const plain = parsePlain(text);
+  if (plain !== undefined) return plain;
   const reader = { text: wellFormed(text), at: 0 };
   const value = readValue(reader, 0);
   if (peek(reader) !== "") throw unexpected(reader);
   return value;
+}
+
+/** Returns the value of a text as `JSON.stringify` writes it, which has no duplicate key and only canonical numbers. */
+function parsePlain(text: string): JsonValue | undefined {
+  if (text.includes("__proto__") || text.includes("\\ud")) return undefined;
+  try {
+    const value = JSON.parse(text) as JsonValue;
+    return isShallow(value, LIMITS.parseDepth) && JSON.stringify(value) === text ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isShallow(value: unknown, depthLeft: number): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depthLeft > 0 && Object.values(value).every((part) => isShallow(part, depthLeft - 1));
 }
 
 interface Reader {

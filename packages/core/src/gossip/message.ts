@@ -23,6 +23,7 @@ import { idOf, instant } from "../identity/fields.ts";
 import { isId, isOperatorKeyId, type OwnerId } from "../identity/id.ts";
 import { DIGEST_GROUPS } from "../registry/kind.ts";
 import { bytes32, GREETING_FIELDS } from "../trust/handshake.ts";
+import { rangeShape } from "./ranges.ts";
 
 const signature = matching((value) => /^[A-Za-z0-9_-]{86}$/.test(value), "not 64 bytes in base64url");
 const hashes = object({ peers: bytes32, services: bytes32, others: bytes32 });
@@ -31,6 +32,9 @@ const short = text(0, 128);
 const anyText = matching(() => true, "not a string");
 const version = integer(1);
 const owner = matching<OwnerId>((value) => isId("peer", value) || isOperatorKeyId(value), "not an owner's id");
+
+/** Each text has hashes of 8 bytes in base64url, without a separator. */
+const hashesByRange = listOf(tuple(rangeShape, text(0, 11 * 1024)), LIMITS.rangesPerMessage);
 
 /** All messages of a link. A receiver ignores unknown fields. */
 const messageShape = union("type", {
@@ -84,7 +88,14 @@ const messageShape = union("type", {
       256,
     ),
     is_answer: boolean,
+    /** True if the sender understands `ranges`. */
+    has_ranges: optional(boolean),
   }),
+  /**
+   * Continues a comparison. For each range, `split` has the hashes of its 16 parts, and `listed` the content hashes of its
+   * records. `is_answer` is true if the receiver has listed those ranges first.
+   */
+  ranges: object({ group: oneOf(...DIGEST_GROUPS), split: hashesByRange, listed: hashesByRange, is_answer: boolean }),
   ping: object({ nonce: short }),
   /** Carries the sender's hashes, so that a neighbour's status does not lag by a whole heartbeat. */
   pong: object({ nonce: short, hashes: optional(hashes) }),

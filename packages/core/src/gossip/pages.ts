@@ -14,6 +14,7 @@ export function inGossipOrder<T extends { readonly kind: string }>(records: read
 interface Serialized {
   readonly record: { readonly kind: string };
   readonly text: string;
+  readonly chars?: number;
 }
 
 /** Sorts records into gossip order, and splits them into pages of limited size. */
@@ -22,13 +23,14 @@ export function pagesOf<T extends Serialized>(records: readonly T[]): T[][] {
   let page: T[] = [];
   let size = 0;
   for (const entry of [...records].sort((a, b) => rank(a.record.kind) - rank(b.record.kind))) {
-    if (page.length > 0 && size + entry.text.length > LIMITS.pageChars) {
+    const chars = entry.chars ?? entry.text.length;
+    if (page.length > 0 && size + chars > LIMITS.pageChars) {
       pages.push(page);
       page = [];
       size = 0;
     }
     page.push(entry);
-    size += entry.text.length;
+    size += chars;
   }
   if (page.length > 0) pages.push(page);
   return pages;

@@ -39,7 +39,7 @@ export class Channel {
   #parts: Uint8Array[] = [];
   #bytes = 0;
 
-  constructor(crypto: Pick<Crypto, "randomBytes" | "x25519">, side: "initiator" | "responder") {
+  constructor(crypto: Pick<Crypto, "randomBytes" | "x25519" | "aead">, side: "initiator" | "responder") {
     this.#handshake = new NoiseHandshake(crypto.randomBytes(32), PROLOGUE, crypto);
     this.greeting = side === "initiator" ? this.#handshake.write() : undefined;
   }

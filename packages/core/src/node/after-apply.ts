@@ -49,9 +49,10 @@ export class AfterApply {
     for (const peer of this.#ended) if (peer !== state.self) this.#dropUnheld(peer, state.authority);
   }
 
-  add({ key, record }: RegistryEntry, from: LinkId | undefined): void {
+  add(entry: RegistryEntry, from: LinkId | undefined): void {
+    const { record } = entry;
     this.#applied.push({ record, from: from === undefined ? undefined : this.#state.links.get(from)?.peer });
-    this.#parts.gossip.add(key, from, isUrgent(record, from));
+    this.#parts.gossip.add(entry, from, isUrgent(record, from));
   }
 
   /** To be called at the end of each input. */
@@ -63,7 +64,7 @@ export class AfterApply {
     if (isTrustChanged) {
       this.#greetNewMembers();
       this.#endPeers();
-      this.#state.fleet?.forgetStrangers();
+      this.#state.hooks.fleet?.forgetStrangers();
       this.#parts.activeView.membersChanged();
     }
     if (records.some(declaresMetered)) this.#parts.activeView.reachabilityChanged();
@@ -84,7 +85,7 @@ export class AfterApply {
         lastHandshakeAt: now.wall,
         lastSeenAt: now.wall,
       });
-      this.#state.fleet?.greet(link);
+      this.#state.hooks.fleet?.greet(link);
       this.#parts.heartbeats.send(link);
     }
   }

@@ -7,7 +7,6 @@ import { Licensing } from "./membership/licensing.ts";
 import { Vouching } from "./membership/vouching.ts";
 import type { Apply } from "./replication/apply.ts";
 import type { OwnRecords } from "./replication/own-records.ts";
-import { PolicyRecords } from "./replication/policy-records.ts";
 import { Takeover } from "./replication/takeover.ts";
 import type { Link } from "./state/link.ts";
 import type { NodeState } from "./state/state.ts";
@@ -38,7 +37,6 @@ export class Extras {
     this.vouching = new Vouching(state);
     this.calls = new RelayedCalls(state);
     this.takeover = new Takeover(state, apply, own);
-    state.policy = new PolicyRecords(state);
     this.#state = state;
     this.#events = events;
   }

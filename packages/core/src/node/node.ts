@@ -5,7 +5,7 @@ import type { Millis, Now } from "../base/time.ts";
 import { decodeMessage, type Message, type MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
 import { kindTable } from "../kinds/kinds.ts";
-import { DIGEST_GROUPS, type KindTable } from "../registry/kind.ts";
+import { DIGEST_GROUPS } from "../registry/kind.ts";
 import type { SignedRecord } from "../registry/record.ts";
 import { AfterApply } from "./after-apply.ts";
 import { ActiveView } from "./connections/active-view.ts";
@@ -21,6 +21,7 @@ import { AntiEntropy } from "./dissemination/anti-entropy.ts";
 import { Gossip } from "./dissemination/gossip.ts";
 import { Heartbeats } from "./dissemination/heartbeats.ts";
 import type { SyncChecks } from "./dissemination/sync-checks.ts";
+import type { Extension, Hooks, NodeParts } from "./extension.ts";
 import { Extras } from "./extras.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
@@ -31,23 +32,29 @@ import { checkLicensed, checkOwnLicense } from "./membership/licensing.ts";
 import { Apply } from "./replication/apply.ts";
 import { applyOperatorDecisions } from "./replication/operator-decisions.ts";
 import { OwnRecords } from "./replication/own-records.ts";
+import { PolicyRecords } from "./replication/policy-records.ts";
 import { Receiver } from "./replication/receive.ts";
 import type { Link } from "./state/link.ts";
-import { type FleetRules, NodeState } from "./state/state.ts";
+import { NodeState } from "./state/state.ts";
 import { clusterView, peersView, registryView } from "./views.ts";
 
 type InputOf<T extends Input["type"]> = Extract<Input, { type: T }>;
 type Outcome = Omit<Step, "effects">;
-/** `withPresence` adds `Reports`. */
-type OptionsWithParts = NodeOptions & { readonly Reports?: typeof ReachabilityReports };
-type FleetClass = new (state: NodeState, apply: Apply, dialer: Dialer) => FleetRules;
+
+const withExtras: Extension = ({ state, apply, own, dialer, heartbeats }) => ({
+  extras: new Extras(state, apply, own, {
+    onLinkWanted: (peer) => dialer().want(peer),
+    onLicense: () => heartbeats().sendAll(),
+  }),
+  policy: new PolicyRecords(state),
+});
 
 /**
  * Creates a node: a peer's registry, its links and its view of other peers. It does nothing by itself. Its host feeds
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
-  return new Node(options, kindTable(options.kinds), Extras);
+  return new Node(new NodeState(options, kindTable(options.kinds)), [withExtras]);
 }
 
 /** Passes each input to the component that handles it, applies the consequences, and returns the effects. */
@@ -55,7 +62,7 @@ export class Node implements ClusterNode {
   readonly registry: RegistryView;
   readonly peers: PeersView;
   readonly cluster: ClusterView;
-  declare readonly syncChecks: SyncChecks | undefined;
+  readonly syncChecks: SyncChecks | undefined;
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #own: OwnRecords;
@@ -75,14 +82,7 @@ export class Node implements ClusterNode {
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
 
-  constructor(
-    options: OptionsWithParts,
-    kinds: KindTable,
-    WithExtras?: typeof Extras,
-    WithFleet?: FleetClass,
-    WithSyncChecks?: typeof SyncChecks,
-  ) {
-    const state = new NodeState(options, kinds);
+  constructor(state: NodeState, extensions: readonly Extension[]) {
     this.#state = state;
     this.#apply = new Apply(state, {
       onApplied: (entry, from) => {
@@ -95,12 +95,19 @@ export class Node implements ClusterNode {
     });
     this.#own = new OwnRecords(state, this.#apply);
     this.#guests = new Guests(state);
-    this.#extras =
-      WithExtras &&
-      new WithExtras(state, this.#apply, this.#own, {
-        onLinkWanted: (peer) => this.#dialer.want(peer),
-        onLicense: () => this.#heartbeats.sendAll(),
-      });
+    const parts: NodeParts = {
+      state,
+      apply: this.#apply,
+      own: this.#own,
+      dialer: () => this.#dialer,
+      heartbeats: () => this.#heartbeats,
+      flowControl: () => this.#flowControl,
+    };
+    const hooks: Hooks = Object.assign({}, ...extensions.map((extension) => extension(parts)));
+    const { createReports = (events) => new ReachabilityReports(state, events) } = hooks;
+    state.hooks = hooks;
+    this.#extras = hooks.extras;
+    this.syncChecks = hooks.syncChecks;
     this.#duplicates = new DuplicateIdentity(state);
     this.#links = new LinkLifecycle(state, {
       onLinked: (link, isFirstContact) => this.#linked(link, isFirstContact),
@@ -122,8 +129,7 @@ export class Node implements ClusterNode {
       onMissed: (peer) => this.#missed(peer),
       onFailed: (peer) => this.#extras?.calls.unreachable(peer),
     });
-    state.fleet = WithFleet && new WithFleet(state, this.#apply, this.#dialer);
-    this.#reports = new (options.Reports ?? ReachabilityReports)(state, {
+    this.#reports = createReports({
       onSuspected: (peer) => this.#failureDetector.probe(peer),
       onRefuted: (peer) => this.#dialer.reportedReachable(peer),
       onChange: (peer, isDead, reportedBy) => {
@@ -134,10 +140,9 @@ export class Node implements ClusterNode {
     });
     this.#failureDetector = new FailureDetector(state, this.#links, this.#activeView, this.#reports);
     this.#heartbeats = new Heartbeats(state, this.#reports);
-    this.syncChecks = WithSyncChecks && new WithSyncChecks(state, this.#heartbeats);
     const compareSoon = (link: Link) => this.#heartbeats.sendSoon(link);
     this.#flowControl = new FlowControl(state, compareSoon);
-    this.#gossip = new Gossip(state, this.#flowControl, this.#heartbeats);
+    this.#gossip = new Gossip(state, this.#flowControl, this.#heartbeats, this.#reports);
     this.#antiEntropy = new AntiEntropy(state, this.#flowControl, compareSoon);
     this.#receiver = new Receiver(state, this.#apply, this.#reports, this.#links, this.#guests, compareSoon);
     this.#afterApply = new AfterApply(state, {
@@ -282,6 +287,7 @@ export class Node implements ClusterNode {
     this.#reports.reached(peer);
     this.#extras?.calls.linked(link);
     if (isFirstContact) this.#extras?.vouching.give(link);
+    this.#state.hooks.fleet?.greet(link);
     this.#heartbeats.send(link);
   }
 
@@ -289,6 +295,7 @@ export class Node implements ClusterNode {
     this.#extras?.calls.unlinked(link);
     this.#dialer.unlinked(link);
     this.#reports.unlinked(link.peer);
+    this.#gossip.unlinked(link);
     if (this.#state.book.has(link.peer) && this.#state.links.to(link.peer) === undefined)
       this.#state.updateBook(link.peer, { reachability: "idle", lastSeenAt: this.#failureDetector.lastSeenAt(link) });
   }
@@ -314,6 +321,7 @@ export class Node implements ClusterNode {
     this.#failureDetector.heard(link);
     switch (message.type) {
       case "push":
+        this.#state.hooks.fleet?.handleNotes(link, message);
         this.#receiver.receive(link, message.records);
         return undefined;
       case "ping":
@@ -325,7 +333,7 @@ export class Node implements ClusterNode {
         return undefined;
       case "guest":
         this.#guests.handleGuest(link, message);
-        this.#state.fleet?.handleGuest(link, message);
+        this.#state.hooks.fleet?.handleGuest(link, message);
         return undefined;
       case "hello":
       case "welcome":
@@ -340,6 +348,7 @@ export class Node implements ClusterNode {
     if (message.type === "offer") this.#gossip.handleOffer(link, message);
     else if (message.type === "want") this.#gossip.handleWant(link, message);
     else if (message.type === "buckets") this.#antiEntropy.handleBuckets(link, message);
+    else if (message.type === "ranges") this.#antiEntropy.handleRanges(link, message);
     else if (message.type === "duplicate") this.#duplicates.handleDuplicate(link, message);
     else this.#extras?.handleMessage(link, message);
     return undefined;

@@ -8,7 +8,9 @@ import { rotationKind } from "../kinds/rotation.ts";
 import type { KindTable } from "../registry/kind.ts";
 import type { ClusterNode, NodeOptions } from "./contract/cluster-node.ts";
 import { SyncChecks } from "./dissemination/sync-checks.ts";
+import type { Extension } from "./extension.ts";
 import { Node } from "./node.ts";
+import { NodeState } from "./state/state.ts";
 
 const OWN_KINDS = [
   peerKind,
@@ -20,6 +22,10 @@ const OWN_KINDS = [
   connectivityKind,
 ];
 
+export const withSyncChecks: Extension = ({ state, heartbeats, flowControl }) => ({
+  syncChecks: new SyncChecks(state, heartbeats, flowControl),
+});
+
 /**
  * Like `createClusterNode`, for a cluster that only shares records. Such a cluster's license allows no services, never
  * expires and has no successor. The node omits several features, so that a browser need not load their code:
@@ -30,7 +36,7 @@ const OWN_KINDS = [
  * - It neither invites peers nor moves into another cluster. Peers join with decisions that they bring along.
  */
 export function createRecordsNode(options: NodeOptions): ClusterNode {
-  return new Node(options, recordsKindTable(options.kinds), undefined, undefined, SyncChecks);
+  return new Node(new NodeState(options, recordsKindTable(options.kinds)), [withSyncChecks]);
 }
 
 /**
@@ -38,7 +44,18 @@ export function createRecordsNode(options: NodeOptions): ClusterNode {
  * until it is true, and feed `wake` after each call. The node must come from `createRecordsNode` or `createFleetNode`.
  */
 export function beginSyncCheck(node: ClusterNode): () => boolean {
-  return ((node as Node).syncChecks as SyncChecks).begin();
+  return syncChecksOf(node).begin();
+}
+
+/** True while records wait for a linked member to read the earlier records. */
+export function hasBacklog(node: ClusterNode): boolean {
+  return syncChecksOf(node).hasBacklog;
+}
+
+function syncChecksOf(node: ClusterNode): SyncChecks {
+  const { syncChecks } = node as Node;
+  if (syncChecks === undefined) throw new TypeError("this node has no sync checks: create it with createRecordsNode");
+  return syncChecks;
 }
 
 export function recordsKindTable(kinds: NodeOptions["kinds"] = []): KindTable {

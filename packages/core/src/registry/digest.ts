@@ -6,7 +6,10 @@ export const BUCKETS = 256;
 /** The bytes of a bucket's hash that a peer sends when it compares registries. */
 export const SHORT_HASH_BYTES = 8;
 
-type Member = readonly [version: string, contentHash: Uint8Array];
+interface Member {
+  readonly version: number;
+  readonly contentHash: Uint8Array;
+}
 
 /**
  * SHA-256 over 256 bucket hashes. A record's bucket is the first byte of SHA-256 of its registry key. A bucket hashes
@@ -24,7 +27,7 @@ export class Digest {
   }
 
   put(bucket: number, key: RecordKey, version: number, contentHash: Uint8Array): void {
-    this.#buckets[bucket]?.set(key, [String(version), contentHash]);
+    this.#buckets[bucket]?.set(key, { version, contentHash });
     this.#forget(bucket);
   }
 
@@ -34,20 +37,20 @@ export class Digest {
   }
 
   root(): Uint8Array {
-    this.#root ??= this.#crypto.sha256(concatBytes(...this.#buckets.map((_, bucket) => this.#hashOf(bucket))));
+    this.#root ??= this.#crypto.sha256(concatBytes(...this.#buckets.map((_, bucket) => this.hashOf(bucket))));
     return this.#root;
   }
 
   /** The first bytes of every bucket's hash. */
   shortHashes(): readonly Uint8Array[] {
-    return this.#buckets.map((_, bucket) => this.#hashOf(bucket).subarray(0, SHORT_HASH_BYTES));
+    return this.#buckets.map((_, bucket) => this.hashOf(bucket).subarray(0, SHORT_HASH_BYTES));
   }
 
   keysIn(bucket: number): Iterable<RecordKey> {
     return this.#buckets[bucket]?.keys() ?? [];
   }
 
-  #hashOf(bucket: number): Uint8Array {
+  hashOf(bucket: number): Uint8Array {
     this.#hashes[bucket] ??= this.#crypto.sha256(bytesOf([...(this.#buckets[bucket] ?? [])]));
     return this.#hashes[bucket];
   }
@@ -64,7 +67,8 @@ export class Digest {
  */
 function bytesOf(members: [RecordKey, Member][]): Uint8Array {
   let length = 0;
-  for (const [key, [version, contentHash]] of members) length += 8 + key.length + version.length + contentHash.length;
+  for (const [key, { version, contentHash }] of members)
+    length += 8 + key.length + String(version).length + contentHash.length;
   const bytes = new Uint8Array(length);
   let at = 0;
   const append = (text: string): void => {
@@ -72,9 +76,9 @@ function bytesOf(members: [RecordKey, Member][]): Uint8Array {
     at += 4;
     for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
   };
-  for (const [key, [version, contentHash]] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
+  for (const [key, { version, contentHash }] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
     append(key);
-    append(version);
+    append(String(version));
     bytes.set(contentHash, at);
     at += contentHash.length;
   }

@@ -45,7 +45,8 @@ export const VERSION_PER_MS = 1024;
  * ```
  */
 export function recordKey(record: { readonly kind: string; readonly owner: string; readonly id: string }): RecordKey {
-  return `${record.kind}|${record.owner}|${record.id}`;
+  // A template would keep its parts as a tree, which takes more memory as the key of a map.
+  return [record.kind, record.owner, record.id].join("|");
 }
 
 /**

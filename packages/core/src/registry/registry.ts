@@ -1,37 +1,27 @@
-import { frozenCopy } from "../base/snapshot.ts";
 import type { Crypto } from "../crypto/crypto.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
-import { utf8FromText } from "../encoding/utf8.ts";
 import type { OwnerId } from "../identity/id.ts";
 import { Digest } from "./digest.ts";
+import { frozenBeside, placeOf, RegistryEntry } from "./entry.ts";
 import type { DigestGroup, KindTable } from "./kind.ts";
-import type { Hashed } from "./merge.ts";
-import { isTombstone, type LiveRecord, type RecordKey, recordKey, type SignedRecord } from "./record.ts";
+import {
+  checkRecordShape,
+  contentHash,
+  isTombstone,
+  type LiveRecord,
+  type RecordKey,
+  recordKey,
+  type SignedRecord,
+} from "./record.ts";
 
-/** A record in the registry, with the data that is derived from it. */
-export interface RegistryEntry extends Hashed {
-  readonly key: RecordKey;
-  readonly group: DigestGroup;
-  readonly bucket: number;
-  /** The record in its serialized form. */
-  readonly text: string;
-  /**
-   * False for a live record whose body does not have the shape of its kind. It may come from a newer version, so it is
-   * kept and passed on.
-   */
-  readonly isUnderstood: boolean;
-  /**
-   * True for a record that receivers refuse as malformed. The record stays readable, but it is neither hashed nor sent.
-   * Only releases before 0.5 stored such writes.
-   */
-  readonly isLocal: boolean;
-}
+export type { RegistryEntry };
 
 /** The records that a peer holds, by key, owner and kind, with the three digests. Checks nothing. */
 export class Registry {
   readonly #crypto: Pick<Crypto, "sha256">;
   readonly #kinds: KindTable;
-  readonly #onDrop: (entry: RegistryEntry) => void;
+  /** Called for each record that `drop` removes. */
+  onDrop: (entry: RegistryEntry) => void;
   readonly #entryByKey = new Map<RecordKey, RegistryEntry>();
   /** Expired records that are still on disk. Lookups, digests and quotas ignore them. */
   readonly #expiredByKey = new Map<RecordKey, RegistryEntry>();
@@ -41,9 +31,9 @@ export class Registry {
   readonly #liveByKind = new Map<string, readonly LiveRecord[]>();
   readonly #countByQuota = new Map<string, number>();
   readonly #digests: Readonly<Record<DigestGroup, Digest>>;
+  #latest: SignedRecord | undefined;
   #hashes: Readonly<Record<DigestGroup, string>> | undefined;
 
-  /** @param onDrop called for each record that `drop` removes */
   constructor(
     crypto: Pick<Crypto, "sha256">,
     kinds: KindTable,
@@ -51,7 +41,7 @@ export class Registry {
   ) {
     this.#crypto = crypto;
     this.#kinds = kinds;
-    this.#onDrop = onDrop;
+    this.onDrop = onDrop;
     this.#digests = { peers: new Digest(crypto), services: new Digest(crypto), others: new Digest(crypto) };
   }
 
@@ -80,20 +70,12 @@ export class Registry {
 
   /** Stores a frozen copy of a record, replacing any record under the same key. `hash` is its content hash. */
   put(given: SignedRecord, hash: Uint8Array, isLocal = false): RegistryEntry {
-    const record = frozenCopy(given);
-    const key = recordKey(record);
-    const before = this.#entryByKey.get(key);
+    const record = frozenBeside(given, this.#latest);
+    this.#latest = record;
+    const before = this.#entryByKey.get(recordKey(record));
     const kind = this.#kinds.get(record.kind);
-    const entry: RegistryEntry = {
-      key,
-      record,
-      hash,
-      group: kind?.group ?? "others",
-      bucket: before?.bucket ?? this.#crypto.sha256(utf8FromText(key))[0] ?? 0,
-      text: JSON.stringify(record),
-      isUnderstood: isTombstone(record) || kind?.checkBody(record.body, record.owner) === undefined,
-      isLocal,
-    };
+    const key = before?.key ?? recordKey(record);
+    const entry = new RegistryEntry(key, record, hash, kind, before?.place ?? placeOf(this.#crypto, key), isLocal);
     if (before === undefined) entryOf(this.#keysByOwner, record.owner, () => new Set()).add(key);
     else this.#count(before.record, -1);
     this.#count(record, 1);
@@ -106,9 +88,16 @@ export class Registry {
     return entry;
   }
 
+  /** Adds records from the store of the peer `self`. */
+  load(records: readonly SignedRecord[], self: string): this {
+    for (const record of records)
+      this.put(record, contentHash(this.#crypto, record), record.owner === self && !checkRecordShape(record).ok);
+    return this;
+  }
+
   drop(key: RecordKey): void {
     const entry = this.#remove(key);
-    if (entry !== undefined) this.#onDrop(entry);
+    if (entry !== undefined) this.onDrop(entry);
   }
 
   /** Moves a record to the set of expired records. */

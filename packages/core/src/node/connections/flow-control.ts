@@ -94,15 +94,15 @@ export class FlowControl {
       const entry = this.#state.registry.entry(key);
       if (entry === undefined) continue;
       next.push(entry);
-      chars += entry.text.length;
+      chars += entry.chars;
     }
     return next;
   }
 
   #send(link: Link, window: SendWindow, page: readonly RegistryEntry[]): void {
-    for (const { key, text } of page) {
+    for (const { key, chars } of page) {
       window.waiting.delete(key);
-      window.chars += text.length;
+      window.chars += chars;
     }
     this.#state.outbox.sendRecords(link.id, page);
     if (window.chars >= LIMITS.windowChars && !this.isBusy(link)) this.#askForPong(link, window);

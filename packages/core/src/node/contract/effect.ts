@@ -36,6 +36,8 @@ export interface NodeFlags {
   /** The cluster that this peer has moved to, if it has left its first cluster. */
   readonly cluster?: ClusterId;
   readonly hasLeft?: boolean;
+  /** In a fleet: an admin's confirmation that this peer was admitted. */
+  readonly receipt?: SignedRecord;
   /** Peers that this peer has invited and that have not refused. They may already be in this peer's cluster. */
   readonly invited?: readonly PeerId[];
   /** The license's state, which follows its dates with a delay. */

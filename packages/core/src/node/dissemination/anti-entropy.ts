@@ -2,11 +2,17 @@ import * as LIMITS from "../../base/limits.ts";
 import type { Millis } from "../../base/time.ts";
 import { bucketHashes, entriesInDifferingBuckets } from "../../gossip/differences.ts";
 import type { MessageOf } from "../../gossip/message.ts";
+import type { Range } from "../../gossip/ranges.ts";
+import { partsOfRange, Ranges, rangeOfBucket, shortHashOf } from "../../gossip/ranges.ts";
 import { DIGEST_GROUPS, type DigestGroup } from "../../registry/kind.ts";
 import type { FlowControl } from "../connections/flow-control.ts";
 import { type Link, PerLink, type ReceivedHeartbeat } from "../state/link.ts";
 import { type Attempts, tryAgain } from "../state/retry.ts";
 import type { NodeState } from "../state/state.ts";
+
+type HashedRange = [range: Range, hashes: string];
+
+const hashesIn = (text: string): string[] => text.match(/.{11}/g) ?? [];
 
 /** The last comparison of a group on a link: the hashes of both sides at that time, and its attempts. */
 interface Comparison {
@@ -16,7 +22,7 @@ interface Comparison {
 
 /**
  * Repairs differences between two registries after a heartbeat showed different hashes. Both sides send the hashes of
- * their buckets, and then the records in the buckets that differ.
+ * their buckets, narrow the differences down to small ranges, and send the records that the other side lacks there.
  */
 export class AntiEntropy {
   readonly #state: NodeState;
@@ -62,15 +68,87 @@ export class AntiEntropy {
   }
 
   /** Sends the records in the buckets that differ, and this peer's hashes so that the other side does the same. */
-  handleBuckets(link: Link, { group, hashes, is_answer }: MessageOf<"buckets">): void {
+  handleBuckets(link: Link, { group, hashes, is_answer, has_ranges }: MessageOf<"buckets">): void {
     if (this.#flowControl.isBusy(link)) return;
     // Rate-limit the answers: hashes are cheap to send, but an answer may contain the whole registry.
     const answeredAt = this.#answeredAt.of(link);
     const now = this.#state.now.monotonic;
     if (now < (answeredAt.get(group) ?? Number.NEGATIVE_INFINITY) + LIMITS.comparedEveryMs) return;
     answeredAt.set(group, now);
+    if (has_ranges && this.#state.registry.size >= LIMITS.rangesFromRecords) {
+      this.#narrow(
+        link,
+        group,
+        hashes.map((hash, bucket) => [rangeOfBucket(bucket), hash]),
+      );
+      return;
+    }
     this.#flowControl.pushMissing(link, entriesInDifferingBuckets(this.#state.registry, group, hashes));
     if (!is_answer) this.#sendHashes(link, group, true);
+  }
+
+  handleRanges(link: Link, { group, split, listed, is_answer }: MessageOf<"ranges">): void {
+    const ranges = new Ranges(this.#state, group);
+    const answers: HashedRange[] = [];
+    const missing = [...new Map(listed)].flatMap(([range, text]) => {
+      const theirs = new Set(hashesIn(text));
+      const lacking = ranges.entriesIn(range).filter(({ hash }) => !theirs.delete(shortHashOf(hash)));
+      if (theirs.size > 0 && !is_answer)
+        answers.push([
+          range,
+          hashesIn(text)
+            .filter((hash) => !theirs.has(hash))
+            .join(""),
+        ]);
+      return lacking;
+    });
+    // The records go first. They may replace the older versions that the answer would bring.
+    this.#flowControl.pushMissing(link, missing);
+    this.#sendRanges(link, group, [], answers, true);
+    const parts = [...new Map(split)].flatMap(([range, text]) => {
+      const hashes = hashesIn(text);
+      return partsOfRange(range).map((part, at): HashedRange => [part, hashes[at] ?? ""]);
+    });
+    this.#narrow(link, group, parts);
+  }
+
+  /** Splits or lists each range whose hash differs from the other side's. */
+  #narrow(link: Link, group: DigestGroup, theirs: readonly HashedRange[]): void {
+    const ranges = new Ranges(this.#state, group);
+    const split: HashedRange[] = [];
+    const listed: HashedRange[] = [];
+    const missing = theirs.flatMap(([range, hash]) => {
+      if (hash === ranges.hashOf(range)) return [];
+      if (hash === ranges.emptyHash) return ranges.entriesIn(range);
+      if (ranges.isLarge(range))
+        split.push([
+          range,
+          partsOfRange(range)
+            .map((part) => ranges.hashOf(part))
+            .join(""),
+        ]);
+      else
+        listed.push([
+          range,
+          ranges
+            .entriesIn(range)
+            .map((entry) => shortHashOf(entry.hash))
+            .join(""),
+        ]);
+      return [];
+    });
+    this.#flowControl.pushMissing(link, missing);
+    this.#sendRanges(link, group, split, listed, false);
+  }
+
+  #sendRanges(link: Link, group: DigestGroup, split: HashedRange[], listed: HashedRange[], is_answer: boolean): void {
+    while (split.length + listed.length > 0) {
+      const page = {
+        split: split.splice(0, LIMITS.rangesPerMessage),
+        listed: listed.splice(0, LIMITS.rangesPerMessage),
+      };
+      this.#state.outbox.send(link.id, { type: "ranges", group, ...page, is_answer });
+    }
   }
 
   /** Resets the backoff, so that the next heartbeat leads to a comparison. */
@@ -95,6 +173,6 @@ export class AntiEntropy {
 
   #sendHashes(link: Link, group: DigestGroup, isAnswer: boolean): void {
     const hashes = bucketHashes(this.#state.registry, group);
-    this.#state.outbox.send(link.id, { type: "buckets", group, hashes, is_answer: isAnswer });
+    this.#state.outbox.send(link.id, { type: "buckets", group, hashes, is_answer: isAnswer, has_ranges: true });
   }
 }

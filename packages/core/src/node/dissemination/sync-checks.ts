@@ -1,18 +1,29 @@
 /**
  * Finds out whether this peer and its linked members have exchanged the records that they held at a given moment. Equal
- * hashes cannot show this while members keep writing, so both sides compare bucket by bucket, and record by record in
- * the buckets that differ. The buckets are those of the group `others`, followed by those of `peers`: without the peer
+ * hashes cannot show this while members keep writing, so both sides compare range by range, and record by record in
+ * the small ranges that differ. The buckets are those of the group `others`, followed by those of `peers`: without the peer
  * records, a peer that has left would count as a member.
  */
+
 import { type Millis, SECOND_MS } from "../../base/time.ts";
-import { base64urlFromBytes } from "../../encoding/base64url.ts";
-import { hasShape, integer, listOf, object, type Shaped, text, tuple } from "../../encoding/shape.ts";
-import { bucketHashes } from "../../gossip/differences.ts";
+import {
+  boolean,
+  hasShape,
+  integer,
+  listOf,
+  object,
+  optional,
+  type Shaped,
+  text,
+  tuple,
+} from "../../encoding/shape.ts";
 import type { MessageOf } from "../../gossip/message.ts";
+import { Ranges, rangeOfBucket, shortHashOf } from "../../gossip/ranges.ts";
 import type { OwnerId } from "../../identity/id.ts";
-import { BUCKETS, SHORT_HASH_BYTES } from "../../registry/digest.ts";
+import { BUCKETS } from "../../registry/digest.ts";
 import type { RecordKey } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
+import type { FlowControl } from "../connections/flow-control.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { Heartbeats } from "./heartbeats.ts";
@@ -22,14 +33,23 @@ import { sendOffer } from "./offer.ts";
 const MOST_LISTED = 2048;
 const COMPARED = 2 * BUCKETS;
 
-const bucketShape = integer(0, COMPARED - 1);
+/** The most ranges that one round asks about. */
+const MOST_ASKED = 4096;
+
+/** A number below `COMPARED` is a bucket. Its multiples of `COMPARED` number the ranges inside it, level by level. */
+const bucketShape = integer(0, COMPARED * 16 ** 6);
 const hashShape = text(11, 11);
 /** The key, version and short content hash of each record in a bucket. */
 const listingShape = listOf(tuple(text(1, 384), integer(1), hashShape), MOST_LISTED);
-const questionShape = object({ compare: listOf(tuple(bucketShape, hashShape), COMPARED) });
+const questionShape = object({
+  compare: listOf(tuple(bucketShape, hashShape), MOST_ASKED),
+  can_split: optional(boolean),
+});
 const answerShape = object({
-  same: listOf(bucketShape, COMPARED),
-  listed: listOf(tuple(bucketShape, listingShape), COMPARED),
+  same: listOf(bucketShape, MOST_ASKED),
+  /** The ranges about whose parts the next round should ask. */
+  split: optional(listOf(bucketShape, MOST_ASKED)),
+  listed: listOf(tuple(bucketShape, listingShape), MOST_ASKED),
 });
 
 type WantedKey = [kind: string, owner: OwnerId, id: string];
@@ -60,13 +80,19 @@ interface Progress {
 /** Runs the checks of a node. Checks that overlap share their comparisons. */
 export class SyncChecks {
   readonly #state: NodeState;
-  readonly #heartbeats: Heartbeats;
+  readonly #heartbeats: () => Heartbeats;
+  readonly #flowControl: () => FlowControl;
   readonly #progress = new PerLink((): Progress => ({ passed: 0 }));
   #checks = 0;
 
-  constructor(state: NodeState, heartbeats: Heartbeats) {
+  constructor(state: NodeState, heartbeats: () => Heartbeats, flowControl: () => FlowControl) {
     this.#state = state;
     this.#heartbeats = heartbeats;
+    this.#flowControl = flowControl;
+  }
+
+  get hasBacklog(): boolean {
+    return this.#state.links.inUse().some((link) => this.#flowControl().isBusy(link));
   }
 
   /**
@@ -88,19 +114,23 @@ export class SyncChecks {
   /** Returns the fields that the pong adds if a member's ping asks for a comparison. */
   answer(link: Link, ping: unknown): Shaped<typeof answerShape> | undefined {
     if (!hasShape(questionShape, ping) || !this.#state.isMember(link.peer)) return undefined;
-    const hashes = this.#hashes();
+    const rangesOf = this.#ranges();
     const same: number[] = [];
+    const split: number[] = [];
     const listed: [number, Shaped<typeof listingShape>][] = [];
     let room = MOST_LISTED;
     for (const [bucket, hash] of ping.compare) {
-      if (hash === hashes[bucket]) same.push(bucket);
+      const ranges = rangesOf(bucket);
+      const range = rangeNumbered(bucket);
+      if (hash === ranges.hashOf(range)) same.push(bucket);
+      else if (ping.can_split && hash !== ranges.emptyHash && ranges.isLarge(range)) split.push(bucket);
       else if (room > 0) {
-        const entries = [...this.#keysIn(bucket)].flatMap((key) => this.#state.registry.entry(key) ?? []);
+        const entries = ranges.entriesIn(range);
         room -= entries.length;
         if (room >= 0) listed.push([bucket, entries.map((entry) => [entry.key, entry.record.version, hashOf(entry)])]);
       }
     }
-    return { same, listed };
+    return { same, split, listed };
   }
 
   handlePong(link: Link, pong: MessageOf<"pong">): void {
@@ -135,24 +165,35 @@ export class SyncChecks {
     if (comparison.nonce !== undefined || now.monotonic < comparison.nextRoundAt) return;
     comparison.nonce = this.#state.randomText();
     // The pong that follows a heartbeat has the member's hashes, even if they have not changed.
-    if (progress.hasOnlyHashes) this.#heartbeats.send(link);
-    const hashes = this.#hashes();
-    const compare = [...comparison.open.keys()].map((bucket) => [bucket, hashes[bucket]]);
-    const ping = { type: "ping" as const, nonce: comparison.nonce, compare };
+    if (progress.hasOnlyHashes) this.#heartbeats().send(link);
+    const rangesOf = this.#ranges();
+    const asked = [...comparison.open.keys()].slice(0, MOST_ASKED);
+    const compare = asked.map((bucket) => [bucket, rangesOf(bucket).hashOf(rangeNumbered(bucket))]);
+    const ping = { type: "ping" as const, nonce: comparison.nonce, compare, can_split: true };
     outbox.send(link.id, ping);
   }
 
   /** Closes the buckets that are settled, and requests or offers the records that keep the other buckets open. */
-  #settle(link: Link, open: Comparison["open"], { same, listed }: Shaped<typeof answerShape>): void {
+  #settle(link: Link, open: Comparison["open"], { same, split = [], listed }: Shaped<typeof answerShape>): void {
     const { registry, outbox } = this.#state;
     const wanted: WantedKey[] = [];
     const offered: RegistryEntry[] = [];
     for (const bucket of same) open.delete(bucket);
+    for (const bucket of split)
+      if (open.delete(bucket)) for (const part of partsNumbered(bucket)) open.set(part, undefined);
+    const rangesOf = this.#ranges();
     for (const [bucket, listing] of listed) {
       if (!open.has(bucket) || wanted.length + offered.length >= MOST_LISTED) continue;
       const theirs = new Map(listing.map(([key, version, hash]) => [key, { version, hash }]));
       const earlier = open.get(bucket);
-      const keys = earlier?.keys() ?? new Set([...theirs.keys(), ...this.#keysIn(bucket)]);
+      const keys =
+        earlier?.keys() ??
+        new Set([
+          ...theirs.keys(),
+          ...rangesOf(bucket)
+            .entriesIn(rangeNumbered(bucket))
+            .map(({ key }) => key),
+        ]);
       const differing = new Map<RecordKey, number>();
       for (const key of keys) {
         const own = registry.entry(key);
@@ -173,16 +214,25 @@ export class SyncChecks {
     sendOffer(outbox, link, offered);
   }
 
-  #hashes(): string[] {
-    const { registry } = this.#state;
-    return [...bucketHashes(registry, "others"), ...bucketHashes(registry, "peers")];
-  }
-
-  #keysIn(bucket: number): Iterable<RecordKey> {
-    return this.#state.registry.digest(bucket < BUCKETS ? "others" : "peers").keysIn(bucket % BUCKETS);
+  #ranges(): (bucket: number) => Ranges {
+    const others = new Ranges(this.#state, "others");
+    const peers = new Ranges(this.#state, "peers");
+    return (bucket) => (bucket % COMPARED < BUCKETS ? others : peers);
   }
 }
 
+function partsNumbered(number: number): number[] {
+  const first = 16 * Math.floor(number / COMPARED) + 1;
+  return Array.from({ length: 16 }, (_, digit) => (first + digit) * COMPARED + (number % COMPARED));
+}
+
+function rangeNumbered(number: number): string {
+  let digits = "";
+  for (let part = Math.floor(number / COMPARED); part > 0; part = Math.floor((part - 1) / 16))
+    digits = ((part - 1) % 16).toString(16) + digits;
+  return rangeOfBucket(number % BUCKETS) + digits;
+}
+
 function hashOf({ hash }: RegistryEntry): string {
-  return base64urlFromBytes(hash.subarray(0, SHORT_HASH_BYTES));
+  return shortHashOf(hash);
 }

@@ -26,14 +26,10 @@ interface Exchange {
 }
 
 /**
- * Adds presence to the options of a node. The node then tells the linked members at once when its links change. A peer's
- * `reachedBy` counts only this node and the linked members, so a member's report expires with its link.
+ * Tells the linked members at once when this node's links change. A peer's `reachedBy` counts only this node and the
+ * linked members, so a member's report expires with its link.
  */
-export function withPresence<Options extends object>(options: Options): Options {
-  return { ...options, Reports: Presence };
-}
-
-class Presence extends ReachabilityReports {
+export class Presence extends ReachabilityReports {
   readonly #state: NodeState;
   readonly #exchange = new PerLink((): Exchange => ({ hasBegun: false, version: 0, reached: new Set() }));
   readonly #wide: WidePresence;
@@ -50,6 +46,10 @@ class Presence extends ReachabilityReports {
     const isReported = (link: Link) => this.#exchange.of(link).reached.has(peer) || this.#wide.reaches(link, peer);
     const reaches = (link: Link) => link.peer === peer || (isReported(link) && this.#state.isMember(link.peer));
     return { ...super.about(peer), reachedBy: this.#state.links.inUse().filter(reaches).length };
+  }
+
+  override neighboursOf(link: Link): ReadonlySet<string> {
+    return this.#exchange.of(link).reached;
   }
 
   override receive(value: unknown, from: LinkId): Rejection | undefined {

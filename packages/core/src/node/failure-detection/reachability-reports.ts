@@ -179,6 +179,11 @@ export class ReachabilityReports {
     this.#publishSoon(0);
   }
 
+  /** The peers to which the other side of a link has links, if this node follows that. */
+  neighboursOf(_link: Link): ReadonlySet<string> | undefined {
+    return undefined;
+  }
+
   /** Handles the end of a link to a peer. Other members' reports may now make the peer count as dead. */
   unlinked(peer: PeerId): void {
     this.#isOutdated = true;

@@ -1,7 +1,9 @@
 import { err, ok, type Result } from "../../base/result.ts";
+import { isJsonObject } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import { pagesOf } from "../../gossip/pages.ts";
 import { type ClientId, isId, type OperatorKeyId, type OwnerId, type PeerId } from "../../identity/id.ts";
+import type { OperatorKey } from "../../identity/identity.ts";
 import { subjectOf } from "../../kinds/revocation.ts";
 import { checkRecordProof, isTombstone, type SignedRecord } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
@@ -15,20 +17,24 @@ import { isGatekeeperOn } from "../membership/admission-policy.ts";
 import { introductionOf, keyChain } from "../membership/introduction.ts";
 import type { Apply } from "../replication/apply.ts";
 import { type Link, PerLink } from "../state/link.ts";
+import type { SerializedRecord } from "../state/outbox.ts";
 import type { FleetRules, NodeState } from "../state/state.ts";
 import { checkpointKind, isVoidedBy } from "./checkpoint.ts";
 import { forgottenKind, isForgottenBy } from "./forgotten.ts";
 import { FormerPeers } from "./former-peers.ts";
 import { type Lease, leaseIn, leaseKind } from "./lease.ts";
 import { Leases } from "./leases.ts";
+import { Receipts } from "./receipts.ts";
 
 const REFUSALS: readonly JoinRefusal[] = ["withdrawn", "expired", "used", "removed", "clock"];
 
 /** The kinds that forget former members, each with its test of whether it ends a record. */
-const ENDS_BY_KIND: ReadonlyMap<string, typeof isVoidedBy> = new Map([
+const ENDS_BY_KIND: ReadonlyMap<string, typeof isForgottenBy> = new Map([
   [checkpointKind.name, isVoidedBy],
   [forgottenKind.name, isForgottenBy],
 ]);
+
+const ENDED_KINDS = ["credential", "admission", leaseKind.name, ...ENDS_BY_KIND.keys()];
 
 /**
  * The rules of a cluster whose members come and go: it forgets former members, and members that have never heard of
@@ -38,10 +44,16 @@ export class Fleet implements FleetRules {
   readonly #state: NodeState;
   readonly #former: FormerPeers;
   readonly #leases: Leases;
+  readonly #receipts: Receipts;
+  /** The ages of the leases in the latest message, by their peers. */
+  #ages: Readonly<Record<string, unknown>> = {};
+  /** The age of the lease that was checked last, until that lease is applied. */
+  #checked: { readonly signature: string; readonly ageMs: number } | undefined;
   /** What has happened on a link to a stranger. Each answer is sent once. */
   readonly #steps = new PerLink(() => new Set<"asked" | "introduced" | "refused" | "checkpoint">());
 
-  constructor(state: NodeState, apply: Apply, dialer: Dialer) {
+  constructor(state: NodeState, apply: Apply, dialer: () => Dialer, confirmsWith: OperatorKey | undefined) {
+    this.#receipts = new Receipts(state, confirmsWith);
     this.#state = state;
     this.#former = new FormerPeers(state, dialer);
     this.#leases = new Leases(state, apply, this.#former);
@@ -49,14 +61,24 @@ export class Fleet implements FleetRules {
 
   check(record: SignedRecord, link: Link | undefined): Result<SignedRecord> | undefined {
     const state = this.#state;
-    if (record.kind === leaseKind.name) return this.#checkLease(record, link);
-    if (record.kind === "admission" && link?.peer === record.id && !state.authority.admitted().has(link.peer))
+    if (record.kind === leaseKind.name && leaseIn(record) === undefined)
+      return err("record_malformed", "the body of a lease");
+    const isConfirmed = link !== undefined && this.#receipts.confirms(link, record);
+    if (
+      !isConfirmed &&
+      record.kind === "admission" &&
+      link?.peer === record.id &&
+      !state.authority.admitted().has(link.peer)
+    )
       this.#gate(record, link);
     const checkpoint = this.#checkpointAgainst(record);
     if (checkpoint !== undefined) {
       if (link !== undefined && !state.isMember(link.peer)) this.#showCheckpoint(link, checkpoint, record);
+      if (record.kind === leaseKind.name && link?.peer === record.id) this.#refuse(link, "removed");
       return err("record_superseded");
     }
+    if (isConfirmed) return ok(record);
+    if (record.kind === leaseKind.name) return this.#checkLease(record, link);
     const isPointless = isAboutUnknown(state.latestAuthority, record) && isAboutUnknown(state.authority, record);
     return isPointless ? err("record_owner_unknown", record.id) : undefined;
   }
@@ -65,13 +87,38 @@ export class Fleet implements FleetRules {
     const state = this.#state;
     if (record.kind === leaseKind.name) {
       this.#former.delete(record.owner as PeerId);
-      this.#leases.watch(record);
+      this.#leases.watch(record, this.#checked?.signature === record.signature ? this.#checked.ageMs : undefined);
       if (!state.latestAuthority.admitted().has(record.owner as PeerId)) state.trustChanged();
     } else if (ENDS_BY_KIND.has(record.kind)) {
-      for (const { key, record: held } of state.registry.ofOwner(record.owner))
-        if (isEndedBy(record, held)) state.registry.drop(key);
+      const { registry, authority, self } = state;
+      const ended = ENDED_KINDS.flatMap((kind) => [...registry.ofKind(kind)]).filter((held) =>
+        isEndedBy(record, held.record, authority),
+      );
+      // A removed peer keeps its own lease, and with it the reason for its removal.
+      for (const { key, record: held } of ended)
+        if (held.owner !== self || !authority.endingOf(self)) registry.drop(key);
       state.trustChanged();
     } else if (record.kind === "peer" && record.owner === state.self && isTombstone(record)) this.#leases.sayFarewell();
+  }
+
+  notesFor(records: readonly SerializedRecord[]): object {
+    const { flags, self } = this.#state;
+    const ages = records.flatMap(({ record }) =>
+      record?.kind === leaseKind.name ? [[record.id, this.#leases.ageMsOf(record)]] : [],
+    );
+    const isIntroduction = records.some(({ record }) => record?.kind === "admission" && record.id === self);
+    return {
+      ...(ages.length > 0 && { lease_ages: Object.fromEntries(ages) }),
+      ...(isIntroduction && { receipt: flags.receipt }),
+    };
+  }
+
+  handleNotes(
+    link: Link,
+    { lease_ages, receipt }: { readonly lease_ages?: unknown; readonly receipt?: unknown },
+  ): void {
+    this.#ages = isJsonObject(lease_ages) ? lease_ages : {};
+    if (receipt !== undefined) this.#receipts.receive(link, receipt);
   }
 
   forgetStrangers(): void {
@@ -102,25 +149,34 @@ export class Fleet implements FleetRules {
     if (this.#state.authority.admitted().has(link.peer)) return;
     // The side that dialled speaks first. The other side reveals nothing before it knows the guest as a member.
     this.#steps.of(link).add("asked");
-    if (link.direction === "out") this.greet(link);
+    if (link.direction === "out") this.#introduce(link);
   }
 
   greet(link: Link): void {
+    this.#introduce(link);
+    this.#receipts.give(link);
+  }
+
+  #introduce(link: Link): void {
     if (this.#steps.of(link).has("asked") && this.#isFirst(link, "introduced"))
       this.#send(link, introductionOf(this.#state));
   }
 
   #checkLease(record: SignedRecord, link: Link | undefined): Result<SignedRecord> | undefined {
     const { registry, now, self } = this.#state;
-    const lease = leaseIn(record);
+    const lease = leaseIn(record) as Lease;
     const peer = record.owner as PeerId;
-    if (lease === undefined) return err("record_malformed", "the body of a lease");
     if (peer === self) return undefined;
-    if (lease.endsAt <= now.wall || isAhead(record, now.wall)) {
+    const ageMs = link && this.#ages[peer];
+    const hasAge = typeof ageMs === "number";
+    this.#checked = hasAge ? { signature: record.signature, ageMs } : undefined;
+    if (hasAge && ageMs >= lease.durationMs) return err("record_too_old");
+    if (!hasAge && (lease.endsAt <= now.wall || isAhead(record, now.wall))) {
       if (link?.peer === peer && !this.#state.isMember(peer)) this.#refuseForClock(link);
       return err("record_too_old");
     }
-    if (record.version <= (this.#former.get(peer)?.version ?? 0)) return err("record_too_old");
+    // A stored lease may have lapsed only by a wrong clock, so its age gives it a second chance.
+    if (record.version + Number(hasAge) <= (this.#former.get(peer)?.version ?? 0)) return err("record_too_old");
     const held = leaseIn(registry.get(leaseKind.name, peer, peer));
     if (held !== undefined)
       return JSON.stringify(held.admission) === JSON.stringify(lease.admission)
@@ -166,16 +222,16 @@ export class Fleet implements FleetRules {
   }
 
   #checkpointAgainst(record: SignedRecord): RegistryEntry | undefined {
-    if (record.kind !== "credential" && record.kind !== "admission" && !ENDS_BY_KIND.has(record.kind)) return undefined;
+    if (!ENDED_KINDS.includes(record.kind)) return undefined;
     const checkpoints = [...ENDS_BY_KIND.keys()].flatMap((kind) => [...this.#state.registry.ofKind(kind)]);
-    return checkpoints.find((entry) => isEndedBy(entry.record, record));
+    return checkpoints.find((entry) => isEndedBy(entry.record, record, this.#state.latestAuthority));
   }
 
   /** Lets a forgotten member learn that its credential or admission has ended. */
   #showCheckpoint(link: Link, checkpoint: RegistryEntry, ended: SignedRecord): void {
     const { crypto, registry } = this.#state;
     if (this.#isFirst(link, "checkpoint") && checkRecordProof(crypto, ended).ok)
-      this.#send(link, [...keyChain(registry, ended.owner), checkpoint]);
+      this.#send(link, [...keyChain(registry, checkpoint.record.owner), checkpoint]);
   }
 
   #isFirst(link: Link, step: "introduced" | "refused" | "checkpoint"): boolean {
@@ -188,8 +244,8 @@ export class Fleet implements FleetRules {
   }
 }
 
-function isEndedBy(checkpoint: SignedRecord, record: SignedRecord): boolean {
-  return ENDS_BY_KIND.get(checkpoint.kind)?.(checkpoint, record) === true;
+function isEndedBy(checkpoint: SignedRecord, record: SignedRecord, authority: Authority): boolean {
+  return ENDS_BY_KIND.get(checkpoint.kind)?.(checkpoint, record, authority) === true;
 }
 
 /** True for the revocation of a peer or client that is not known, and for a new key of such a client. */

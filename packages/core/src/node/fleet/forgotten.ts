@@ -1,7 +1,7 @@
 /**
  * Lists of forgotten members. A checkpoint lists who remains, which is safe only for a key with one holder. The holders
  * of a shared key list who has ended instead, so that their lists cannot contradict each other. Peers drop the listed
- * admissions and credentials, with all records that depend on them, and refuse them if they come back.
+ * admissions, leases and credentials, with all records that depend on them, and refuse them if they come back.
  */
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import { hasShape, listOf, object, text } from "../../encoding/shape.ts";
@@ -9,6 +9,8 @@ import { utf8FromText } from "../../encoding/utf8.ts";
 import { fingerprintOf, type OwnerId } from "../../identity/id.ts";
 import { decisionKind } from "../../kinds/define.ts";
 import { issueRecord, type SignedRecord, VERSION_PER_MS } from "../../registry/record.ts";
+import type { Authority } from "../../trust/authority.ts";
+import { admissionIn } from "../../trust/decision.ts";
 import type { Decider } from "../../trust/sign-decision.ts";
 import { isPlainCredential } from "./checkpoint.ts";
 
@@ -34,12 +36,12 @@ function fingerprintsIn(record: SignedRecord): ReadonlySet<string> {
 }
 
 /**
- * Signs a list that forgets these admissions and credentials of the key. It absorbs as many of the key's `earlier` lists
+ * Signs a list that forgets these peers and clients. It absorbs as many of the key's `earlier` lists
  * as fit.
  */
 export function signForgotten(
   { crypto, operator, customerId, now }: Decider,
-  ended: readonly SignedRecord[],
+  ended: readonly { readonly id: string }[],
   earlier: readonly SignedRecord[],
 ): SignedRecord {
   let listed = new Set(ended.slice(0, MOST_LISTED).map(({ id }) => fingerprintOf(id as OwnerId)));
@@ -54,13 +56,18 @@ export function signForgotten(
   return issueRecord(crypto, operator, head, { body: { fingerprints } });
 }
 
-/** True if a list ends a record of the same key: an admission or credential that it names, or a part of the list. */
-export function isForgottenBy(list: SignedRecord, record: SignedRecord): boolean {
-  if (record.owner !== list.owner) return false;
+/**
+ * True if a list ends a record: an admission or a lease that it names, if its signer could revoke that peer; or of the same
+ * key, a credential that it names or a part of the list.
+ */
+export function isForgottenBy(list: SignedRecord, record: SignedRecord, { clients }: Authority): boolean {
   const listed = fingerprintsIn(list);
+  const isOwn = admissionIn(record).owner === list.owner;
   if (record.kind === forgottenKind.name) {
     const part = fingerprintsIn(record);
-    return part.size < listed.size && [...part].every((fingerprint) => listed.has(fingerprint));
+    return isOwn && part.size < listed.size && [...part].every((fingerprint) => listed.has(fingerprint));
   }
-  return (record.kind === "admission" || isPlainCredential(record)) && listed.has(fingerprintOf(record.id as OwnerId));
+  if (!listed.has(fingerprintOf(record.id as OwnerId))) return false;
+  if (admissionIn(record).kind !== "admission") return isOwn && isPlainCredential(record);
+  return isOwn || clients.deciderOf(list, "peers.write") !== undefined;
 }

@@ -29,10 +29,10 @@ interface FormerPeer {
 /** Remembers the latest peers whose leases have lapsed, in memory only, and dials them in case a partition has ended. */
 export class FormerPeers {
   readonly #state: NodeState;
-  readonly #dialer: Dialer;
+  readonly #dialer: () => Dialer;
   readonly #formerByPeer = new Map<PeerId, FormerPeer>();
 
-  constructor(state: NodeState, dialer: Dialer) {
+  constructor(state: NodeState, dialer: () => Dialer) {
     this.#state = state;
     this.#dialer = dialer;
   }
@@ -71,7 +71,7 @@ export class FormerPeers {
     for (const former of chosen) {
       former.dialAt = now.monotonic + Math.min((now.monotonic - former.lapsedAt) / 4, LONGEST_PAUSE_MS);
       const expectKey = bytesFromBase64url(former.publicKey) ?? new Uint8Array();
-      for (const address of former.addresses) this.#dialer.join({ type: "join", address, expectKey });
+      for (const address of former.addresses) this.#dialer().join({ type: "join", address, expectKey });
     }
     if (sought.length > 0) timers.set(TIMER, DIAL_EVERY_MS * (1 + this.#state.random()), () => this.#dial());
   }

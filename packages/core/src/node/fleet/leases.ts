@@ -1,4 +1,4 @@
-import * as LIMITS from "../../base/limits.ts";
+import type { Millis } from "../../base/time.ts";
 import { SECOND_MS } from "../../base/time.ts";
 import type { PeerId } from "../../identity/id.ts";
 import { contentHash, recordKey, type SignedRecord, versionAt } from "../../registry/record.ts";
@@ -13,23 +13,44 @@ export const RENEWED_AFTER = 1 / 4;
 const FAREWELL_MS = 3 * SECOND_MS;
 const TIMER = "leases";
 
-/** Renews this peer's lease, and drops the leases of other peers when they lapse. */
+/**
+ * Renews this peer's lease, and drops the leases of other peers when they lapse. A lease travels with its age, and ages by
+ * each holder's monotonic clock, so the wall clocks need not agree.
+ */
 export class Leases {
   readonly #state: NodeState;
   readonly #apply: Apply;
   readonly #former: FormerPeers;
+  /** When each held lease began. Monotonic. */
+  readonly #beganAt = new WeakMap<SignedRecord, Millis>();
 
   constructor(state: NodeState, apply: Apply, former: FormerPeers) {
     this.#state = state;
     this.#apply = apply;
     this.#former = former;
+    for (const record of state.registry.live(leaseKind.name)) this.#begin(record);
     state.timers.set(TIMER, 0, () => this.#review());
   }
 
-  /** Schedules the review of a lease that has become current. */
-  watch(record: SignedRecord): void {
-    // Cap the delay, because the wall clock may be set in the meantime.
-    const delayMs = Math.min(this.#dueAt(record) - this.#state.now.wall, LIMITS.maintainedEveryMs);
+  /**
+   * Schedules the review of a lease that has become current.
+   * @param ageMs undefined if only the lease's date is known, as for a stored lease
+   */
+  watch(record: SignedRecord, ageMs: number | undefined): void {
+    this.#begin(record, ageMs);
+    this.#schedule(record);
+  }
+
+  ageMsOf(record: SignedRecord): number {
+    return Math.round(this.#state.now.monotonic - (this.#beganAt.get(record) ?? 0));
+  }
+
+  #begin(record: SignedRecord, ageMs = this.#state.now.wall - versionAt(record.version)): void {
+    this.#beganAt.set(record, this.#state.now.monotonic - Math.max(0, ageMs));
+  }
+
+  #schedule(record: SignedRecord): void {
+    const delayMs = this.#dueAt(record) - this.#state.now.monotonic;
     this.#state.timers.setSooner(TIMER, Math.max(1, delayMs), () => this.#review());
   }
 
@@ -45,20 +66,20 @@ export class Leases {
 
   #review(): void {
     const { registry, now, self } = this.#state;
-    const due = registry.live(leaseKind.name).filter((record) => this.#dueAt(record) <= now.wall);
+    const due = registry.live(leaseKind.name).filter((record) => this.#dueAt(record) <= now.monotonic);
     const lapsed = due.filter(({ owner }) => owner !== self);
     if (lapsed.length < due.length && this.#state.isMember(self)) this.#renew();
     for (const record of lapsed) this.#former.add(record);
     for (const record of lapsed) registry.drop(recordKey(record));
     if (lapsed.length > 0) this.#state.trustChanged();
     for (const record of registry.live(leaseKind.name))
-      if (this.#state.standingOf(record.owner as PeerId) === "member" || record.owner !== self) this.watch(record);
+      if (this.#state.standingOf(record.owner as PeerId) === "member" || record.owner !== self) this.#schedule(record);
   }
 
   /** When this peer's lease must be renewed, or another peer's lease lapses. */
   #dueAt(record: SignedRecord): number {
     const durationMs = leaseIn(record)?.durationMs ?? 0;
-    return versionAt(record.version) + durationMs * (record.owner === this.#state.self ? RENEWED_AFTER : 1);
+    return (this.#beganAt.get(record) ?? 0) + durationMs * (record.owner === this.#state.self ? RENEWED_AFTER : 1);
   }
 
   #renew(durationMs?: number): void {

@@ -17,7 +17,7 @@ export function checkAnswering(state: NodeState, theirs: Greeting, { cause }: Di
   if (cause.expectKey !== undefined && base64urlFromBytes(cause.expectKey) !== theirs.public_key)
     return rejectionOf("handshake_key_unexpected", `its key is ${theirs.public_key}`);
   // In a fleet, the address may belong to a member that this peer has not heard of.
-  if (state.fleet || state.isMember(theirs.peer_id)) return undefined;
+  if (state.hooks.fleet || state.isMember(theirs.peer_id)) return undefined;
   if (cause.admission === undefined) return rejectionOf("admission_needed", theirs.peer_id);
   const withoutRight = checkRight(state, cause.admission);
   if (withoutRight !== undefined) return withoutRight;

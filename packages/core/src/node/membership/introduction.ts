@@ -6,8 +6,8 @@ import { admissionIn } from "../../trust/decision.ts";
 import type { NodeState } from "../state/state.ts";
 
 /** The admissions of some peers, and the decisions that authorise the keys which signed them. */
-function admissionChain({ registry, fleet }: NodeState, peers: readonly PeerId[]): RegistryEntry[] {
-  const admissions = [...registry.ofKind("admission"), ...(fleet ? registry.ofKind("lease") : [])].filter(
+export function admissionChain({ registry, hooks }: NodeState, peers: readonly PeerId[]): RegistryEntry[] {
+  const admissions = [...registry.ofKind("admission"), ...(hooks.fleet ? registry.ofKind("lease") : [])].filter(
     ({ record }) => (peers as readonly string[]).includes(record.id),
   );
   return [...new Set(admissions.flatMap((entry) => [...keyChain(registry, admissionIn(entry.record).owner), entry]))];

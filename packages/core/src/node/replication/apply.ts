@@ -126,7 +126,7 @@ export class Apply {
       this.#state.registry.drop(recordKey(record));
       return rejectionOf("record_quota", `${record.kind}: ${quota.limit}`);
     }
-    for (const one of this.#state.policy?.release({ record, hash }) ?? [{ record, hash }])
+    for (const one of this.#state.hooks.policy?.release({ record, hash }) ?? [{ record, hash }])
       this.apply(one.record, one.hash, from);
     return undefined;
   }
@@ -166,7 +166,7 @@ export class Apply {
       return err("record_key_mismatch");
     const isDurableRecord = isDurable(kind, record);
     if (isAhead(record, this.#state.now.wall, LIMITS.recordAheadMs)) return err("record_ahead");
-    if (isDurableRecord ? this.#state.policy?.isObsolete(record) : this.#isTooOld(record, held))
+    if (isDurableRecord ? this.#state.hooks.policy?.isObsolete(record) : this.#isTooOld(record, held))
       return err("record_too_old");
     const owner = this.#validateOwner(record, isDurableRecord, from);
     if (!owner.ok) return owner;
@@ -198,10 +198,10 @@ export class Apply {
   }
 
   #validateOwner(record: SignedRecord, isDurableRecord: boolean, from: LinkId | undefined): Result<SignedRecord> {
-    const { self, links, now, fleet } = this.#state;
+    const { self, links, now, hooks } = this.#state;
     const { owner } = record;
     const link = from === undefined ? undefined : links.get(from);
-    const decided = fleet?.check(record, link);
+    const decided = hooks.fleet?.check(record, link);
     if (decided !== undefined || owner === self) return decided ?? ok(record);
     if (link && isGatekeeperOn(this.#state, link) && isInviteClosed(this.#state, record))
       return err("record_owner_ended", owner);

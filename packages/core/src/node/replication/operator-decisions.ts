@@ -41,7 +41,7 @@ export function applyOperatorDecisions(
     if (!licensed.ok && !isRestriction(record)) return licensed.rejection;
   }
   const authority = state.authorityOf(state.cluster, [...held, ...records]);
-  const ineffective = records.find((record) => !hasEffect(authority, record) && !state.policy?.counts(record));
+  const ineffective = records.find((record) => !hasEffect(authority, record) && !state.hooks.policy?.counts(record));
   if (ineffective !== undefined)
     return rejectionOf("decision_without_right", `${ineffective.kind} of ${ineffective.id}`);
   const readmission = records.find(({ kind, id }) => kind === "admission" && hasEnded(authority, id as PeerId));
@@ -66,7 +66,9 @@ export function decidedUntil({ authority, registry }: NodeState, client: ClientI
 }
 
 function signedByOperators(registry: Registry): SignedRecord[] {
-  return [...registry.all()].map(({ record }) => record).filter(({ owner }) => isOperatorKeyId(owner));
+  return [...registry.owners()]
+    .filter(isOperatorKeyId)
+    .flatMap((owner) => registry.ofOwner(owner).map(({ record }) => record));
 }
 
 function latestOf(records: readonly SignedRecord[]): Millis {

@@ -9,6 +9,7 @@ import type { LinkId } from "../contract/input.ts";
 /** A record in its serialized form. */
 export interface SerializedRecord {
   readonly text: string;
+  readonly record?: SignedRecord;
 }
 
 /**
@@ -24,6 +25,13 @@ export class Outbox {
   #license: License | undefined;
   #flags: NodeFlags | undefined;
   #rest: Effect[] = [];
+
+  readonly #notesFor: (records: readonly SerializedRecord[]) => object | undefined;
+
+  /** @param notesFor returns further fields for a message with these records */
+  constructor(notesFor: (records: readonly SerializedRecord[]) => object | undefined = () => undefined) {
+    this.#notesFor = notesFor;
+  }
 
   keep(key: RecordKey, record: SignedRecord): void {
     this.#erased.delete(key);
@@ -64,7 +72,7 @@ export class Outbox {
   /** Sends records in a `push`, or after the other fields of a heartbeat. */
   sendRecords(link: LinkId, records: readonly SerializedRecord[], head: RecordsHead = { type: "push" }): void {
     const texts = records.map(({ text }) => text);
-    this.#rest.push({ type: "send", link, text: encodeWithRecords(head, texts) });
+    this.#rest.push({ type: "send", link, text: encodeWithRecords({ ...head, ...this.#notesFor(records) }, texts) });
   }
 
   close(link: LinkId, rejection: Rejection): void {

@@ -9,7 +9,7 @@ import type { Identity } from "../../identity/identity.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
-import { checkRecordShape, contentHash, isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
+import { isTombstone, type SignedRecord, versionAt } from "../../registry/record.ts";
 import { Registry } from "../../registry/registry.ts";
 import { Authority, isOwnAdmission, type Standing } from "../../trust/authority.ts";
 import { isConsented } from "../../trust/consent.ts";
@@ -19,6 +19,7 @@ import type { NodeOptions } from "../contract/cluster-node.ts";
 import type { NodeFlags } from "../contract/effect.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Link, LinkTable } from "./link.ts";
+import type { SerializedRecord } from "./outbox.ts";
 import { Outbox } from "./outbox.ts";
 import { Timers } from "./timers.ts";
 
@@ -41,11 +42,23 @@ export interface FleetRules {
   /** Decides about a record's owner, or returns `undefined` to leave that to the ordinary rules. */
   check(record: SignedRecord, link: Link | undefined): Result<SignedRecord> | undefined;
   applied(record: SignedRecord): void;
+  /** Returns further fields for a message with these records. */
+  notesFor(records: readonly SerializedRecord[]): object;
+  /** Reads those fields, before the message's records are applied. */
+  handleNotes(link: Link, message: object): void;
   /** Drops what this peer knows about owners that no held decision names. */
   forgetStrangers(): void;
   handleGuest(link: Link, message: MessageOf<"guest">): void;
-  /** Called before the first heartbeat to a guest that has become a member. */
+  /** Called before the first heartbeat to a member. */
   greet(link: Link): void;
+}
+
+/** The hooks that the components call. */
+export interface RuleHooks {
+  /** Absent in a cluster that only shares records. */
+  readonly policy?: PolicyRules;
+  /** Present in a cluster whose members come and go. */
+  readonly fleet?: FleetRules;
 }
 
 /** The state that several components of one node share. Each component keeps the rest of its state to itself. */
@@ -64,7 +77,7 @@ export class NodeState {
   readonly registry: Registry;
   readonly timers: Timers;
   readonly time: ClusterTime;
-  readonly outbox = new Outbox();
+  readonly outbox = new Outbox((records) => this.hooks.fleet?.notesFor(records));
   readonly links = new LinkTable();
   readonly book = new Map<PeerId, PeerBookEntry>();
   /** Public keys (base64url) that were verified for an id. */
@@ -88,10 +101,8 @@ export class NodeState {
    */
   open: { readonly until: Millis; readonly acceptKey: string | undefined } | undefined;
   flags: NodeFlags;
-  /** Absent in a cluster that only shares records. */
-  declare policy?: PolicyRules;
-  /** Present in a cluster whose members come and go. */
-  declare fleet: FleetRules | undefined;
+  /** Set by the node's extensions. */
+  hooks: RuleHooks = {};
   /** Counts the changes of the authority that no applied decision shows: a new license, or a new or lapsed lease. */
   trustChanges = 0;
   /** The collections of all components that have an entry for each peer. */
@@ -101,7 +112,8 @@ export class NodeState {
   /** Caches the results of consent checks, because the authority is recomputed after every change. */
   readonly #isConsentedByRecord = new WeakMap<object, boolean>();
 
-  constructor(options: NodeOptions, kinds: KindTable) {
+  /** @param registry present if the caller has already loaded the stored records into it */
+  constructor(options: NodeOptions, kinds: KindTable, registry?: Registry) {
     const license = checkLicense(options.crypto, options.roots, frozenCopy(options.license));
     if (!license.ok) throw new Error(`the license cannot be verified: ${license.rejection.message}`);
     this.startedAt = frozenCopy(options.startedAt);
@@ -125,15 +137,12 @@ export class NodeState {
     this.cluster = this.flags.cluster ?? options.cluster;
     this.kinds = kinds;
     this.unknownKinds = options.unknownKinds ?? UNKNOWN_KINDS;
-    this.registry = new Registry(options.crypto, this.kinds, ({ key, record }) => {
+    this.registry = registry ?? new Registry(options.crypto, kinds).load(options.stored.records, this.self);
+    this.registry.onDrop = ({ key, record }) => {
       this.outbox.drop(key);
       if (touchesTrust(record)) this.#authority = undefined;
-    });
-    for (const record of options.stored.records) {
-      const isLocal = record.owner === this.self && !checkRecordShape(record).ok;
-      this.registry.put(record, contentHash(options.crypto, record), isLocal);
-      this.keyByOwner.set(record.owner, record.key);
-    }
+    };
+    for (const { owner, key } of options.stored.records) this.keyByOwner.set(owner, key);
     this.keyByOwner.set(this.self, base64urlFromBytes(options.identity.publicKey));
     for (const entry of options.stored.book) this.book.set(entry.peer, frozenCopy({ ...entry, reachability: "idle" }));
     // A peer with other members does not open again after a restart.
@@ -214,7 +223,7 @@ export class NodeState {
     // A new client does not change the rights of others.
     else if (record.kind === "credential") this.#isAuthorityOutdated = true;
     else if (touchesTrust(record)) this.#authority = undefined;
-    this.fleet?.applied(record);
+    this.hooks.fleet?.applied(record);
   }
 
   trustChanged(): void {
