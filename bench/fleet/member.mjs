@@ -1,4 +1,5 @@
 /** A process of the fleet, with Arctic or with hypercore. It is JavaScript, so that its start needs no type stripping. */
+import { subscribe } from "node:diagnostics_channel";
 import { createRequire } from "node:module";
 import { connect, createServer } from "node:net";
 
@@ -6,6 +7,8 @@ const settings = JSON.parse(process.env.MEMBER);
 const anything = { "~standard": { version: 1, vendor: "bench", validate: (value) => ({ value }) } };
 const valueAt = (at) => ({ host: "10.0.0.5", port: at });
 const count = (length) => Array.from({ length }, (_, at) => at);
+const sockets = [];
+for (const side of ["client", "server"]) subscribe(`net.${side}.socket`, ({ socket }) => sockets.push(socket));
 let received = 0;
 let awaited;
 
@@ -37,6 +40,12 @@ async function openArctic() {
         count(writes).map((at) => ({ type: "put", id: `${round}-${at}`, value: valueAt(at) })),
       );
     },
+    recordBytes: () => JSON.stringify(node.core.node.registry.live("app.service")[0]).length,
+    change: (writes) =>
+      node.services.batch(count(writes).map((at) => ({ type: "put", id: `${round}-${at}`, value: valueAt(-1) }))),
+    disconnect: () => node.setOnline(false),
+    reconnect: () => node.setOnline(true),
+    synced: () => node.synced(300_000),
     replace: async () => {
       const replica = await openNode(options);
       await replica.services.put("replica", valueAt(0));
@@ -80,6 +89,7 @@ const cpuMs = () => Object.values(process.cpuUsage()).reduce((user, system) => u
 const methods = {
   ...member,
   cpuMs,
+  bytesRead: () => sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0),
   expect: (writes) => {
     awaited = received + writes;
   },

@@ -1,4 +1,4 @@
-import type { HostNode, Kinds, NodeOptions } from "./node/contract.ts";
+import type { HostNode, Kinds, NodeOptions, NoSchemas, SharedSchemas } from "./node/contract.ts";
 import { openNodeOn } from "./node/open-node.ts";
 import { serverPlatform } from "./platforms/server.ts";
 import type { ListenOptions } from "./transport/web-socket-server.ts";
@@ -15,8 +15,8 @@ export * from "./types.ts";
  * await node.services.put("web", { host: "10.0.0.5", port: 443 });
  * ```
  */
-export function openNode<const K extends Kinds>(
-  options: NodeOptions<K, number | string | ListenOptions>,
-): Promise<HostNode<K>> {
+export function openNode<const K extends Kinds, const S extends SharedSchemas = NoSchemas>(
+  options: NodeOptions<K, number | string | ListenOptions, S>,
+): Promise<HostNode<K, S>> {
   return openNodeOn(serverPlatform, options);
 }

@@ -5,6 +5,17 @@ export { Listeners } from "./base/listeners.ts";
 export { checkedJson, validate } from "./base/schema.ts";
 export { compareTexts, SortedView } from "./base/sorted-view.ts";
 export { stable } from "./base/stable.ts";
+export { type Collection, type CollectionHost, openCollection } from "./collections/collection.ts";
+export type { InvalidItem, Item } from "./collections/item-copy.ts";
+export { kindsOf, RELAY_RULES } from "./collections/item-record.ts";
+export {
+  type CollectionOptions,
+  type Collections,
+  checkCollection,
+  optionsOf,
+  type SchemaOf,
+} from "./collections/schema.ts";
+export type { HideableMethod } from "./compat/old-devices.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { Device } from "./device/device.ts";
 export { openDevice } from "./device/open-device.ts";

@@ -1,4 +1,6 @@
 export { HostError, type HostErrorCode, type JoinFailure } from "./base/host-error.ts";
+export type { Collection } from "./collections/collection.ts";
+export type { InvalidItem, Item } from "./collections/item-copy.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { FleetMethods, FleetOptions, SharedInviteOptions } from "./fleet/contract.ts";
 export { createSecret } from "./fleet/secret.ts";
@@ -12,6 +14,7 @@ export type {
   Operation,
   Peer,
   Records,
+  SharedSchemas,
 } from "./node/contract.ts";
 export { defineKind, type Kind } from "./node/kind.ts";
 export { type Backend, type Entries, memoryBackend } from "./store/backend.ts";

@@ -1,6 +1,5 @@
-import type { ListenOptions } from "@arctic/host/internal";
+import type { Collections, ListenOptions } from "@arctic/host/internal";
 import { pagePlatform } from "@arctic/host/internal/page";
-import type { Collections } from "./collections/schema.ts";
 import type { Team, TeamOptions } from "./team/contract.ts";
 import { openTeamOn } from "./team/open-team.ts";
 

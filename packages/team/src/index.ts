@@ -1,7 +1,7 @@
+import type { Collections } from "@arctic/host/internal";
 import { checkedOptions, type ListenOptions } from "@arctic/host/internal";
 import { serverPlatform } from "@arctic/host/internal/server";
 import { withTeamErrors } from "./base/team-error.ts";
-import type { Collections } from "./collections/schema.ts";
 import type { Team, TeamOptions } from "./team/contract.ts";
 import { openTeamOn, TERMS } from "./team/open-team.ts";
 
@@ -20,7 +20,7 @@ export * from "./types.ts";
 export async function openTeam<const C extends Collections>(
   options: TeamOptions<C, number | string | ListenOptions>,
 ): Promise<Team<C>> {
-  // Only a server checks the options: they may come from its environment, and a page has a size limit.
+  // Only a server checks the options: they may come from its environment.
   const checked = withTeamErrors(() => checkedOptions(options, TERMS, "collections"))();
   return openTeamOn(serverPlatform, checked as TeamOptions<C, number | ListenOptions>);
 }

@@ -80,7 +80,7 @@ export const SYSTEMS: Readonly<Record<string, System>> = {
           const lookup = `nsenter --net=/run/netns/lan busybox nslookup ${name}.arctic.internal 192.168.1.1`;
           await own.waitForOutput(lookup, new RegExp(address));
         }
-        await own.run("grep 'dnsmasq (enforce)' /proc/$(busybox pidof -s dnsmasq)/attr/current");
+        await own.run("grep 'dnsmasq (enforce)' /proc/$(busybox pidof dnsmasq | cut -d ' ' -f 1)/attr/current");
         await other.run("for name in wiki mail; do arctic names delete $name --yes; done");
       }),
     proofs: {

@@ -73,7 +73,12 @@ export class Churn {
     });
     process.side = side;
     const platform = { ...this.#world.platformOf(process), lookUp: async () => this.#running.map((one) => one.name) };
-    const options = { ...this.#credential, seeds: "fleet.example:1", ephemeral: { afterMs: FORGOTTEN_AFTER_MS } };
+    const options = {
+      ...this.#credential,
+      seeds: "fleet.example:1",
+      ephemeral: { afterMs: FORGOTTEN_AFTER_MS },
+      onWarning() {},
+    };
     const node = await this.#world.call(process, () => openNodeOn(platform, { ...options, name, kinds, listen: true }));
     return { name, process, node };
   }
@@ -142,7 +147,11 @@ export class Churn {
     for (const { name, node } of this.#running) {
       const peers = node.peers().map((peer) => (peer.isAlive ? peer.name : `${peer.name} (dead)`));
       const services = node.services.list().map(({ id }) => id);
-      const { size } = node.core.node.registry;
+      const { registry } = node.core.node;
+      const lists = registry.live("forgotten!").length;
+      if (lists > 3 * (1 + (this.counts.get("withdrawal") ?? 0)))
+        return `${name} holds ${lists} lists of removed nodes`;
+      const size = registry.size - lists;
       if (!isDeepStrictEqual(peers.sort(), names)) return `${name} lists the nodes ${peers}, not ${names}`;
       if (!isDeepStrictEqual(services.sort(), names)) return `${name} lists the records ${services}, not ${names}`;
       if (size > most) return `${name} holds ${size} records, not at most ${most}`;

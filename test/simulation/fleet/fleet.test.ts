@@ -17,3 +17,10 @@ it("no removal is lost when admins replace each other without a pause", async ()
   const said = await simulate("--succession", "--from", "4", "--replicas", "3", "--replacements", "27");
   expect(said).toMatch(/^seed 4: as the model; close and remove \d+, leave \d+, remove and close \d+, script \d+\n$/);
 }, 180_000);
+
+it("shared values, members and removals outlast deploys, restarts and wrong clocks", async () => {
+  const said = await simulate("--deploys", "--replicas", "3", "--replacements", "30");
+  expect(said).toMatch(
+    /^seed 1: as the model; deploy \d+, removal in a partition \d+, restart \d+, wrong clock \d+\n$/,
+  );
+}, 180_000);

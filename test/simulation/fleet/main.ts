@@ -1,10 +1,11 @@
-/** `npm run simulate:fleet -- [--succession] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet -- [--succession | --deploys] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { usePlainChannel } from "../team/world.ts";
 
 const { values } = parseFlags({
   options: {
     succession: { type: "boolean" },
+    deploys: { type: "boolean" },
     replicas: { type: "string", default: "5" },
     replacements: { type: "string", default: "1000" },
     seeds: { type: "string", default: "1" },
@@ -12,9 +13,10 @@ const { values } = parseFlags({
   },
 });
 usePlainChannel();
-const Simulation = values.succession
-  ? (await import("./succession.ts")).Succession
-  : (await import("./churn.ts")).Churn;
+const { Succession } = await import("./succession.ts");
+const { Deploys } = await import("./deploys.ts");
+const { Churn } = await import("./churn.ts");
+const Simulation = (values.succession && Succession) || (values.deploys && Deploys) || Churn;
 
 const replacements = numberOf("replacements");
 for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); seed += 1) {
@@ -25,7 +27,7 @@ for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); s
   if (failure !== undefined) process.exitCode = 1;
 }
 
-function numberOf(flag: Exclude<keyof typeof values, "succession">): number {
+function numberOf(flag: Exclude<keyof typeof values, "succession" | "deploys">): number {
   const number = Number(values[flag]);
   if (Number.isInteger(number) && number > 0) return number;
   console.error(`--${flag} ${values[flag]} is not a positive whole number`);

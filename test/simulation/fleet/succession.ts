@@ -55,7 +55,9 @@ export class Succession {
     this.#started += 1;
     const process = new Process({ name, clockOffsetMs: 0, disk: new Map(), isDiskFull: false });
     const platform = this.#world.platformOf(process);
-    const node = await this.#world.call(process, () => openNodeOn(platform, { name, kinds, listen: true, invite }));
+    const node = await this.#world.call(process, () =>
+      openNodeOn(platform, { name, kinds, listen: true, invite, onWarning() {} }),
+    );
     return { name, process, node };
   }
 

@@ -88,3 +88,8 @@ export function unsavedError(store: string, cause: unknown): HostError {
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message || error.name : String(error);
 }
+
+/** Puts the subject in front of a HostError's message. Returns any other error unchanged. */
+export function withSubject(error: unknown, subject: string): unknown {
+  return error instanceof HostError ? new HostError(error.code, `${subject}: ${error.message}`) : error;
+}

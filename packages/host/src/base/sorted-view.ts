@@ -55,7 +55,10 @@ export class SortedView<T> {
       this.#sorted = kept.concat(added).sort(this.#compare);
       return;
     }
-    for (const value of removed) this.#sorted.splice(this.#placeOf(value), 1);
+    for (const value of removed) {
+      const successor = added.findIndex((other) => this.#compare(value, other) === 0);
+      this.#sorted.splice(this.#placeOf(value), 1, ...(successor < 0 ? [] : added.splice(successor, 1)));
+    }
     for (const value of added) this.#sorted.splice(this.#placeOf(value), 0, value);
   }
 

@@ -49,11 +49,12 @@ export async function awaitAdmission(device: Device, crypto: Crypto): Promise<Jo
   return isAnswered ? "refused" : "unreachable";
 }
 
-/** True if a device that was a member knows, or soon learns, that it was removed. */
+/** True if a device that was a member knows, or soon learns, that it was removed or forgotten. */
 export async function isRemoved(device: Device): Promise<boolean> {
   const until = clock.elapsedMs() + REMOVAL_NOTICE_MS;
   while (device.node.cluster.standing === "member") {
-    if (isGreeted(device) || clock.elapsedMs() > until) return false;
+    if (isGreeted(device)) return false;
+    if (clock.elapsedMs() > until) return device.refusal !== undefined && device.refusal !== "clock";
     await sleep(POLL_MS);
   }
   return true;

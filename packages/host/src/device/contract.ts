@@ -29,7 +29,9 @@ export interface HostWarning {
    * `clock_differs`: the clock differs from the connected members' clocks. `duplicate_device`: a copy of this store is
    * also running. `not_admitted`: the cluster has forgotten this ephemeral node, and does not let it join again.
    * `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
-   * this address. `option_unknown`: an option has no effect.
+   * this address. `option_unknown`: an option has no effect. `secret_differs`: the seeds belong to another fleet.
+   * `secret_missing`: the node has seeds, but no secret. `port_shared`: other workers listen on the same port.
+   * `removal_not_stored`: only memory holds a removal. `invite_too_long`: invites approach the size limit of a variable.
    */
   readonly code:
     | "clock_differs"
@@ -37,6 +39,11 @@ export interface HostWarning {
     | "store_failed"
     | "other_cluster"
     | "option_unknown"
+    | "secret_differs"
+    | "secret_missing"
+    | "port_shared"
+    | "removal_not_stored"
+    | "invite_too_long"
     | "not_admitted";
   /** What is wrong, and what to do. */
   readonly message: string;
@@ -94,8 +101,8 @@ export interface HostMethods {
    */
   backup(store: string | Backend): Promise<void>;
   /**
-   * Saves everything and disconnects. Within five seconds of a removal or a deletion, it first waits up to two seconds
-   * until the connected nodes hold that change.
+   * Saves everything and disconnects. It first waits until the connected nodes hold the earlier writes and removals:
+   * up to two minutes while they read a backlog, and otherwise up to two seconds.
    */
   close(): Promise<void>;
   /** Direct access to core, for features that this API does not expose. See @arctic/core. */

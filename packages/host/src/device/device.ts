@@ -31,7 +31,7 @@ export interface DeviceParts {
   readonly profile: Profile;
   readonly terms: Terms;
   readonly rules: RecordRules;
-  readonly options: Pick<HostOptions, "name" | "connection" | "onWarning">;
+  readonly options: Pick<HostOptions, "name" | "store" | "connection" | "onWarning">;
   readonly platform: Pick<Platform, "connect" | "onResume" | "openBackend">;
   /** Stops the device and releases its resources. */
   readonly close: () => Promise<void>;
@@ -67,6 +67,8 @@ export class Device {
   onRefusal = (refusal: JoinFailure): void => {
     this.refusal = refusal;
   };
+  /** Called when a dial to an address has failed, or has met a peer. */
+  onDialled: ((address: string, hasMet: boolean) => void) | undefined;
   readonly #parts: DeviceParts;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
@@ -88,7 +90,13 @@ export class Device {
     const transport = new ChannelTransport({
       crypto,
       clock,
-      connect: (address, peer) => platform.connect(address, profile.cluster, !(peer && this.node.peers.isMember(peer))),
+      connect: (address, peer) =>
+        platform
+          .connect(address, profile.cluster, !(peer && this.node.peers.isMember(peer)))
+          .catch((error: unknown) => {
+            this.onDialled?.(address, false);
+            throw error;
+          }),
     });
     this.transport = transport;
     const engine = new Engine({
@@ -134,6 +142,10 @@ export class Device {
 
   get node(): ClusterNode {
     return this.engine.node;
+  }
+
+  get hasStore(): boolean {
+    return this.#parts.options.store !== undefined;
   }
 
   /** When this run got its first link, by the monotonic clock. */
@@ -206,6 +218,8 @@ export class Device {
   #onNotice(notice: Notice): void {
     this.warnings.onNotice(notice);
     if (notice.type === "not_admitted") this.onRefusal(notice.refusal === "removed" ? "withdrawn" : notice.refusal);
+    if (notice.type === "joined" || notice.type === "join_failed")
+      this.onDialled?.(notice.address, notice.type === "joined");
     if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
     if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
     if (notice.type === "applied") {

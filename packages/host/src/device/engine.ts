@@ -14,7 +14,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
-import { beginSyncCheck } from "@arctic/core/internal/fleet";
+import { beginSyncCheck, hasBacklog } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
@@ -23,7 +23,7 @@ import type { EntryStore } from "../store/entry-store.ts";
 /** The kinds of records that a library stores, and the rules for them. */
 export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce"> {
   /** Default: `createRecordsNode`. */
-  readonly createNode?: (options: NodeOptions) => ClusterNode;
+  readonly createNode?: ((options: NodeOptions) => ClusterNode) | undefined;
   /** What the peer record announces, so that other nodes use only what all members can do. */
   readonly features?: readonly string[];
   /** True if every admin can remove every node. Otherwise a member can remove only those below it. */
@@ -53,6 +53,7 @@ const RETRY_UNREACHABLE_MS = 30_000;
 export const REMOVAL_DELIVERY_MS = 2_000;
 /** Within this time, anti-entropy brings a record to the connected members that have missed or refused it. */
 const SPREADS_WITHIN_MS = 5_000;
+const LONGEST_HAND_OVER_MS = 120_000;
 
 /** Runs a core node on a store and a transport. */
 export class Engine {
@@ -62,7 +63,7 @@ export class Engine {
   readonly #addressesToTry = new Set<string>();
   #isMergingSaved = false;
   #isClosed = false;
-  /** Until then, the connected members may lack the latest removal or deletion. Monotonic. */
+  /** Until then, the connected members may lack the latest removal or write. Monotonic. */
   #spreadsUntil = 0;
   #cancelRetry: (() => void) | undefined;
 
@@ -81,8 +82,14 @@ export class Engine {
       },
       onNotice: (notice) => {
         if (notice.type === "peer_unlinked" || notice.type === "peer_unreachable") this.#scheduleRedial();
+        if (notice.type === "peer_linked") this.#spreadsUntil = clock.elapsedMs() + SPREADS_WITHIN_MS;
         if (notice.type === "joined") this.#addressesToTry.delete(notice.address);
-        if (notice.type === "applied" && notice.records.some(isRestriction))
+        if (
+          notice.type === "applied" &&
+          notice.records.some(
+            (record) => isRestriction(record) || (notice.from === undefined && record.kind !== "lease"),
+          )
+        )
           this.#spreadsUntil = clock.elapsedMs() + SPREADS_WITHIN_MS;
         onNotice(notice);
       },
@@ -104,6 +111,10 @@ export class Engine {
 
   get node(): ClusterNode {
     return this.#driver.node;
+  }
+
+  get isStoreFailing(): boolean {
+    return this.#driver.storageError !== undefined;
   }
 
   /** @param name `undefined` keeps the stored name */
@@ -174,16 +185,20 @@ export class Engine {
   }
 
   /**
-   * After a recent removal or deletion, waits a short time until the connected members hold it. Sending it is not
+   * After a recent removal or write, waits until the connected members hold it, or no longer read.
+   * Sending it is not
    * enough: a member refuses it until it knows the signer's key, and a new link does not carry earlier records at once.
    * If this node ended before anti-entropy had repaired that, the removed node or record could stay for good.
    */
   async handOver(): Promise<void> {
-    const until = Math.min(this.#spreadsUntil, clock.elapsedMs() + REMOVAL_DELIVERY_MS);
+    const startedAt = clock.elapsedMs();
+    if (startedAt >= this.#spreadsUntil && !hasBacklog(this.node)) return;
     const hasPassed = beginSyncCheck(this.node);
-    while (clock.elapsedMs() < until && isGreeted(this) && !hasPassed()) {
+    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until && isGreeted(this) && !hasPassed(); ) {
       this.#driver.feed({ type: "wake" });
       await sleep(POLL_MS);
+      if (hasBacklog(this.node))
+        until = Math.min(clock.elapsedMs() + REMOVAL_DELIVERY_MS, startedAt + LONGEST_HAND_OVER_MS);
     }
   }
 

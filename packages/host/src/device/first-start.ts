@@ -5,6 +5,7 @@
  */
 import { type NodeFlags, recordKey } from "@arctic/core";
 import { unsavedError } from "../base/host-error.ts";
+import type { Invite } from "../membership/invite.ts";
 import type { NewProfile, Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 
@@ -48,6 +49,13 @@ export function beginFirstStart(store: EntryStore, { profile, records, license }
 /** Rejects with HostError. */
 export function finishJoin(store: EntryStore): Promise<void> {
   store.set(UNFINISHED, undefined);
+  return save(store);
+}
+
+/** Lets a device decide with the key of a later invite. Rejects with HostError. */
+export function changeKey(store: EntryStore, profile: Profile, { client, secret, records }: Invite): Promise<void> {
+  store.set("profile", { ...profile, member: { clientId: client, secret }, invite: secret });
+  store.write({ records });
   return save(store);
 }
 

@@ -2,9 +2,9 @@ import type { Crypto, Millis } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
-import { type Invite, inviteFrom } from "../membership/invite.ts";
+import { contentOfInvite, type Invite, inviteFrom } from "../membership/invite.ts";
 import { foundingProfile, joiningProfile, type NewProfile, type Profile } from "../membership/profile.ts";
-import { type Backend, memoryBackend } from "../store/backend.ts";
+import type { Backend } from "../store/backend.ts";
 import { EntryStore } from "../store/entry-store.ts";
 import type { Tabs } from "../tabs/tabs.ts";
 import type { Listener } from "../transport/pipe.ts";
@@ -21,13 +21,16 @@ import {
   undoFirstStart,
 } from "./first-start.ts";
 import type { Platform } from "./platform.ts";
+import { warnerOf } from "./warnings.ts";
 
 /** The library that runs on a device. */
 export interface Library {
   readonly terms: Terms;
   readonly rules: RecordRules;
-  /** Replaces the option `invite`. */
-  readonly joining?: Joining | undefined;
+  /** Its result replaces the option `invite`. Rejects with HostError. */
+  joiningFor?(store: EntryStore): Promise<Joining | undefined>;
+  /** Returns the function that creates core's node. Default: `createRecordsNode`. */
+  nodeFactory?(profile: Profile, store: EntryStore): Promise<RecordRules["createNode"]>;
   /** Called for each device that starts, before it is admitted. */
   onStart?(device: Device): void;
 }
@@ -37,12 +40,17 @@ export interface Joining {
   readonly invite: Invite;
   /** True if the device is a member even while no other member runs. */
   readonly mayBeFirst: boolean;
+  /** What the listener tells newcomers. */
+  readonly sealedInvites: readonly string[];
   newProfile(crypto: Crypto, now: Millis, invite: Invite): NewProfile;
   awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined>;
 }
 
-/** The in-memory stores of interrupted joins, keyed by the invite's secret. The same process can resume such a join. */
-const unfinishedByInvite = new Map<string, Backend>();
+/** The in-memory stores of interrupted joins, keyed by the invite's contents. The same process can resume such a join. */
+const unfinishedByInvite = new Map<string, ReadonlyMap<string, string>>();
+
+/** Without a store, the cache of the EntryStore is the only copy. */
+const NO_BACKEND: Backend = { read: async () => new Map(), write: async () => {}, close: async () => {} };
 
 /**
  * Opens a device on a platform: founds a cluster, joins a cluster, or resumes from the store. On failure, rejects with
@@ -53,7 +61,10 @@ export async function openDevice<Listen>(
   library: Library,
   options: HostOptions<Listen>,
 ): Promise<Device> {
-  const invite = library.joining?.invite ?? (options.invite === undefined ? undefined : inviteFrom(options.invite));
+  const content = options.invite === undefined ? undefined : contentOfInvite(options.invite);
+  // Refuse a damaged invite before the store is touched.
+  if (options.invite !== undefined && content === undefined && options.store !== undefined) inviteFrom(options.invite);
+  const invite = content === undefined ? undefined : JSON.stringify(content);
   const { store: given } = options;
   const tabs = typeof given === "string" ? await platform.openTabs?.(given) : undefined;
   const backend =
@@ -61,22 +72,22 @@ export async function openDevice<Listen>(
   const store = await EntryStore.open(backend, typeof given === "string" ? given : "the store");
   const opening = new Opening(platform, library, options, store, tabs);
   try {
-    const device = await opening.open(invite);
+    const device = await opening.open();
     tabs?.opened();
     return device;
   } catch (error) {
     await opening.close();
     if (given === undefined && invite !== undefined && isJoinUnfinished(store))
-      unfinishedByInvite.set(invite.secret, backend);
+      unfinishedByInvite.set(invite, store.entries());
     throw error;
   }
 }
 
-function memoryFor(invite: Invite | undefined): Backend {
-  if (invite === undefined) return memoryBackend();
-  const unfinished = unfinishedByInvite.get(invite.secret);
-  unfinishedByInvite.delete(invite.secret);
-  return unfinished ?? memoryBackend();
+function memoryFor(invite: string | undefined): Backend {
+  if (invite === undefined) return NO_BACKEND;
+  const unfinished = unfinishedByInvite.get(invite);
+  unfinishedByInvite.delete(invite);
+  return unfinished === undefined ? NO_BACKEND : { ...NO_BACKEND, read: async () => unfinished };
 }
 
 /** Owns an open store and its listener, and runs one device at a time on them. */
@@ -88,6 +99,7 @@ class Opening<Listen> {
   readonly #tabs: Tabs | undefined;
   readonly #checks: SignatureChecks | undefined;
   readonly #crypto: Crypto;
+  #joining: Joining | undefined;
   #listener: Listener | undefined;
   #device: Device | undefined;
   #hasFounded = false;
@@ -110,7 +122,10 @@ class Opening<Listen> {
     this.#crypto = this.#checks?.crypto ?? crypto;
   }
 
-  async open(invite: Invite | undefined): Promise<Device> {
+  async open(): Promise<Device> {
+    const { invite: text } = this.#options;
+    this.#joining = await this.#library.joiningFor?.(this.#store);
+    const invite = this.#joining?.invite ?? (text === undefined ? undefined : inviteFrom(text));
     // Precompute the curve's tables, so that the first signature check does not wait for them.
     this.#crypto.publicKeyOf(new Uint8Array(32));
     await this.#platform.pause?.();
@@ -148,7 +163,7 @@ class Opening<Listen> {
   }
 
   async #join(invite: Invite): Promise<Device> {
-    const newProfile = this.#library.joining?.newProfile ?? joiningProfile;
+    const newProfile = this.#joining?.newProfile ?? joiningProfile;
     const device = await this.#startNew(newProfile(this.#crypto, clock.now(), invite));
     const failure = await this.#admit(device);
     if (failure === undefined) return device;
@@ -180,7 +195,7 @@ class Opening<Listen> {
   }
 
   async #admit(device: Device): Promise<JoinFailure | undefined> {
-    const failure = await (this.#library.joining?.awaitAdmission ?? awaitAdmission)(device, this.#crypto);
+    const failure = await (this.#joining?.awaitAdmission ?? awaitAdmission)(device, this.#crypto);
     if (failure === undefined) await finishJoin(this.#store);
     return failure;
   }
@@ -201,6 +216,7 @@ class Opening<Listen> {
     await this.#listen(profile);
     await this.#checks?.prepareConsents(this.#store.load().records);
     const { terms, rules } = this.#library;
+    const createNode = await this.#library.nodeFactory?.(profile, this.#store);
     // Writes normally wait, because a restored store may lack some of the device's own records. A new device has no
     // such records, and other tabs leave this check to the leader.
     const writesAtOnce = rules.writesAtOnce === true || isNew || this.#tabs?.isLeader === false;
@@ -211,7 +227,7 @@ class Opening<Listen> {
       tabs: this.#tabs,
       profile,
       terms,
-      rules: { ...rules, writesAtOnce },
+      rules: { ...rules, writesAtOnce, createNode },
       options: this.#options,
       platform: this.#platform,
       close: () => this.close(),
@@ -228,6 +244,9 @@ class Opening<Listen> {
     if (listen === undefined) return;
     this.#listener ??= await this.#platform.listen?.(listen, {
       cluster,
+      sealedInvites: this.#joining?.sealedInvites,
+      onSharedPort: (message) =>
+        warnerOf(this.#library.terms, this.#options.onWarning)({ code: "port_shared", message }),
       sharedStore: this.#tabs && this.#store.name,
       isAnswering: () => this.#tabs?.isLeader ?? true,
       onOtherCluster: (describe) => {
@@ -235,7 +254,7 @@ class Opening<Listen> {
       },
       accept: (pipe, host) => {
         // Newcomers with the same invite would otherwise admit each other.
-        const isWaiting = this.#library.joining?.mayBeFirst === false && isJoinUnfinished(this.#store);
+        const isWaiting = this.#joining?.mayBeFirst === false && isJoinUnfinished(this.#store);
         if (this.#device === undefined || isWaiting) pipe.close();
         else this.#device.transport.accept(pipe, host);
       },

@@ -38,8 +38,8 @@ const LISTEN_RULES: Readonly<Record<string, OptionCheck>> = {
 const LISTEN_TEXT = /^(?:(?:\[(.+)\]|([^:/]*)):)?(\d+)$/;
 
 /**
- * Returns the options without the absent values, and with a text in `listen` parsed. Throws HostError for a wrong value
- * or a misspelt name. Other unknown names only cause a warning, because a program may pass its whole configuration.
+ * Returns the options without the absent values, and with a text in `listen` parsed. Throws HostError for a wrong value.
+ * Unknown names only cause a warning, because a program may pass its whole configuration.
  * @param required the library's option that holds its schemas
  * @param others the further options that the library checks itself
  */
@@ -83,9 +83,7 @@ function checked(
   for (const name of Object.keys(given)) {
     if (known.includes(name) || given[name] === undefined) continue;
     const meant = known.find((other) => given[other] === undefined && isOneEditApart(name.toLowerCase(), other));
-    if (meant !== undefined)
-      throw new HostError("option_invalid", `${prefix}${name} is not an option: write ${prefix}${meant}`);
-    unknown.push(prefix + name);
+    unknown.push(meant === undefined ? prefix + name : `${prefix}${name} (write ${prefix}${meant})`);
   }
   const options: Record<string, unknown> = Object.fromEntries(others.map((name) => [name, given[name]]));
   for (const [name, [isValid, wanted]] of Object.entries(rules)) {

@@ -2,6 +2,7 @@ import type { Crypto } from "@arctic/core";
 import type { Backend } from "../store/backend.ts";
 import type { Tabs } from "../tabs/tabs.ts";
 import type { Acceptor, Listener, Pipe } from "../transport/pipe.ts";
+import type { SeedAnswer } from "../transport/question.ts";
 
 /** The functions that differ between runtimes. */
 export interface Platform<Listen = never> {
@@ -12,6 +13,8 @@ export interface Platform<Listen = never> {
   openTabs?(name: string): Promise<Tabs>;
   /** @param isSearch true unless the caller expects a certain member at the address */
   connect(address: string, cluster: string, isSearch?: boolean): Promise<Pipe>;
+  /** Asks a listener about a cluster, without joining it. Rejects if no listener answers. */
+  ask?(address: string, cluster: string): Promise<SeedAnswer>;
   /** Returns all IP addresses of a name. Absent if the runtime cannot look them up. */
   lookUp?(name: string): Promise<readonly string[]>;
   /** Accepts connections. Absent if the runtime cannot. */

@@ -5,9 +5,11 @@ import type { InviteOptions } from "../device/contract.ts";
 export interface FleetOptions {
   /**
    * The result of `createSecret()`, instead of an invite. All nodes with this secret form one cluster, whichever starts
-   * first, and all are its admins.
+   * first, and all are its admins. To change it, deploy `[new, old]`, and then only the new secret.
    */
-  readonly secret?: string | undefined;
+  readonly secret?: string | readonly (string | undefined)[] | undefined;
+  /** With `false`, an admin whom this node invites ranks below it, and cannot remove it. Default: true. */
+  readonly equalAdmins?: boolean | undefined;
   /**
    * Addresses at which members may run, as a list or separated by commas. A name stands for all of its IP addresses.
    * The node keeps trying them for as long as it runs.

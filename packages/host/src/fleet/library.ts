@@ -1,61 +1,149 @@
 /** Turns the options for fleets into the way in which a device opens. */
-import { createFleetNode } from "@arctic/core/internal/fleet";
+
+import type { ClusterNode, NodeOptions } from "@arctic/core";
+import { operatorKeyFrom } from "@arctic/core";
+import { BUCKETS, createFleetNode, createFleetRegistry } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import type { Terms } from "../base/host-error.ts";
 import { HostError, type JoinFailure } from "../base/host-error.ts";
-import { FLEET_FEATURE } from "../compat/fleets.ts";
+import { inSlices } from "../base/slices.ts";
+import { FLEET_FEATURE, SHARED_FEATURE, STORE_FEATURE } from "../compat/fleets.ts";
 import { awaitAdmission } from "../device/admission.ts";
-import type { HostOptions } from "../device/contract.ts";
+import type { HostOptions, HostWarning } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
+import type { RecordRules } from "../device/engine.ts";
 import { isGreeted } from "../device/engine.ts";
+import { changeKey, storedProfile } from "../device/first-start.ts";
 import type { Joining, Library } from "../device/open-device.ts";
 import type { Platform } from "../device/platform.ts";
+import { warnerOf } from "../device/warnings.ts";
+import type { Invite } from "../membership/invite.ts";
+import type { Profile } from "../membership/profile.ts";
+import type { EntryStore } from "../store/entry-store.ts";
+import type { SeedAnswer } from "../transport/question.ts";
 import type { FleetOptions } from "./contract.ts";
-import { checkSecret, inviteOfSecret } from "./secret.ts";
-import { dialSeeds, seedsFrom } from "./seeds.ts";
+import { invitesOf, isOfFirstSecret, openInvites, STORED_INVITES, sealInvite } from "./rotation.ts";
+import { holdsSecret, isFoundedBySecret, isSecret, SECRET_RULE } from "./secret.ts";
+import { SeedSearch, seedsFrom } from "./seeds.ts";
 import { sharedInviteFrom, sharedProfile } from "./shared-invites.ts";
 
-type Options = FleetOptions & Pick<HostOptions, "invite" | "store" | "connection">;
+type Options = FleetOptions & Pick<HostOptions, "invite" | "store" | "connection" | "onWarning">;
+type FleetPlatform = Pick<Platform, "crypto" | "lookUp" | "ask">;
 
 const FORGOTTEN_AFTER_MS = { least: 1_000, usual: 60_000, most: 30 * 86_400_000 } as const;
-/** How long a node with a secret waits for a first answer, before it starts alone. */
+/** How long a node with a secret waits for a first answer, before it opens. */
 const FIRST_ANSWER_MS = 1_500;
 
-/** Throws HostError if an option is wrong. */
-export function fleetLibrary<Listen>(platform: Platform<Listen>, { terms, rules }: Library, options: Options): Library {
-  const seeds = seedsFrom(options.seeds);
-  return {
-    terms,
-    rules: { ...rules, createNode: createFleetNode, features: [FLEET_FEATURE], areAdminsEqual: true },
-    joining: joiningFrom(platform, options, seeds.length > 0 || options.connection !== undefined),
-    onStart: (device) => dialSeeds(device, seeds, platform.lookUp),
-  };
-}
+export class FleetLibrary implements Library {
+  readonly terms: Terms;
+  readonly rules: RecordRules;
+  readonly search: SeedSearch;
+  /** The invites of this node's secrets, the newest first. */
+  invites: readonly Invite[] = [];
+  readonly #crypto: Platform["crypto"];
+  readonly #options: Options;
+  readonly #hasSeeds: boolean;
+  readonly #afterMs: number | undefined;
+  readonly #warn: (warning: HostWarning) => void;
 
-function joiningFrom(
-  { crypto }: Pick<Platform, "crypto">,
-  options: Options,
-  mayFindOthers: boolean,
-): Joining | undefined {
-  const { secret, ephemeral } = options;
-  const mayBeFirst = secret !== undefined;
-  if (mayBeFirst) checkSecret(secret);
-  if (mayBeFirst && options.invite !== undefined)
-    throw new HostError("option_invalid", "secret and invite: pass only one of them");
-  const invite = mayBeFirst ? inviteOfSecret(crypto, secret) : sharedInviteFrom(options.invite ?? "");
-  if (invite === undefined && ephemeral)
-    throw new HostError("option_invalid", "ephemeral: the node needs a secret, or an invite with uses");
-  const afterMs = forgottenAfterMs(ephemeral ?? options.store === undefined);
-  return (
-    invite && {
+  /** Throws HostError if an option is wrong. */
+  constructor(platform: FleetPlatform, { terms, rules }: Library, options: Options) {
+    const { ephemeral, store, equalAdmins = true } = options;
+    const seeds = seedsFrom(options.seeds);
+    if (typeof equalAdmins !== "boolean") throw new HostError("option_invalid", "equalAdmins: pass true or false");
+    const features = [FLEET_FEATURE, SHARED_FEATURE, ...(store === undefined ? [] : [STORE_FEATURE])];
+    this.terms = terms;
+    this.rules = { ...rules, features, areAdminsEqual: equalAdmins };
+    this.search = new SeedSearch(seeds, platform);
+    this.#crypto = platform.crypto;
+    this.#options = options;
+    this.#hasSeeds = seeds.length > 0;
+    this.#afterMs = forgottenAfterMs(ephemeral ?? store === undefined);
+    this.#warn = warnerOf(terms, options.onWarning);
+  }
+
+  onStart(device: Device): void {
+    this.search.start(device);
+  }
+
+  async nodeFactory(profile: Profile, store: EntryStore): Promise<(options: NodeOptions) => ClusterNode> {
+    const { member, device } = profile;
+    const confirmsWith = holdsSecret(profile) ? operatorKeyFrom(this.#crypto, member.secret, member) : undefined;
+    const registry = createFleetRegistry({ ...this.rules, crypto: this.#crypto });
+    await inSlices(store.load().records, (record) => registry.load([record], device.peerId));
+    await inSlices(new Array(BUCKETS).keys(), (bucket) => registry.digest("others").hashOf(bucket));
+    // After a failure of the store, the next node loads the records by itself.
+    const loaded = [registry];
+    return (options) => createFleetNode({ ...options, confirmsWith, registry: loaded.pop() });
+  }
+
+  async joiningFor(store: EntryStore): Promise<Joining | undefined> {
+    const { invite: text, ephemeral, connection } = this.#options;
+    const secrets = this.#secretsFor(store);
+    if (secrets.length > 0) this.invites = await this.#findInvites(secrets, store);
+    const mayBeFirst = secrets.length > 0;
+    const invite = this.invites[0] ?? sharedInviteFrom(text ?? "");
+    if (invite === undefined && ephemeral)
+      throw new HostError("option_invalid", "ephemeral: the node needs a secret, or an invite with uses");
+    if (!mayBeFirst && text === undefined && this.#hasSeeds && storedProfile(store) === undefined)
+      this.#warn({
+        code: "secret_missing",
+        message:
+          "seeds is set, but neither secret nor invite, so this node founds a cluster of its own: check that the secret's variable is set",
+      });
+    if (invite === undefined) return undefined;
+    return {
       invite,
       mayBeFirst,
-      newProfile: (crypto, now) => sharedProfile(crypto, now, invite, afterMs),
+      sealedInvites: this.invites.filter((one) => !isOfFirstSecret(one)).map((one) => sealInvite(this.#crypto, one)),
+      newProfile: (crypto, now) => sharedProfile(crypto, now, invite, this.#afterMs),
       awaitAdmission: async (device, crypto) => {
         if (!mayBeFirst) return awaitAdmission(device, crypto);
-        return mayFindOthers ? awaitOthers(device, crypto) : undefined;
+        return this.#hasSeeds || connection !== undefined ? awaitOthers(device, crypto) : undefined;
       },
+    };
+  }
+
+  /** A program may pass its whole configuration, with a secret that is not meant for Arctic. Throws HostError. */
+  #secretsFor(store: EntryStore): string[] {
+    const { secret, invite, seeds, ephemeral } = this.#options;
+    if (secret === undefined) return [];
+    // The earlier secret may come from a variable that is not always set.
+    const secrets = [secret].flat().filter((one, at) => at === 0 || one);
+    const stored = storedProfile(store);
+    const isFleet = seeds !== undefined || ephemeral !== undefined;
+    let complaint: string | undefined;
+    if (secrets.length === 0 || !secrets.every(isSecret)) complaint = `secret: ${SECRET_RULE}`;
+    else if (invite !== undefined) complaint = "secret and invite: pass only one of them";
+    else if (!isFleet && stored && !isFoundedBySecret(stored.cluster))
+      complaint = "secret: the store belongs to a cluster without a secret";
+    else return [...new Set(secrets.map((one) => one.trim()))];
+    if (isFleet) throw new HostError("option_invalid", complaint);
+    this.#warn({ code: "option_unknown", message: `${complaint}. The option secret has no effect` });
+    return [];
+  }
+
+  async #findInvites(secrets: readonly string[], store: EntryStore): Promise<Invite[]> {
+    const crypto = this.#crypto;
+    const stored = storedProfile(store);
+    let invites = invitesOf(crypto, secrets, (store.get(STORED_INVITES) ?? []) as Invite[]);
+    const cluster = invites[0]?.cluster ?? "";
+    if (stored?.cluster !== cluster) {
+      const opened = ({ sealed }: SeedAnswer) => openInvites(crypto, secrets, sealed);
+      const found = await this.search.ask(cluster, (answer) => answer.is_member || opened(answer).length > 0);
+      if (!Array.isArray(found)) invites = invitesOf(crypto, secrets, opened(found));
+      else if (found.length > 0)
+        this.#warn({
+          code: "secret_differs",
+          message: `the node at ${found[0]} has another secret, so this node starts a separate fleet. To change a fleet's secret, first deploy secret: [new, old]`,
+        });
     }
-  );
+    const newest = invites[0] as Invite;
+    if (isOfFirstSecret(newest) || (stored ?? newest).cluster !== newest.cluster) return invites;
+    store.set(STORED_INVITES, invites);
+    if (stored !== undefined && holdsSecret(stored)) await changeKey(store, stored, newest);
+    return invites;
+  }
 }
 
 function forgottenAfterMs(option: NonNullable<FleetOptions["ephemeral"]>): number | undefined {

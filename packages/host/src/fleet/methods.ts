@@ -1,37 +1,34 @@
-import { founderOf, isId } from "@arctic/core";
+import { founderOf } from "@arctic/core";
+import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
-import { membersWithoutFleets } from "../compat/fleets.ts";
+import { FLEET_FEATURE, membersWithout } from "../compat/fleets.ts";
 import { joinError } from "../device/admission.ts";
 import type { HostMethods } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
 import { isGreeted } from "../device/engine.ts";
+import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { endKey, invitationBy } from "../membership/decisions.ts";
-import { type Invite, textOfInvite } from "../membership/invite.ts";
+import { textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
 import type { FleetMethods, SharedInviteOptions } from "./contract.ts";
-import { inviteOfSecret } from "./secret.ts";
-import { sharedInviteFrom, termsFrom, textOfSharedInvite, withdrawalBy } from "./shared-invites.ts";
+import { remove } from "./removal.ts";
+import { holdsSecret } from "./secret.ts";
+import type { SeedSearch } from "./seeds.ts";
+import { termsFrom, textOfSharedInvite } from "./shared-invites.ts";
+
+/** An environment variable has at most 32,767 characters on Windows, and 131,071 on Linux. */
+const LONG_INVITE = 24_000;
 
 /** Returns the methods that a fleet adds to a device's methods, or replaces. */
-export function fleetMethods(device: Device): FleetMethods & Pick<HostMethods, "remove" | "synced" | "close"> {
-  const { member, invite: usedSecret, cluster } = device.profile;
-  const sharesInvite = member.secret === usedSecret;
+export function fleetMethods(
+  device: Device,
+  search: SeedSearch,
+): FleetMethods & Pick<HostMethods, "remove" | "synced" | "close"> {
   let leaving: Promise<boolean> | undefined;
   return {
     invite: (options = {}) => invite(device, options),
-    remove: async (id, reason = "") => {
-      // The cluster may have forgotten an ephemeral node since the application listed it.
-      if (sharesInvite && isId("peer", id) && id !== device.id && device.node.peers.get(id) === undefined) return;
-      const shared = /^(cli|peer)_/.test(id) ? undefined : sharedInviteIn(device, id);
-      if (shared === undefined) return device.methods.remove(id, reason);
-      return device.decideRemoval(withdrawalBy(device.signer(), shared, reason));
-    },
-    synced: async (withinMs) => {
-      const isFirst = sharesInvite && member.clientId === founderOf(cluster) && !hasOtherMembers(device);
-      if (!isFirst) return device.methods.synced(withinMs);
-      device.engine.checkRunning();
-      return true;
-    },
+    remove: (id, reason = "") => remove(device, id, reason),
+    synced: (withinMs = SYNCED_WITHIN_MS) => syncedOrAlone(device, search, withinMs),
     leave: () => {
       leaving ??= leave(device);
       return leaving;
@@ -58,23 +55,35 @@ function hasOtherMembers({ node }: Device): boolean {
   return node.peers.list().some(({ standing }) => standing === "member");
 }
 
-/** Returns the invite for many nodes that a text is, or that a fleet's secret stands for. */
-function sharedInviteIn(device: Device, text: string): Invite | undefined {
-  const ofSecret = inviteOfSecret(device.signer().crypto, text);
-  return ofSecret.cluster === device.profile.cluster ? ofSecret : sharedInviteFrom(text);
+/** A holder of the secret is complete by itself, if it knows no other member and no seed can still answer. */
+async function syncedOrAlone(device: Device, search: SeedSearch, withinMs: number): Promise<boolean> {
+  const until = clock.elapsedMs() + withinMs;
+  while (holdsSecret(device.profile) && !hasOtherMembers(device)) {
+    device.engine.checkRunning();
+    if (search.isOver && device.linked().length === 0) return true;
+    if (clock.elapsedMs() >= until) return false;
+    await sleep(POLL_MS);
+  }
+  return device.methods.synced(until - clock.elapsedMs());
 }
 
 function invite(device: Device, options: SharedInviteOptions): string {
   const signer = device.signer();
   const terms = termsFrom(options, signer.now);
-  const [old] = terms === undefined ? [] : membersWithoutFleets(device.node, false);
+  const [old] = terms === undefined ? [] : membersWithout(FLEET_FEATURE, device.node, false);
   if (old !== undefined)
     throw new HostError(
       "option_invalid",
       `the node ${old} cannot enforce uses and expiresInMs: upgrade @arctic/host there, or remove that node`,
     );
   const content = device.issue(invitationBy(signer, options.as ?? "member", terms));
-  return terms === undefined ? textOfInvite(content) : textOfSharedInvite(content);
+  const text = terms === undefined ? textOfInvite(content) : textOfSharedInvite(content);
+  if (text.length > LONG_INVITE)
+    device.warnings.warn(
+      "invite_too_long",
+      `this invite has ${text.length} characters, and each admin that invites its successor makes it longer. It will soon not fit into an environment variable: use the option secret instead`,
+    );
+  return text;
 }
 
 async function leave(device: Device): Promise<boolean> {

@@ -72,16 +72,18 @@ export function sharedProfile(
  * Returns the decisions that withdraw an invite. The invite's own key signs its end, so every holder of the text can
  * withdraw it. A member above the invite also revokes its client, which ends any key that a holder has added.
  */
-export function withdrawalBy(signer: Signer, { client: clientId, secret }: Invite, reason: string): SignedRecord[] {
+export function withdrawalBy(
+  signer: Signer,
+  { client: clientId, secret }: Pick<Invite, "client" | "secret">,
+  reason: string,
+): SignedRecord[] {
   const { node, profile } = signer;
   const { clients } = node.cluster;
   const client = clients.get(clientId);
   if (client?.invite === undefined)
     throw new HostError("option_invalid", "this node knows no such invite. It may belong to another cluster");
   const founder = founderOf(profile.cluster);
-  // The admissions inside leases must keep counting, too.
-  const admissions = node.registry.live("lease").flatMap((record) => leaseIn(record)?.admission ?? []);
-  const now = admissions.reduce((latest, { version }) => Math.max(latest, versionAt(version) + 1), signer.now);
+  const { now } = afterAllAdmissions(signer);
   const holder = { ...signer, now, profile: { ...profile, member: { clientId, secret } } };
   const endings = [...new Set([clientId, founder])].flatMap((id) => {
     const by = deciderOf(holder, id, [clientId, founder]);
@@ -93,4 +95,13 @@ export function withdrawalBy(signer: Signer, { client: clientId, secret }: Invit
   const ownKey = clients.key(by.operator.keyId);
   const mayRevoke = ownKey !== undefined && isValid(ownKey) && clients.isAbove(revoker, client);
   return mayRevoke && client.ended === undefined ? [...endings, revoke(by, clientId, reason)] : endings;
+}
+
+/** Dates a signer's decisions after the admissions inside leases, which must keep counting when their key ends. */
+export function afterAllAdmissions(signer: Signer): Signer {
+  const admissions = signer.node.registry.live("lease").flatMap((record) => leaseIn(record)?.admission ?? []);
+  return {
+    ...signer,
+    now: admissions.reduce((latest, { version }) => Math.max(latest, versionAt(version) + 1), signer.now),
+  };
 }

@@ -1,4 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { Collection } from "../collections/collection.ts";
 import type { HostMethods, HostOptions } from "../device/contract.ts";
 import type { FleetMethods, FleetOptions } from "../fleet/contract.ts";
 import type { Kind } from "./kind.ts";
@@ -6,10 +7,18 @@ import type { Kind } from "./kind.ts";
 /** A node's kinds, keyed by the name of the property that the node gets for each kind. */
 export type Kinds = Readonly<Record<string, Kind>>;
 
+/** The schemas of a node's shared values, keyed by the name of the property that the node gets for each. */
+export type SharedSchemas = Readonly<Record<string, StandardSchemaV1>>;
+export type NoSchemas = Record<never, StandardSchemaV1>;
+
 /** The options of `openNode`. */
-export interface NodeOptions<K extends Kinds, Listen = never> extends HostOptions<Listen>, FleetOptions {
+export interface NodeOptions<K extends Kinds, Listen = never, S extends SharedSchemas = NoSchemas>
+  extends HostOptions<Listen>,
+    FleetOptions {
   /** The kinds that this node reads and writes. It also stores and relays the records of other kinds. */
   readonly kinds: K;
+  /** Values that outlive their writer. Every admin can change them, and the latest change wins. */
+  readonly shared?: S | undefined;
 }
 
 /** One node's value under an id. It is frozen. */
@@ -62,7 +71,8 @@ export interface Records<Input, Output> {
   readonly list: () => readonly Entry<Output>[];
   /**
    * Calls the listener with the list, immediately and after each change. If the list has more than 1,000 entries, the
-   * changes of a burst share one call. Returns a function that unsubscribes.
+   * changes of a burst share one call, which comes before their writes resolve.
+   * Returns a function that unsubscribes.
    * @example
    * ```ts
    * const stop = node.services.subscribe((services) => console.table(services));
@@ -107,8 +117,9 @@ export interface NodeMethods extends HostMethods {
 }
 
 /** A running node, with a property for each of its kinds. */
-export type HostNode<K extends Kinds> = Omit<FleetMethods, keyof K> &
-  NodeMethods & {
+export type HostNode<K extends Kinds, S extends SharedSchemas = NoSchemas> = Omit<FleetMethods, keyof K> & {
+  readonly [Name in keyof S]: Collection<StandardSchemaV1.InferInput<S[Name]>, StandardSchemaV1.InferOutput<S[Name]>>;
+} & NodeMethods & {
     readonly [Name in keyof K]: Records<
       StandardSchemaV1.InferInput<K[Name]["schema"]>,
       StandardSchemaV1.InferOutput<K[Name]["schema"]>

@@ -1,17 +1,23 @@
 import { withPresence } from "@arctic/core/internal/fleet";
+import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
+import { inSlices } from "../base/slices.ts";
+import { checkCollection } from "../collections/schema.ts";
 import { openDevice } from "../device/open-device.ts";
 import { checkedOptions } from "../device/options.ts";
 import type { Platform } from "../device/platform.ts";
 import { SYNCED_WITHIN_MS } from "../device/synced.ts";
+import { warnerOf } from "../device/warnings.ts";
 import { forgetterOf } from "../fleet/forgetting.ts";
-import { fleetLibrary } from "../fleet/library.ts";
+import { FleetLibrary } from "../fleet/library.ts";
 import { fleetMethods, warnOfRefusals } from "../fleet/methods.ts";
-import type { HostNode, Kinds, NodeMethods, NodeOptions } from "./contract.ts";
+import { withdrawEarlierSecrets } from "../fleet/rotation.ts";
+import type { HostNode, Kinds, NodeMethods, NodeOptions, NoSchemas, SharedSchemas } from "./contract.ts";
 import { definitionOf, RECORD_LIMITS } from "./kind.ts";
 import { PeerWatch } from "./peers.ts";
 import { openRecords } from "./records.ts";
+import { compareShared, openShared } from "./shared.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 const TERMS: Terms = {
@@ -40,21 +46,35 @@ const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
 };
 
 /** Opens a node on a platform. */
-export async function openNodeOn<K extends Kinds, Listen>(
+export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchemas = NoSchemas>(
   platform: Platform<Listen>,
-  unchecked: NodeOptions<K, Listen | string>,
-): Promise<HostNode<K>> {
-  const options = checkedOptions(unchecked, TERMS, "kinds", ["secret", "seeds", "ephemeral"]) as NodeOptions<K, Listen>;
+  unchecked: NodeOptions<K, Listen | string, S>,
+): Promise<HostNode<K, S>> {
+  const options = checkedOptions(unchecked, TERMS, "kinds", [
+    "secret",
+    "seeds",
+    "ephemeral",
+    "equalAdmins",
+    "shared",
+  ]) as NodeOptions<K, Listen, S>;
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
-  const rules = withPresence({ kinds: kinds.map(([, kind]) => definitionOf(kind)), unknownKinds: RECORD_LIMITS });
+  const shared = sharedFrom(options);
+  const rules = withPresence({
+    kinds: kinds.map(([, kind]) => definitionOf(kind)),
+    unknownKinds: { ...RECORD_LIMITS, compare: compareShared },
+  });
   // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
   const given = { ...options, invite: options.invite || undefined };
-  const device = await openDevice(platform, fleetLibrary(platform, { terms: TERMS, rules }, given), given);
+  const library = new FleetLibrary(platform, { terms: TERMS, rules }, given);
+  const device = await openDevice(platform, library, given);
   warnOfRefusals(device);
   const forgetSoon = forgetterOf(device);
   const queue = new WriteQueue(device);
-  const opened = kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) }));
+  const opened = [
+    ...kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) })),
+    ...shared.map(([property, schema]) => ({ property, ...openShared(property, schema, device) })),
+  ];
   const peers = new PeerWatch(device);
   device.observe({
     onRecords(records) {
@@ -71,13 +91,18 @@ export async function openNodeOn<K extends Kinds, Listen>(
     onPeers: () => peers.update(),
     onStop: () => peers.stop(),
   });
+  await inSlices(device.node.registry.all(), (record) => {
+    for (const { apply } of opened) apply([record]);
+  });
   const methods: NodeMethods = {
     ...device.methods,
     id: device.id,
     peers: peers.list,
     onPeers: (listener) => peers.subscribe(listener),
   };
-  const fleet = fleetMethods(device);
+  const fleet = fleetMethods(device, library.search);
+  // This fails only if the node stops first. The next node without the earlier secret then withdraws it.
+  withdrawEarlierSecrets(device, library.invites, fleet.synced).catch(() => undefined);
   return {
     ...methods,
     ...fleet,
@@ -86,7 +111,29 @@ export async function openNodeOn<K extends Kinds, Listen>(
       return (await queue.drained(withinMs)) && fleet.synced(until - clock.elapsedMs());
     },
     ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
-  } as HostNode<K>;
+  } as HostNode<K, S>;
+}
+
+/** A program may pass its whole configuration, in which `shared` means something else. Throws HostError. */
+function sharedFrom({
+  shared,
+  kinds,
+  onWarning,
+}: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
+  const entries = Object.entries(shared ?? {});
+  if (shared && (typeof shared !== "object" || entries.some(([, schema]) => !("~standard" in Object(schema))))) {
+    warnerOf(TERMS, onWarning)({ code: "option_unknown", message: "shared has no effect: pass an object of schemas" });
+    return [];
+  }
+  for (const [name, schema] of entries) {
+    checkCollection(name, { schema });
+    if (Object.hasOwn(RESERVED, name) || Object.hasOwn(kinds, name) || name === "leave")
+      throw new HostError(
+        "option_invalid",
+        `shared.${name}: a node has a method or a kind of this name. Choose another`,
+      );
+  }
+  return entries;
 }
 
 function checkKinds(kinds: Kinds): void {

@@ -109,7 +109,7 @@ export class RecordIndex {
     const { record, id } = indexed;
     const key = keyOf(record.owner, id);
     this.#willChange(key);
-    const all = [...(this.#byId.get(key) ?? []), indexed];
+    const all = (this.#byId.get(key) ?? []).concat(indexed);
     all.sort((a, b) => b.record.version - a.record.version || compareTexts(a.record.id, b.record.id));
     this.#byId.set(key, all);
     this.#byRecord.set(keyOf(record.owner, record.id), indexed);
@@ -127,5 +127,5 @@ export class RecordIndex {
 }
 
 function keyOf(owner: string, id: string): string {
-  return `${owner} ${id}`;
+  return [owner, id].join(" ");
 }

@@ -1,19 +1,21 @@
-import { base64urlFromBytes, type OwnerId, type RecordKey, type SignedRecord } from "@arctic/core";
+import type { OwnerId, RecordKey, SignedRecord } from "@arctic/core";
 import { clock } from "../base/clock.ts";
-import { HostError } from "../base/host-error.ts";
+import { HostError, withSubject } from "../base/host-error.ts";
 import { Listeners } from "../base/listeners.ts";
 import { checkedText } from "../base/schema.ts";
 import type { Device } from "../device/device.ts";
+import { isGreeted } from "../device/engine.ts";
 import type { Write } from "../device/writes.ts";
 import type { Change, Operation, Records } from "./contract.ts";
 import { definitionOf, type Kind } from "./kind.ts";
 import { RecordIndex } from "./record-index.ts";
+import { Slots, VACANT } from "./slots.ts";
 import { subscribeTo } from "./subscribe.ts";
 import type { WriteQueue } from "./write-queue.ts";
 
 /** The records of a kind, with the methods by which the node updates them. */
-export interface OpenRecords {
-  readonly records: Records<unknown, unknown>;
+export interface OpenRecords<Api = Records<unknown, unknown>> {
+  readonly records: Api;
   /** Applies changed records. Ignores records of other kinds. */
   apply(records: readonly SignedRecord[]): void;
   /** Removes the records that have left the registry. Ignores records of other kinds. */
@@ -24,13 +26,14 @@ export interface OpenRecords {
 /** Each change costs a subscriber a new list. Above this many entries, the changes of a burst share one list. */
 const LONG_LIST = 1_000;
 
-/** Opens the records of a kind on a device. */
+/** Opens the records of a kind on a device. The caller applies the records that the node already holds. */
 export function openRecords(kind: Kind, device: Device, queue: WriteQueue): OpenRecords {
   const { name } = definitionOf(kind);
   const index = new RecordIndex(kind.schema);
   const subscribers = new Listeners();
   const changeListeners = new Listeners<[Change<unknown>]>();
   const undelivered: Change<unknown>[] = [];
+  const slots = new Slots();
   let isInBurst = false;
 
   /** Tells the application how the index has changed. */
@@ -62,6 +65,7 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
   /** Indexes what the registry holds now, because a record's notice may arrive after its successor's. */
   function refresh(owner: OwnerId, id: string): void {
     const record = device.node.registry.get(name, owner, id);
+    if (owner === device.id) slots.note(id, record);
     if (record === undefined) index.drop(owner, id);
     else index.apply(record);
   }
@@ -80,6 +84,7 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
   }
 
   function reload(): void {
+    slots.clear();
     index.reload(device.node.registry.live(name));
     publish();
   }
@@ -87,10 +92,13 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
   /** The writes that give an id this content, or delete it. */
   function writesFor(id: string, json: string | undefined): readonly Write[] {
     const held = index.recordsOf(device.id, id).map((record) => record.id);
-    const deletion = (recordId: string): Write => ({ type: "delete", kind: name, id: recordId });
+    const deletion = (recordId: string): Write =>
+      slots.mayVacate(recordId) && !device.engine.isStoreFailing
+        ? { type: "write", kind: name, id: recordId, body: { json: VACANT } }
+        : { type: "delete", kind: name, id: recordId };
     // Delete the newest record last, so that an older value does not become visible.
     if (json === undefined) return held.toReversed().map(deletion);
-    const [latest = newRecordId(), ...older] = held;
+    const [latest = slots.next(() => isGreeted(device)), ...older] = held;
     return [{ type: "write", kind: name, id: latest, body: { json } }, ...older.map(deletion)];
   }
 
@@ -118,12 +126,12 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
         device.engine.checkRunning();
         apply(writesFor(id, json).flatMap((write) => device.writes.feed(write) ?? []));
       });
+      if (isInBurst) subscribers.call();
     } catch (error) {
-      throw error instanceof HostError ? new HostError(error.code, `${kind.name} ${current}: ${error.message}`) : error;
+      throw withSubject(error, `${kind.name} ${current}`);
     }
   }
 
-  reload();
   const list = () => index.list();
   const records: Records<unknown, unknown> = {
     put: (id, value) => batch([{ type: "put", id, value }]),
@@ -135,8 +143,4 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
     onChange: (listener) => changeListeners.add(listener),
   };
   return { records, apply, drop, reload };
-}
-
-function newRecordId(): string {
-  return base64urlFromBytes(crypto.getRandomValues(new Uint8Array(12)));
 }

@@ -8,10 +8,38 @@ const SPKI = Buffer.from("302a300506032b656e032100", "hex");
 /** Core draws four bytes for each random choice, and a call of the generator costs more than a thousand bytes do. */
 const POOL = { bytes: 1_024, upTo: 4 } as const;
 
+const CIPHER = "chacha20-poly1305";
+const TAG_BYTES = 16;
+/** Only Node has this cipher in all versions, unless it runs in FIPS mode. */
+const hasCipher = !("Bun" in globalThis || "Deno" in globalThis) && nodeCrypto.getCiphers().includes(CIPHER);
+
 const native = cryptoFromNode(nodeCrypto as never);
 let pool = new Uint8Array();
 
-export const serverCrypto: Crypto = { ...native, x25519, randomBytes };
+export const serverCrypto: Crypto = { ...native, x25519, randomBytes, ...(hasCipher && { aead }) };
+
+function aead(key: Uint8Array): ReturnType<NonNullable<Crypto["aead"]>> {
+  const options = { authTagLength: TAG_BYTES };
+  return {
+    seal(nonce, plain, data) {
+      const cipher = nodeCrypto.createCipheriv(CIPHER, key, nonce, options);
+      if (data !== undefined) cipher.setAAD(data, { plaintextLength: plain.length });
+      // A small Buffer shares its memory with others, and a MessagePort would send all of it.
+      return new Uint8Array(Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]));
+    },
+    open(nonce, sealed, data) {
+      try {
+        const decipher = nodeCrypto.createDecipheriv(CIPHER, key, nonce, options);
+        if (data !== undefined) decipher.setAAD(data, { plaintextLength: sealed.length - TAG_BYTES });
+        const plain = decipher.setAuthTag(sealed.subarray(-TAG_BYTES)).update(sealed.subarray(0, -TAG_BYTES));
+        decipher.final();
+        return plain;
+      } catch {
+        return null;
+      }
+    },
+  };
+}
 
 function x25519(secret: Uint8Array, publicKey: Uint8Array): Uint8Array | undefined {
   try {

@@ -1,6 +1,8 @@
 import { recordKey, type SignedRecord } from "@arctic/core";
 import { type Change, type Store, type StoredState, StoreError } from "@arctic/core/host";
+import { frozenBeside } from "@arctic/core/internal/fleet";
 import { damagedError, reasonOf } from "../base/host-error.ts";
+import { inSlices } from "../base/slices.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 
 const RECORD_PREFIX = "record ";
@@ -34,11 +36,16 @@ export class EntryStore implements Store {
   static async open(backend: Backend, name: string): Promise<EntryStore> {
     try {
       const saved = new Map<string, unknown>();
-      for (const [key, text] of await backend.read()) {
+      let record: SignedRecord | undefined;
+      await inSlices(await backend.read(), ([key, text]) => {
         const value = objectIn(text);
-        if (value !== undefined) saved.set(key, value);
+        if (value !== undefined && key.startsWith(RECORD_PREFIX)) {
+          // The node would copy a record that is not frozen.
+          record = frozenBeside(value as SignedRecord, record);
+          saved.set(key, record);
+        } else if (value !== undefined) saved.set(key, value);
         else if (!key.startsWith(HINT_PREFIX)) throw damagedError(name, `its entry "${key}" cannot be read`);
-      }
+      });
       const lacking = ["profile", "license"].find((key) => !saved.has(key));
       if (saved.size > 0 && lacking !== undefined) throw damagedError(name, `it lacks its ${lacking}`);
       return new EntryStore(backend, name, saved);
@@ -99,8 +106,13 @@ export class EntryStore implements Store {
     // After a failure, the driver rewrites the removals and then calls `load`. Start saving them now; the driver's next
     // flush reports the result.
     this.flush().catch(() => undefined);
-    const under = (prefix: string) =>
-      [...this.#saved].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []));
+    const under = (prefix: string) => {
+      const values: unknown[] = [];
+      this.#saved.forEach((value, key) => {
+        if (key.startsWith(prefix)) values.push(value);
+      });
+      return values;
+    };
     return {
       records: under(RECORD_PREFIX) as StoredState["records"],
       book: under(HINT_PREFIX) as StoredState["book"],

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { StoreError } from "@arctic/core/host";
 import { damagedError, HostError, reasonOf } from "../base/host-error.ts";
+import { inSlices } from "../base/slices.ts";
 import { hasChecksum, usesLog } from "../compat/old-store-file.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 import { type Database, databaseOpener, inTransaction, inUseError, isBusy, isDamaged } from "./database.ts";
@@ -28,13 +29,13 @@ export async function sqliteBackend(name: string): Promise<Backend> {
     unlock = await lockFile(path, open);
     if (fs.statSync(`${path}-wal`, { throwIfNoEntry: false })?.size && !usesLog(path))
       throw damagedError(`${path}-wal`, `it is the log of a file that is no longer at ${path}`);
-    let file = fs.existsSync(path) ? new StoreFile(path, open) : undefined;
+    let file = fs.existsSync(path) ? await new StoreFile(path, open).check() : undefined;
     return {
       read: async () => file?.read() ?? new Map(),
       async write(entries) {
         // A write blocks, so first handle the messages that have arrived. Their records then share the next write.
         await setImmediate();
-        if (file === undefined) file = createFile(path, open, entries);
+        if (file === undefined) file = await createFile(path, open, entries).check();
         else file.write(entries);
       },
       async close() {
@@ -59,27 +60,36 @@ export async function sqliteBackend(name: string): Promise<Backend> {
 class StoreFile {
   readonly #path: string;
   readonly #database: Database;
-  #sum: number;
+  #sum = 0;
   /** The entries that the integrity check has read, cached until the first `read` or `write`. */
   #checked: ReadonlyMap<string, string> | undefined;
 
-  /** Throws if the file is damaged, without changing it. */
   constructor(path: string, open: Open) {
     this.#path = path;
     if (fs.statSync(path).size === 0) throw damagedError(path, "it is empty");
-    const database = open(path);
-    this.#database = database;
+    this.#database = open(path);
+  }
+
+  /** Call it first. Rejects if the file is damaged, without changing it. */
+  async check(): Promise<this> {
+    const path = this.#path;
+    const database = this.#database;
     try {
       const hasSum = hasChecksum((sql) => this.#valueOf(sql));
       if (!hasSum && this.#valueOf("PRAGMA quick_check(1)") !== "ok") throw damagedError(path, "its pages do not fit");
-      this.#checked = this.read();
-      this.#sum = sumOf(this.#checked);
+      const entries = new Map<string, string>();
+      await inSlices(this.#rows(), ({ key, value }) => {
+        entries.set(key, value);
+        this.#sum = (this.#sum + checksumOf(key, value)) | 0;
+      });
+      this.#checked = entries;
       if (hasSum && this.#sum !== this.#valueOf(READ_SUM)) throw damagedError(path, "its checksum does not match");
       database.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}; PRAGMA synchronous = FULL`);
       // Write the sum before switching the journal mode. After a crash in between, the next start writes the sum
       // again.
       if (!hasSum) inTransaction(database, () => writeSum(database, this.#sum));
       database.exec("PRAGMA journal_mode = TRUNCATE");
+      return this;
     } catch (error) {
       database.close();
       throw error;
@@ -90,8 +100,17 @@ class StoreFile {
     const checked = this.#checked;
     this.#checked = undefined;
     if (checked !== undefined) return checked;
-    const rows = this.#database.prepare("SELECT key, value FROM entry").all() as { key: string; value: string }[];
-    return new Map(rows.map(({ key, value }) => [key, value]));
+    return new Map(Array.from(this.#rows(), ({ key, value }) => [key, value]));
+  }
+
+  /** Reads by position, because the keys in a damaged file may be out of order. */
+  *#rows(): Generator<{ key: string; value: string }> {
+    const page = this.#database.prepare(`SELECT key, value FROM entry LIMIT ${ROWS_PER_READ} OFFSET ?`);
+    for (let offset = 0; ; offset += ROWS_PER_READ) {
+      const rows = page.all(String(offset)) as { key: string; value: string }[];
+      yield* rows;
+      if (rows.length < ROWS_PER_READ) return;
+    }
   }
 
   write(entries: Entries): void {
@@ -124,6 +143,7 @@ class StoreFile {
   }
 }
 
+const ROWS_PER_READ = 4_000;
 const READ_SUM = "SELECT sum FROM checksum";
 
 /** Creates a file with its first entries. The file gets its final name only once it is complete. */
@@ -170,12 +190,6 @@ function writeEntries(database: Database, entries: Entries, sumBefore: number): 
 function writeSum(database: Database, sum: number): void {
   database.exec("CREATE TABLE IF NOT EXISTS checksum (sum INTEGER NOT NULL)");
   database.prepare("INSERT OR REPLACE INTO checksum (rowid, sum) VALUES (1, ?)").run(sum);
-}
-
-function sumOf(entries: ReadonlyMap<string, string>): number {
-  let sum = 0;
-  for (const [key, text] of entries) sum = (sum + checksumOf(key, text)) | 0;
-  return sum;
 }
 
 /** Returns an entry's checksum. Hints are excluded, because the device can work without a damaged hint. */

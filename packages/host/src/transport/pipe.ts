@@ -37,6 +37,9 @@ export interface Acceptor {
   readonly cluster: string;
   /** The name of the store, if several tabs may run this node. */
   readonly sharedStore?: string | undefined;
+  readonly sealedInvites?: readonly string[] | undefined;
+  /** Called with a warning if other processes accept connections on the same port. */
+  onSharedPort?(message: string): void;
   /** False while another tab answers for this node. */
   isAnswering?(): boolean;
   /**

@@ -17,7 +17,7 @@ export async function createSocketServer(subprotocol: string): Promise<import("w
  * load. So use it only if the program has loaded it, and may have given it a proxy or certificates.
  */
 export async function socketOpener(): Promise<OpenSocket | undefined> {
-  if (["Bun", "Deno", ...DISPATCHERS].some((name) => name in globalThis)) return undefined;
+  if ("WebSocket" in globalThis && ["Bun", "Deno", ...DISPATCHERS].some((name) => name in globalThis)) return undefined;
   const ws = await loadWs();
   return (url, subprotocol) => new ws.WebSocket(url, subprotocol, SOCKET_OPTIONS) as unknown as WebSocket;
 }

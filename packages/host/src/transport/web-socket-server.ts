@@ -7,6 +7,8 @@ import { HostError, type Terms } from "../base/host-error.ts";
 import { guessCluster } from "../compat/old-nodes.ts";
 import { announcedFormOf } from "./address.ts";
 import { type Acceptor, type Listener, pipeOf, type SocketLike } from "./pipe.ts";
+import type { SeedAnswer } from "./question.ts";
+import { ANSWER_MS, askSeed, QUESTION_PREFIX } from "./question.ts";
 import { createSocketServer } from "./server-sockets.ts";
 import { SUBPROTOCOL } from "./web-socket.ts";
 
@@ -29,6 +31,8 @@ type Upgrade = (request: IncomingMessage, stream: Duplex, head: Buffer) => void;
 
 /** How long the application may take to open the next cluster on its server. */
 const NEXT_CLUSTER_MS = 10_000;
+const PORT_CHECKS = 4;
+const LISTENER = crypto.randomUUID();
 
 /** Accepts WebSockets that offer the subprotocol and ask for the acceptor's cluster. Rejects with HostError. */
 export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor): Promise<Listener> {
@@ -40,11 +44,27 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
     sockets.handleUpgrade(request, stream, head, (socket) =>
       acceptor.accept(pipeOf(socket as unknown as SocketLike), request.socket.remoteAddress ?? ""),
     );
+  const answer =
+    (content: SeedAnswer): Upgrade =>
+    (request, stream, head) =>
+      sockets.handleUpgrade(request, stream, head, (socket) => {
+        socket.on("error", () => undefined);
+        socket.once("message", () => socket.send(Buffer.from(JSON.stringify(content))));
+        socket.once(
+          "close",
+          clock.after(ANSWER_MS, () => socket.terminate()),
+        );
+      });
   const quietUntil = clock.elapsedMs() + (shared === undefined ? 0 : NEXT_CLUSTER_MS);
   const onOtherCluster = () => {
     if (clock.elapsedMs() >= quietUntil) acceptor.onOtherCluster?.(describeOtherCluster);
   };
-  const removeRoute = addRoute(server, acceptor.cluster, { upgrade, onOtherCluster });
+  const removeRoute = addRoute(server, acceptor.cluster, {
+    upgrade,
+    answer,
+    sealed: acceptor.sealedInvites ?? [],
+    onOtherCluster,
+  });
   if (shared === undefined) {
     // Ignore errors, so that a failed accept does not end the process.
     server.on("error", () => undefined);
@@ -58,6 +78,8 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
     });
   const bound = server.address();
   const boundPort = typeof bound === "object" && bound !== null ? bound.port : port;
+  // Only a child process can be a worker of node:cluster.
+  if (process.send !== undefined) void checkPort(hostPort(ownAddresses(host).at(-1) ?? "", boundPort), acceptor);
   return {
     addresses: announced === undefined ? ownAddresses(host).map((one) => hostPort(one, boundPort)) : [announced],
     async close() {
@@ -73,6 +95,18 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
   };
 }
 
+/** The primary hands each connection to the next worker, so a few questions reach another worker if there is one. */
+async function checkPort(address: string, acceptor: Acceptor): Promise<void> {
+  if (!(await import("node:cluster")).default.isWorker) return;
+  for (let asked = 0; asked < PORT_CHECKS; asked += 1) {
+    const answer = await askSeed(address, acceptor.cluster).catch(() => undefined);
+    if (answer !== undefined && answer.listener !== LISTENER)
+      return acceptor.onSharedPort?.(
+        `other workers share ${address}, so no node can dial a certain worker: give each worker its own port, and list them in seeds`,
+      );
+  }
+}
+
 function describeOtherCluster({ device, team, replacement = "restore its store from a backup" }: Terms): string {
   return `this ${device} has founded a new ${team}, but another ${team} expects a member at its address. If it replaces that member, ${replacement}`;
 }
@@ -84,6 +118,8 @@ async function loadHttp(): Promise<typeof import("node:http")> {
 
 interface Route {
   readonly upgrade: Upgrade;
+  readonly answer: (content: SeedAnswer) => Upgrade;
+  readonly sealed: readonly string[];
   readonly onOtherCluster: () => void;
 }
 
@@ -126,7 +162,17 @@ function createRouter(server: Server): Router {
       return;
     }
     const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
-    const route = routeByCluster.get(query.getAll("cluster").at(-1) ?? guessCluster([...routeByCluster.keys()]));
+    const cluster = query.getAll("cluster").at(-1) ?? guessCluster([...routeByCluster.keys()]);
+    if (cluster.startsWith(QUESTION_PREFIX)) {
+      const routes = [...routeByCluster.values()];
+      const is_member = routeByCluster.has(cluster.slice(QUESTION_PREFIX.length));
+      return routes[0]?.answer({ is_member, sealed: routes.flatMap(({ sealed }) => sealed), listener: LISTENER })(
+        request,
+        stream,
+        head,
+      );
+    }
+    const route = routeByCluster.get(cluster);
     if (route !== undefined) return route.upgrade(request, stream, head);
     stream.destroy();
     if (!router.isShared && !query.has("search")) for (const only of routeByCluster.values()) only.onOtherCluster();

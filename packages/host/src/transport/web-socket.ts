@@ -2,7 +2,8 @@ import { readableFormOf, urlOf } from "./address.ts";
 import { type Pipe, pipeOf, type SocketLike } from "./pipe.ts";
 
 export const SUBPROTOCOL = "arctic.team.v1";
-const DIAL_MS = 4_000;
+/** A node counts as alone once its search has failed, so a search waits longer. */
+const DIAL_MS = { member: 4_000, search: 8_000 };
 
 export type OpenSocket = (url: string, subprotocol: string) => WebSocket;
 
@@ -29,10 +30,13 @@ export function connectWebSocket(
       clearTimeout(timer);
       reject(new Error(`${address}: ${reason}`));
     };
-    const timer = setTimeout(() => {
-      fail("no answer in time");
-      socket.close();
-    }, DIAL_MS);
+    const timer = setTimeout(
+      () => {
+        fail("no answer in time");
+        socket.close();
+      },
+      isSearch ? DIAL_MS.search : DIAL_MS.member,
+    );
     socket.addEventListener("error", () => fail("nothing answers at that address"));
     socket.addEventListener("close", () => fail("the connection was closed"));
     socket.addEventListener("open", () => {

@@ -287,9 +287,9 @@ describe("the life cycle", () => {
 });
 
 test.each([
-  [{ secret: "" }, "secret"],
-  [{ secret: "password" }, "secret"],
-  [{ secret: createSecret(), invite: "x" }, "secret and invite"],
+  [{ secret: "", seeds: [] }, "secret"],
+  [{ secret: [createSecret(), "password"], ephemeral: true }, "secret"],
+  [{ secret: createSecret(), invite: "x", seeds: [] }, "secret and invite"],
   [{ ephemeral: true }, "ephemeral"],
   [{ secret: createSecret(), ephemeral: { afterMs: 5 } }, "ephemeral"],
   [{ seeds: 7946 }, "seeds"],

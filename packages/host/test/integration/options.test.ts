@@ -23,17 +23,26 @@ describe("an option", () => {
     [{ listen: { server: () => undefined } }, "listen.server: pass"],
     [{ listen: { address: "example.com" } }, "listen.address: example.com is not an address"],
     [{ listen: { address: `ws://example.com/${"a".repeat(250)}` } }, "is too long"],
-    [{ listen: { adress: "example.com:443" } }, "listen.adress is not an option: write listen.address"],
     [{ connection: "ws://user:password@127.0.0.1/" }, "connection: "],
     [{ onWarning: "log" }, "onWarning: pass"],
-    [{ seed: "127.0.0.1:7946" }, "seed is not an option: write seeds"],
-    [{ sotre: "a.db" }, "write store"],
-    [{ onwarning: () => undefined }, "write onWarning"],
   ])("is refused by name: %j", async (wrong, message) => {
     await expect(openNode({ kinds: {}, ...wrong } as never)).rejects.toMatchObject({
       code: "option_invalid",
       message: expect.stringContaining(message),
     });
+  });
+
+  it("causes a warning with the right name if it is misspelt", async () => {
+    const warnings: HostWarning[] = [];
+    const misspelt = {
+      seed: "127.0.0.1:7946",
+      sotre: "a.db",
+      listen: { host: "127.0.0.1", adress: "example.com:443" },
+    };
+    await openForTest({ ...(misspelt as object), onWarning: (warning) => warnings.push(warning) });
+    expect(warnings[0]?.message).toContain(
+      "seed (write seeds), sotre (write store), listen.adress (write listen.address)",
+    );
   });
 
   it("may be null, and causes a warning if its name is unknown", async () => {

@@ -1,7 +1,5 @@
-import type { HostMethods, HostOptions, HostWarning } from "@arctic/host/internal";
+import type { Collection, Collections, HostMethods, HostOptions, HostWarning, SchemaOf } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import type { Collection } from "../collections/collection.ts";
-import type { Collections, SchemaOf } from "../collections/schema.ts";
 import type { Member } from "./members.ts";
 
 /** The options of `openTeam`. */

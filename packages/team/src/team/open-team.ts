@@ -1,10 +1,22 @@
 import type { KindDefinition, LiveRecord } from "@arctic/core";
-import { clock, type Device, isAdmin, Listeners, openDevice, type Platform, stable } from "@arctic/host/internal";
-import { TeamError, withTeamErrors } from "../base/team-error.ts";
-import { type CollectionHost, openCollection } from "../collections/collection.ts";
-import { kindsOf, RELAY_RULES } from "../collections/item-record.ts";
-import { type Collections, checkCollection, optionsOf } from "../collections/schema.ts";
-import type { HideableMethod } from "../compat/old-devices.ts";
+import type { HideableMethod } from "@arctic/host/internal";
+import {
+  type CollectionHost,
+  type Collections,
+  checkCollection,
+  clock,
+  type Device,
+  isAdmin,
+  kindsOf,
+  Listeners,
+  openCollection,
+  openDevice,
+  optionsOf,
+  type Platform,
+  RELAY_RULES,
+  stable,
+} from "@arctic/host/internal";
+import { asTeamError, TeamError, withTeamErrors } from "../base/team-error.ts";
 import type { Team, TeamMethods, TeamOptions } from "./contract.ts";
 import { memberOf, membersOf } from "./members.ts";
 
@@ -50,7 +62,7 @@ function allKindsOf(collections: Collections): readonly KindDefinition[] {
   return Object.entries(collections).flatMap(([name, collection]) => {
     if (RESERVED.has(name))
       throw new TeamError("option_invalid", `a collection cannot be called ${name}: a team has a method of this name`);
-    checkCollection(name, optionsOf(collection));
+    withTeamErrors(checkCollection)(name, optionsOf(collection));
     return kindsOf(name);
   });
 }
@@ -75,6 +87,8 @@ const RESERVED: ReadonlySet<string> = new Set([...Object.keys(METHODS), "then"])
 function collectionHostOf(device: Device): CollectionHost {
   return {
     me: device.profile.member.clientId,
+    team: TERMS.team,
+    errorOf: asTeamError,
     device: device.id,
     now: () => clock.now(),
     catchingUpSince() {
@@ -85,7 +99,7 @@ function collectionHostOf(device: Device): CollectionHost {
     isAdmin: (member) => isAdmin(device.node, member),
     records: (kind) => device.node.registry.live(kind),
     isHeld: (record) => device.holds(record),
-    sign: withTeamErrors((kind, id, body) => device.writes.feed({ type: "write", kind, id, body }) as LiveRecord),
+    sign: (kind, id, body) => device.writes.feed({ type: "write", kind, id, body }) as LiveRecord,
     saved: () => device.writes.saved(),
   };
 }

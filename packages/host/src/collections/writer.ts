@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue, LiveRecord } from "@arctic/core";
-import { TeamError } from "../base/team-error.ts";
+import { HostError } from "../base/host-error.ts";
 import { ENVELOPE_BYTES } from "../compat/old-devices.ts";
 import { compareStamps, type Stamp, stampAfter, winnerOf } from "./change.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
@@ -17,7 +17,7 @@ export interface WriterHost {
    * that it lost in a restore.
    */
   catchingUpSince(): number | undefined;
-  /** Signs a record, and begins to save it. Throws TeamError. */
+  /** Signs a record, and begins to save it. Throws HostError. */
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
 }
 
@@ -70,12 +70,12 @@ export class Writer {
       this.#signChange(id, entries, valueIn(record));
     } catch (error) {
       // If the device cannot write, drop the change. The device then shows the same value as the other devices.
-      if (!(error instanceof TeamError)) throw error;
+      if (!(error instanceof HostError)) throw error;
     }
   }
 
   /**
-   * Signs the records that give an item this value, or delete it. Throws TeamError.
+   * Signs the records that give an item this value, or delete it. Throws HostError.
    * @param entries the item's records so far
    */
   write(id: string, entries: readonly Entry[], value: JsonValue | undefined): readonly LiveRecord[] {
@@ -116,12 +116,12 @@ export class Writer {
     const { maxBytes = DEFAULT_VALUE_BYTES, maxItems = DEFAULT_MAX_ITEMS } = this.#options;
     const bytes = HEAD_BYTES + new TextEncoder().encode(this.#kind + recordIdOf(id) + JSON.stringify(body)).length;
     if (bytes > maxBytes + ENVELOPE_BYTES)
-      throw new TeamError(
+      throw new HostError(
         "record_too_large",
         `the value is longer than ${maxBytes} bytes of JSON. Raise the collection's maxBytes, or split the value`,
       );
     if (!this.#stampById.has(id) && this.#stampById.size >= maxItems)
-      throw new TeamError(
+      throw new HostError(
         "record_quota",
         `this device has written ${maxItems} different ids, deleted ones included. Raise the collection's maxItems`,
       );

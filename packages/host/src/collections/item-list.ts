@@ -1,4 +1,4 @@
-import { compareTexts, SortedView } from "@arctic/host/internal";
+import { compareTexts, SortedView } from "../base/sorted-view.ts";
 import type { Item, ItemCopy } from "./item-copy.ts";
 
 /** Looking for marks takes time, so the items of a longer list keep their marks. */

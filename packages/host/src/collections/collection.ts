@@ -1,6 +1,7 @@
 import type { JsonValue, LiveRecord, PeerId } from "@arctic/core";
-import { checkedJson, Listeners } from "@arctic/host/internal";
-import { asTeamError, TeamError } from "../base/team-error.ts";
+import { HostError } from "../base/host-error.ts";
+import { Listeners } from "../base/listeners.ts";
+import { checkedJson } from "../base/schema.ts";
 import type { InvalidItem, Item } from "./item-copy.ts";
 import { kindsOf } from "./item-record.ts";
 import { hasValue, Items } from "./items.ts";
@@ -15,7 +16,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
   /**
    * Adds or replaces an item, and preserves any stored fields that the schema does not know. `get` and `list` show the
    * change immediately. Resolves once the change is saved locally. If saving fails, reverts the change and rejects with
-   * TeamError. Other devices receive the change as soon as they are connected.
+   * HostError. Other devices receive the change as soon as they are connected.
    * @example
    * ```ts
    * await team.items.put("drill", { name: "Drill", count: 2 });
@@ -45,13 +46,17 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
   readonly delete: (id: string) => Promise<void>;
   /** Calls the listener after each change, including local changes. Returns a function that unsubscribes. */
   readonly subscribe: (listener: () => void) => () => void;
-  /** Resolves to all items as soon as they meet a condition. Rejects with TeamError if the team is closed first. */
+  /** Resolves to all items as soon as they meet a condition. Rejects with HostError if the team is closed first. */
   readonly until: (condition: (items: readonly Item<Output>[]) => boolean) => Promise<readonly Item<Output>[]>;
 }
 
 /** A collection's dependencies on its team. */
 export interface CollectionHost extends WriterHost {
   readonly me: string;
+  /** The library's word for its cluster. */
+  readonly team: string;
+  /** Returns the library's own error for a HostError, with the subject in front of its message. */
+  errorOf(error: unknown, subject: string): unknown;
   memberOf(device: PeerId): string;
   isAdmin(member: string): boolean;
   records(kind: string): readonly LiveRecord[];
@@ -107,13 +112,13 @@ export function openCollection(name: string, options: CollectionOptions, host: C
       const value = readValue();
       const entries = items.entriesOf(id, host.me);
       if (value !== undefined || hasValue(entries)) {
-        if (!mayWrite(host.me)) throw new TeamError("write_refused", "only admins may change it");
+        if (!mayWrite(host.me)) throw new HostError("write_refused", "only admins may change it");
         // Show the change immediately. If it cannot be saved, the team reloads the collection.
         apply(writer.write(id, entries, value));
       }
       await host.saved();
     } catch (error) {
-      throw asTeamError(error, `${name} ${id}`);
+      throw host.errorOf(error, `${name} ${id}`);
     }
   };
   const subscribe = (listener: () => void) => listeners.add(listener);
@@ -127,7 +132,10 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     subscribe,
     async until(condition) {
       for await (const list of collection) if (condition(list)) return list;
-      throw new TeamError("closed", `${name}: the team was closed before its items were as expected`);
+      throw host.errorOf(
+        new HostError("closed", `the ${host.team} was closed before its items were as expected`),
+        name,
+      );
     },
     [Symbol.asyncIterator]: () => changesOf(() => items.list(), subscribe, iterators),
   };

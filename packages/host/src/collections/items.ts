@@ -1,6 +1,6 @@
 import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
-import { validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { validate } from "../base/schema.ts";
 import { type Change, winnerOf } from "./change.ts";
 import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";

@@ -1,4 +1,4 @@
-import { TeamError } from "../base/team-error.ts";
+import { HostError } from "../base/host-error.ts";
 
 const MAX_ID_LENGTH = 128;
 const PLAIN = /^[A-Za-z0-9._-]+$/;
@@ -10,16 +10,16 @@ export function recordIdOf(itemId: string): string {
   if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
   // A lone surrogate has no UTF-8 encoding, so other devices would show the item under another id.
   if (typeof itemId === "string" && !itemId.isWellFormed())
-    throw new TeamError("value_refused", "an item's id must be well-formed Unicode: it has half of a surrogate pair");
+    throw new HostError("value_refused", "an item's id must be well-formed Unicode: it has half of a surrogate pair");
   const bytes = new TextEncoder().encode(itemId);
   const parts = [...bytes].map((byte) => {
     const character = String.fromCharCode(byte);
     return PLAIN.test(character) ? character : `:${byte.toString(16).padStart(2, "0")}`;
   });
   const id = parts.join("");
-  if (id === "") throw new TeamError("value_refused", "an item's id must be a non-empty string");
+  if (id === "") throw new HostError("value_refused", "an item's id must be a non-empty string");
   if (id.length > MAX_ID_LENGTH)
-    throw new TeamError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
+    throw new HostError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
   return id;
 }
 

@@ -1,7 +1,7 @@
 /** Preserves the fields that another version of the application has written when this version replaces a value. */
 import { isJsonObject, type JsonValue } from "@arctic/core";
-import { validate } from "@arctic/host/internal";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { validate } from "../base/schema.ts";
 
 /** A stored field that the new value lacks, and the object of the new value in which it belongs. */
 interface Missing {

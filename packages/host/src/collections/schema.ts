@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { TeamError } from "../base/team-error.ts";
+import { HostError } from "../base/host-error.ts";
 import { kindNameOf } from "./item-record.ts";
 
 /** How a collection stores its items. A bare schema is shorthand for `{ schema }`. */
@@ -38,15 +38,15 @@ export const DEFAULT_MAX_ITEMS = 10_000;
 const MAX_KIND_LENGTH = 62;
 const MAX_VALUE_BYTES = 500_000;
 
-/** Throws TeamError if a collection cannot have this name or these options. */
+/** Throws HostError if a collection cannot have this name or these options. */
 export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }: CollectionOptions): void {
   if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name) || kindNameOf(name, true).length > MAX_KIND_LENGTH)
-    throw new TeamError(
+    throw new HostError(
       "option_invalid",
       `the collection ${name}: a name must be short, contain only letters, digits and _, and begin with a lower-case letter`,
     );
   if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
-    throw new TeamError("option_invalid", `the collection ${name}: maxBytes must be at most ${MAX_VALUE_BYTES}`);
+    throw new HostError("option_invalid", `the collection ${name}: maxBytes must be at most ${MAX_VALUE_BYTES}`);
 }
 
 export function optionsOf(collection: StandardSchemaV1 | CollectionOptions): CollectionOptions {

@@ -1,0 +1,154 @@
+/** What a fleet keeps through deploys, over real sockets. */
+import { createSecret, type HostWarning, memoryBackend, openNode } from "@arctic/host";
+import { expect, onTestFinished, test, vi } from "vitest";
+import * as z from "zod";
+import { addressOf, kinds, LOOPBACK } from "../support/nodes.ts";
+
+async function start(options: object) {
+  const warnings: string[] = [];
+  const onWarning = ({ code }: HostWarning) => void warnings.push(code);
+  const node = await openNode({ kinds, shared: { flags: z.string() }, listen: LOOPBACK, onWarning, ...options });
+  onTestFinished(() => node.close());
+  return { ...node, warnings, address: addressOf(node) };
+}
+type Replica = Awaited<ReturnType<typeof start>>;
+
+async function replace(old: Replica, options: object): Promise<Replica> {
+  const fresh = await start({ seeds: old.address, ...options });
+  expect(await fresh.synced()).toBe(true);
+  await old.leave();
+  return fresh;
+}
+
+test("a shared value outlives its writers, and passes through a replica that does not list it", async () => {
+  const secret = createSecret();
+  const first = await start({ secret });
+  await first.flags.put("switch", "on");
+  await first.flags.put("gone", "soon");
+  const relay = await start({ secret, seeds: first.address, shared: {} });
+  await relay.synced();
+  await first.flags.put("switch", "off");
+  await first.flags.delete("gone");
+  await first.leave();
+  const last = await replace(relay, { secret });
+  expect(last.flags.list()).toMatchObject([{ id: "switch", value: "off" }]);
+  const worker = await start({ invite: last.invite({ uses: 2 }) });
+  await worker.flags.until((items) => items.length === 1);
+  await expect(worker.flags.put("switch", "on")).rejects.toMatchObject({ code: "write_refused" });
+  await expect(last.flags.put("switch", 1 as never)).rejects.toMatchObject({ code: "value_refused" });
+});
+
+test("the secret changes twice, without a split or a loss, and the earlier secrets then admit nobody", async () => {
+  const secrets = [createSecret(), createSecret(), createSecret()];
+  let replica = await start({ secret: secrets[0] });
+  const store = memoryBackend();
+  let stored = await start({ secret: secrets[0], seeds: replica.address, store });
+  const device = await start({ invite: replica.invite({ uses: 2 }) });
+  await replica.flags.put("kept", "yes");
+  for (const secret of [[secrets[1], secrets[0]], secrets[1], [secrets[2], secrets[1]], [secrets[2], undefined]]) {
+    replica = await replace(replica, { secret });
+    await stored.close();
+    stored = await start({ secret, store, seeds: replica.address });
+    await stored.flags.put("secret", String(secret));
+    await expect
+      .poll(() => [replica, device].map(({ flags }) => flags.get("secret")))
+      .toEqual([String(secret), String(secret)]);
+  }
+  expect([replica.flags.get("kept"), replica.warnings]).toEqual(["yes", []]);
+  for (const secret of [secrets[0], [secrets[1], secrets[0]]])
+    await expect(start({ secret, seeds: replica.address })).rejects.toMatchObject({ reason: "withdrawn" });
+  expect((await start({ secret: secrets[1], seeds: replica.address })).warnings).toEqual(["secret_differs"]);
+});
+
+test("a device with a store teaches a restarted fleet its own admission, the removals and the shared values", async () => {
+  const secret = createSecret();
+  const old = await start({ secret });
+  const invite = old.invite({ uses: 5, expiresInMs: 3_600_000 });
+  const [kept, sold] = [
+    await start({ invite, store: memoryBackend() }),
+    await start({ invite, store: memoryBackend() }),
+  ];
+  await Promise.all([kept.synced(), sold.synced()]);
+  sold.setOnline(false);
+  await old.flags.put("switch", "off");
+  await old.remove(sold.id);
+  await old.leave();
+  expect(old.warnings).toEqual([]);
+  const { now } = Date;
+  const later = vi.spyOn(Date, "now").mockImplementation(() => now() + 7_200_000);
+  onTestFinished(() => later.mockRestore());
+  const fresh = await start({ secret });
+  kept.connect(fresh.address);
+  await expect.poll(() => fresh.flags.get("switch")).toBe("off");
+  await fresh.synced();
+  await fresh.things.put("new", 1);
+  sold.setOnline(true);
+  sold.connect(fresh.address);
+  await expect.poll(() => sold.core.node.cluster.standing).toBe("revoked");
+  expect(sold.things.list()).toEqual([]);
+});
+
+test("warnings name a missing secret, a foreign option and a removal that no store holds", async () => {
+  const admin = await start({ secret: createSecret() });
+  expect((await start({ secret: undefined, seeds: admin.address })).warnings).toEqual(["secret_missing"]);
+  for (const options of [
+    { secret: "for cookies" },
+    { shared: true },
+    { secret: createSecret(), invite: admin.invite() },
+  ])
+    expect((await start(options)).warnings).toEqual(["option_unknown"]);
+  const { id } = await start({ invite: admin.invite({ uses: 2 }) });
+  await admin.remove(id);
+  await admin.remove(id);
+  expect(admin.warnings).toEqual(["removal_not_stored"]);
+});
+
+test.each([true, false])("equalAdmins: %s decides whether an admin can remove its inviter", async (equalAdmins) => {
+  const founder = await start({ equalAdmins });
+  const senior = await start({ equalAdmins, invite: founder.invite({ as: "admin" }) });
+  const junior = await start({ equalAdmins, invite: senior.invite({ as: "admin" }) });
+  await junior.synced();
+  expect(
+    await junior.remove(senior.id).then(
+      () => true,
+      () => false,
+    ),
+  ).toBe(equalAdmins);
+});
+
+test("close delivers a backlog, and deleted entries leave no records behind", async () => {
+  const secret = createSecret();
+  const server = await start({ secret });
+  const job = await start({ secret, seeds: server.address });
+  await job.synced();
+  const { size } = job.core.node.registry;
+  for (let at = 0; at < 200; at += 1) await job.things.put(`job ${at}`, 1).then(() => job.things.delete(`job ${at}`));
+  expect(job.core.node.registry.size).toBe(size + 1);
+  for (let at = 0; at < 100; at += 1) await job.things.put(`file ${at}`, "x".repeat(30_000));
+  await job.close();
+  expect(server.things.list()).toHaveLength(100);
+});
+
+test("both sides of a long list catch up after changes, additions and deletions on each", async () => {
+  const secret = createSecret();
+  const a = await start({ secret });
+  const b = await start({ secret, seeds: a.address });
+  const write = (node: Replica, from: number, length: number, value?: number) =>
+    node.things.batch(
+      Array.from({ length }, (_, at) => ({ type: value ? "put" : "delete", id: `${from + at}`, value })),
+    );
+  await Promise.all([write(a, 0, 4_000, 1), write(b, 0, 100, 1)]);
+  await b.synced(100_000);
+  b.setOnline(false);
+  await Promise.all([write(a, 3_950, 100, 2), write(a, 0, 30), write(b, 90, 20, 3)]);
+  b.setOnline(true);
+  await expect.poll(() => b.core.node.registry.hashes.others === a.core.node.registry.hashes.others).toBe(true);
+  expect(await b.synced()).toBe(true);
+  expect(b.things.list()).toEqual(a.things.list());
+  let seen = 0;
+  b.things.subscribe(({ length }) => {
+    seen = length;
+  });
+  for (const id of "xyz") await b.things.put(id, 1);
+  expect(seen).toBe(4_020 + 110 + 3);
+});
