@@ -85,16 +85,17 @@ async function measureCatchingUp() {
   const writer = await startMember(settings);
   await call(writer, "batch", 10_000);
   const reader = await startMember({ ...settings, seed: writer.address });
-  const settledKb = () =>
-    call(reader, "synced")
-      .then(() => sleep(3_000))
-      .then(async () => (await bytesReadBy([writer, reader])) / 1_000);
+  const settledKb = async (writes: number) => {
+    while ((await call<number>(reader, "received")) < writes) await sleep(100);
+    await sleep(3_000);
+    return (await bytesReadBy([writer, reader])) / 1_000;
+  };
   try {
-    const fullKb = await settledKb();
+    const fullKb = await settledKb(10_000);
     await call(reader, "disconnect");
     await call(writer, "change", 500);
     await call(reader, "reconnect");
-    return { fullKb, changesKb: (await settledKb()) - fullKb };
+    return { fullKb, changesKb: (await settledKb(10_500)) - fullKb };
   } finally {
     for (const member of [writer, reader]) member.process.kill("SIGKILL");
   }

@@ -22,6 +22,7 @@ async function openArctic() {
   const kinds = { services: defineKind("service", anything) };
   const options = { kinds, secret: settings.secret, seeds: settings.seed ?? [], listen: { host: "127.0.0.1" } };
   const node = await openNode({ ...options, name: settings.name });
+  const atStart = node.services.list().length;
   let round = 0;
   node.services.onChange(({ type, id }) => type === "put" && id !== "replica" && onWrite());
   node.onPeers((peers) => {
@@ -45,7 +46,7 @@ async function openArctic() {
       node.services.batch(count(writes).map((at) => ({ type: "put", id: `${round}-${at}`, value: valueAt(-1) }))),
     disconnect: () => node.setOnline(false),
     reconnect: () => node.setOnline(true),
-    synced: () => node.synced(300_000),
+    received: () => atStart + received,
     replace: async () => {
       const replica = await openNode(options);
       await replica.services.put("replica", valueAt(0));

@@ -7,8 +7,9 @@ export const BUCKETS = 256;
 export const SHORT_HASH_BYTES = 8;
 
 interface Member {
-  readonly version: number;
-  readonly contentHash: Uint8Array;
+  readonly key: RecordKey;
+  readonly record: { readonly version: number };
+  readonly hashText: string;
 }
 
 /**
@@ -26,8 +27,8 @@ export class Digest {
     this.#hashes = new Array(BUCKETS).fill(crypto.sha256(new Uint8Array()));
   }
 
-  put(bucket: number, key: RecordKey, version: number, contentHash: Uint8Array): void {
-    this.#buckets[bucket]?.set(key, { version, contentHash });
+  put(bucket: number, member: Member): void {
+    this.#buckets[bucket]?.set(member.key, member);
     this.#forget(bucket);
   }
 
@@ -51,7 +52,7 @@ export class Digest {
   }
 
   hashOf(bucket: number): Uint8Array {
-    this.#hashes[bucket] ??= this.#crypto.sha256(bytesOf([...(this.#buckets[bucket] ?? [])]));
+    this.#hashes[bucket] ??= this.#crypto.sha256(bytesOf([...(this.#buckets[bucket]?.values() ?? [])]));
     return this.#hashes[bucket];
   }
 
@@ -65,22 +66,13 @@ export class Digest {
  * Returns the bytes that a bucket hashes. Keys and versions are ASCII and shorter than 256 characters, so their string
  * order equals their byte order.
  */
-function bytesOf(members: [RecordKey, Member][]): Uint8Array {
-  let length = 0;
-  for (const [key, { version, contentHash }] of members)
-    length += 8 + key.length + String(version).length + contentHash.length;
-  const bytes = new Uint8Array(length);
-  let at = 0;
-  const append = (text: string): void => {
-    bytes[at + 3] = text.length;
-    at += 4;
-    for (let index = 0; index < text.length; index += 1) bytes[at++] = text.charCodeAt(index);
-  };
-  for (const [key, { version, contentHash }] of members.sort(([a], [b]) => (a < b ? -1 : 1))) {
-    append(key);
-    append(String(version));
-    bytes.set(contentHash, at);
-    at += contentHash.length;
-  }
+function bytesOf(members: Member[]): Uint8Array {
+  const prefixed = (text: string) => `\0\0\0${String.fromCharCode(text.length)}${text}`;
+  const text = members
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+    .map(({ key, record, hashText }) => prefixed(key) + prefixed(String(record.version)) + hashText)
+    .join("");
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
   return bytes;
 }

@@ -19,7 +19,8 @@ export function placeOf(crypto: Pick<Crypto, "sha256">, key: RecordKey): number 
 export class RegistryEntry implements Hashed {
   readonly key: RecordKey;
   readonly record: SignedRecord;
-  readonly hash: Uint8Array;
+  /** One character for each byte of the content hash. A typed array takes four times the memory. */
+  readonly hashText: string;
   readonly group: DigestGroup;
   readonly place: number;
   /**
@@ -44,11 +45,17 @@ export class RegistryEntry implements Hashed {
   ) {
     this.key = key;
     this.record = record;
-    this.hash = hash;
+    this.hashText = Reflect.apply(String.fromCharCode, undefined, hash);
     this.group = kind?.group ?? "others";
     this.place = place;
     this.isUnderstood = isTombstone(record) || kind?.checkBody(record.body, record.owner) === undefined;
     this.isLocal = isLocal;
+  }
+
+  get hash(): Uint8Array {
+    const bytes = new Uint8Array(this.hashText.length);
+    for (let at = 0; at < bytes.length; at += 1) bytes[at] = this.hashText.charCodeAt(at);
+    return bytes;
   }
 
   get bucket(): number {

@@ -25,7 +25,7 @@ export class Registry {
   readonly #entryByKey = new Map<RecordKey, RegistryEntry>();
   /** Expired records that are still on disk. Lookups, digests and quotas ignore them. */
   readonly #expiredByKey = new Map<RecordKey, RegistryEntry>();
-  readonly #keysByOwner = new Map<OwnerId, Set<RecordKey>>();
+  readonly #entriesByOwner = new Map<OwnerId, Map<RecordKey, RegistryEntry>>();
   readonly #entriesByKind = new Map<string, Map<RecordKey, RegistryEntry>>();
   /** Caches the result of `live` for each kind, until a record of that kind changes. */
   readonly #liveByKind = new Map<string, readonly LiveRecord[]>();
@@ -72,18 +72,19 @@ export class Registry {
   put(given: SignedRecord, hash: Uint8Array, isLocal = false): RegistryEntry {
     const record = frozenBeside(given, this.#latest);
     this.#latest = record;
-    const before = this.#entryByKey.get(recordKey(record));
+    const sought = recordKey(record);
+    const before = this.#entryByKey.get(sought);
     const kind = this.#kinds.get(record.kind);
-    const key = before?.key ?? recordKey(record);
+    const key = before?.key ?? sought;
     const entry = new RegistryEntry(key, record, hash, kind, before?.place ?? placeOf(this.#crypto, key), isLocal);
-    if (before === undefined) entryOf(this.#keysByOwner, record.owner, () => new Set()).add(key);
-    else this.#count(before.record, -1);
+    entryOf(this.#entriesByOwner, record.owner, () => new Map()).set(key, entry);
+    if (before !== undefined) this.#count(before.record, -1);
     this.#count(record, 1);
     this.#entryByKey.set(key, entry);
     this.#expiredByKey.delete(key);
     entryOf(this.#entriesByKind, record.kind, () => new Map()).set(key, entry);
     this.#liveByKind.delete(record.kind);
-    if (!isLocal) this.#digests[entry.group].put(entry.bucket, key, record.version, hash);
+    if (!isLocal) this.#digests[entry.group].put(entry.bucket, entry);
     this.#hashes = undefined;
     return entry;
   }
@@ -124,8 +125,8 @@ export class Registry {
     this.#entryByKey.delete(key);
     this.#entriesByKind.get(entry.record.kind)?.delete(key);
     this.#liveByKind.delete(entry.record.kind);
-    const keys = this.#keysByOwner.get(entry.record.owner);
-    if (keys?.delete(key) && keys.size === 0) this.#keysByOwner.delete(entry.record.owner);
+    const owned = this.#entriesByOwner.get(entry.record.owner);
+    if (owned?.delete(key) && owned.size === 0) this.#entriesByOwner.delete(entry.record.owner);
     this.#count(entry.record, -1);
     this.#digests[entry.group].drop(entry.bucket, key);
     this.#hashes = undefined;
@@ -141,11 +142,11 @@ export class Registry {
   }
 
   ofOwner(owner: OwnerId): readonly RegistryEntry[] {
-    return [...(this.#keysByOwner.get(owner) ?? [])].flatMap((key) => this.#entryByKey.get(key) ?? []);
+    return [...(this.#entriesByOwner.get(owner)?.values() ?? [])];
   }
 
   owners(): Iterable<OwnerId> {
-    return this.#keysByOwner.keys();
+    return this.#entriesByOwner.keys();
   }
 
   /** How many live records, or tombstones, of a kind an owner has. Unknown kinds count together. */

@@ -18,7 +18,7 @@ interface Indexed {
 export class RecordIndex {
   readonly #schema: StandardSchemaV1;
   /** By owner and record id. */
-  readonly #byRecord = new Map<string, Indexed>();
+  readonly #byRecord = new Map<string, Map<string, Indexed>>();
   /**
    * By owner and application id, newest first. A key has several records if a restored node reused an id that it had
    * forgotten.
@@ -42,7 +42,7 @@ export class RecordIndex {
 
   /** Indexes a record as the current version for its owner and record id. */
   apply(record: SignedRecord): void {
-    const before = this.#byRecord.get(keyOf(record.owner, record.id));
+    const before = this.#byRecord.get(record.owner)?.get(record.id);
     if (before?.record === record) return;
     if (before !== undefined) this.#remove(before);
     if (isTombstone(record)) return;
@@ -53,7 +53,7 @@ export class RecordIndex {
   }
 
   drop(owner: string, recordId: string): void {
-    const indexed = this.#byRecord.get(keyOf(owner, recordId));
+    const indexed = this.#byRecord.get(owner)?.get(recordId);
     if (indexed !== undefined) this.#remove(indexed);
   }
 
@@ -75,7 +75,8 @@ export class RecordIndex {
   /** Replaces all records. */
   reload(records: readonly LiveRecord[]): void {
     const kept = new Set(records.map(({ owner, id }) => keyOf(owner, id)));
-    for (const [key, indexed] of this.#byRecord) if (!kept.has(key)) this.#remove(indexed);
+    for (const [owner, owned] of this.#byRecord)
+      for (const [id, indexed] of owned) if (!kept.has(keyOf(owner, id))) this.#remove(indexed);
     for (const record of records) this.apply(record);
   }
 
@@ -112,7 +113,7 @@ export class RecordIndex {
     const all = (this.#byId.get(key) ?? []).concat(indexed);
     all.sort((a, b) => b.record.version - a.record.version || compareTexts(a.record.id, b.record.id));
     this.#byId.set(key, all);
-    this.#byRecord.set(keyOf(record.owner, record.id), indexed);
+    this.#byRecord.set(record.owner, (this.#byRecord.get(record.owner) ?? new Map()).set(record.id, indexed));
   }
 
   #remove(indexed: Indexed): void {
@@ -122,7 +123,8 @@ export class RecordIndex {
     const others = this.#byId.get(key)?.filter((other) => other !== indexed) ?? [];
     if (others.length === 0) this.#byId.delete(key);
     else this.#byId.set(key, others);
-    this.#byRecord.delete(keyOf(record.owner, record.id));
+    const owned = this.#byRecord.get(record.owner);
+    if (owned?.delete(record.id) && owned.size === 0) this.#byRecord.delete(record.owner);
   }
 }
 

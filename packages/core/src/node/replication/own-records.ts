@@ -4,6 +4,7 @@ import { err, ok, type Result } from "../../base/result.ts";
 import { frozenCopy } from "../../base/snapshot.ts";
 import { DAY_MS, type Millis, rfc3339FromMs } from "../../base/time.ts";
 import { isJsonObject, type JsonObject } from "../../encoding/json.ts";
+import type { RegistryEntry } from "../../registry/entry.ts";
 import { compareByKind } from "../../registry/merge.ts";
 import {
   checkRecordProof,
@@ -29,7 +30,7 @@ export class OwnRecords {
   readonly #state: NodeState;
   readonly #apply: Apply;
   /** The versions of this peer's records that were on disk at startup. */
-  readonly #storedByKey: ReadonlyMap<RecordKey, number>;
+  readonly #storedVersionOf: (key: RecordKey) => number | undefined;
   /** The records that this run has written, and has not yet reissued to beat a record from an earlier run. */
   readonly #written = new Set<RecordKey>();
   /**
@@ -51,7 +52,7 @@ export class OwnRecords {
   constructor(state: NodeState, apply: Apply) {
     this.#state = state;
     this.#apply = apply;
-    this.#storedByKey = new Map(state.registry.ofOwner(state.self).map(({ key, record }) => [key, record.version]));
+    this.#storedVersionOf = versionsOf(state.registry.ofOwner(state.self));
     const mayLackOwn = state.hasOtherMembers();
     this.#writesFrom = mayLackOwn && !state.writesAtOnce ? state.startedAt.monotonic + LIMITS.initialSyncMs : 0;
     this.#sync = mayLackOwn ? "awaited" : "done";
@@ -136,7 +137,7 @@ export class OwnRecords {
    * restored.
    */
   superseded(record: SignedRecord): void {
-    const stored = this.#storedByKey.get(recordKey(record));
+    const stored = this.#storedVersionOf(recordKey(record));
     if (this.#sync === "done" || stored === undefined || record.version <= stored) return;
     if (versionAt(record.version) <= this.#ranUntil || this.#isOfThisRun(record)) return;
     if (checkRecordProof(this.#state.crypto, record).ok) this.#ranUntil = versionAt(record.version);
@@ -200,7 +201,7 @@ export class OwnRecords {
     const { storedAt } = this.#state.time;
     const isOldCopy = storedAt < expiredBefore && this.#ranUntil - LIMITS.renewUntilDays * DAY_MS >= expiredBefore;
     // A record that seems older than the copy, but is not in the copy, was dated by a slow clock.
-    const isBackdated = !this.#storedByKey.has(key) && versionAt(record.version) < storedAt;
+    const isBackdated = this.#storedVersionOf(key) === undefined && versionAt(record.version) < storedAt;
     return isOldCopy && !isBackdated && record.kind !== "peer" && isExpired(record, now) && !this.#written.has(key);
   }
 
@@ -241,4 +242,15 @@ export class OwnRecords {
     this.#apply.apply(signed.value, contentHash(crypto, signed.value), undefined);
     return signed;
   }
+}
+
+/** Few runs ask for a version, so the index is built at the first question. */
+function versionsOf(entries: readonly RegistryEntry[]): (key: RecordKey) => number | undefined {
+  const keys = entries.map(({ key }) => key);
+  const versions = entries.map(({ record }) => record.version);
+  let byKey: ReadonlyMap<RecordKey, number | undefined> | undefined;
+  return (key) => {
+    byKey ??= new Map(keys.map((one, at) => [one, versions[at]]));
+    return byKey.get(key);
+  };
 }

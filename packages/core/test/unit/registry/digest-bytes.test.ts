@@ -10,7 +10,8 @@ test("a bucket hashes its records as the protocol frames them, up to the longest
   const version = Number.MAX_SAFE_INTEGER;
   const hash = sha256(Uint8Array.of(1));
   const digest = new Digest({ sha256 });
-  for (const key of keys.toReversed()) digest.put(0, key, version, hash);
+  for (const key of keys.toReversed())
+    digest.put(0, { key, record: { version }, hashText: String.fromCharCode(...hash) });
   const framed = concatBytes(...keys.flatMap((key) => [lengthPrefixed(key, String(version)), hash]));
   expect(digest.shortHashes()[0]).toEqual(sha256(framed).subarray(0, SHORT_HASH_BYTES));
 });
